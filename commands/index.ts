@@ -6,6 +6,7 @@ import { ClusterKeygen } from './cluster/keygen.ts'
 import { ClusterMembers } from './cluster/members.ts'
 import { ClusterPositions } from './cluster/positions.ts'
 import { ClusterReachability } from './cluster/reachability.ts'
+import { ClusterRotateKey } from './cluster/rotate-key.ts'
 import { ClusterVerify } from './cluster/verify.ts'
 import { ConfigApply } from './config/apply.ts'
 import { ConfigDbExport } from './config/db-export.ts'
@@ -63,6 +64,7 @@ export const commands = {
   'cluster:verify': ClusterVerify,
   'cluster:force-leave': ClusterForceLeave,
   'cluster:keygen': ClusterKeygen,
+  'cluster:rotate-key': ClusterRotateKey,
   'migrations:list': MigrationsList,
   'migrations:up': MigrationsUp,
   'migrations:reset': MigrationsReset,

@@ -108,7 +108,7 @@ async function loadCommands(): Promise<Config> {
   const topics = {
     cluster: {
       description:
-        'The nodes that share one Postgres: members, positions, reachability, verify, force-leave, keygen.',
+        'The nodes that share one Postgres: members, positions, reachability, verify, force-leave, keygen, rotate-key.',
     },
     config: {
       description: 'Files that describe a gateway: apply, validate, export, diff, import, import-kong.',

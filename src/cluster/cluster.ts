@@ -1,6 +1,5 @@
 // This node as part of the cluster: registers it, connects it to the others, and delivers its changes to them.
 // docs/internals/architecture.md explains the rules; delivery/heartbeat.ts, what the node does after SIGSTOP and SIGCONT.
-import { isDeepStrictEqual } from 'node:util'
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -15,7 +14,13 @@ import type { RegistrationRef } from '../database/database.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
 import type { CopyState } from '../reports/copy-state.ts'
-import type { ClusterPositions, NodeLoad, NodeReachability, NodeReply } from '../reports/node-reports.ts'
+import type {
+  ClusterPositions,
+  KeyHolders,
+  NodeLoad,
+  NodeReachability,
+  NodeReply,
+} from '../reports/node-reports.ts'
 import { answerLimits } from './answer-limits.ts'
 import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
@@ -35,6 +40,7 @@ import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { TransportStopped } from './errors.ts'
+import { KeyRotation } from './key-rotation.ts'
 import { separateCopy } from './membership/copied-datastore.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
@@ -48,8 +54,6 @@ import { type ProfileName, profileOf, type Timing } from './membership/profile.t
 import { RegistrationTracker } from './membership/registration-tracker.ts'
 import {
   type ActiveRegistration,
-  type Credentials,
-  type HeartbeatResult,
   type NodeIdentity,
   type RegisteredNode,
   type Registry,
@@ -155,6 +159,7 @@ export class Cluster {
   readonly #registrar: NodeRegistrar
   readonly #registrySync: RegistrySync
   readonly #roster: Roster
+  readonly #keys: KeyRotation
   readonly #joins: JoinBatcher
   readonly #returns: ReturnRecorder
   readonly #tracker = new RegistrationTracker()
@@ -166,7 +171,6 @@ export class Cluster {
   #departure: Promise<Departure> | undefined
   #onRenewed: (() => void) | undefined
   #startedAtMs = 0
-  #credentials: Credentials | undefined
   /** See `Registry.instance`. */
   #instance: string | undefined
   #mayHaveRegistered = false
@@ -183,6 +187,7 @@ export class Cluster {
     this.#membership = this.#makeMembership()
     this.#registrar = new NodeRegistrar({ registry, transport, rename, clock, logger })
     this.#roster = this.#makeRoster()
+    this.#keys = this.#makeKeyRotation()
     this.#registrySync = this.#makeRegistrySync()
     const place = () => placeOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
@@ -223,7 +228,7 @@ export class Cluster {
       lastPosition: (name) => this.#progress.get(name)?.position,
       report: () => this.#report(),
       verify,
-      answers: options.answers,
+      answers: { ...options.answers, ...this.#keys.answers },
       assumesNoLag: options.assumesNoLag,
       clock,
     })
@@ -257,7 +262,8 @@ export class Cluster {
 
   /** Undefined before the registration. */
   get savedLife(): SavedLife | undefined {
-    if (!this.#heartbeat || !this.#credentials) return undefined
+    const { credentials } = this.#keys
+    if (!this.#heartbeat || !credentials) return undefined
     const peers = (['alive', 'failed'] as const)
       .flatMap((status) => this.members().filter((one) => one.status === status && one.name !== this.name))
       .slice(0, savedPeersMax)
@@ -267,7 +273,7 @@ export class Cluster {
       .filter(({ name }) => this.#membership.statusOf(name) === undefined)
       .slice(0, Math.max(1, savedPeersMax - peers.length))
     const { life } = this.#heartbeat.registration
-    return { name: this.name, address: this.address, life, credentials: this.#credentials, peers, unmet }
+    return { name: this.name, address: this.address, life, credentials, peers, unmet }
   }
 
   counts(): ClusterStats {
@@ -294,8 +300,7 @@ export class Cluster {
     const { identify, random } = this.#options
     await separateCopy({ ...this.#options, registry: this.#registry })
     this.#instance = await this.#registry.instance()
-    this.#credentials = await this.#registry.credentials(makeKey(random))
-    this.#transport.rekey(this.#credentials)
+    this.#keys.start(await this.#registry.credentials(makeKey(random)))
     this.#bound ??= await this.#listen(resources)
     await this.#register(await identify(this.#bound.port))
     return this.#bound
@@ -314,8 +319,7 @@ export class Cluster {
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
     this.arrivals.record(position)
-    this.#credentials = credentials
-    this.#transport.rekey(credentials)
+    this.#keys.start(credentials)
     this.#bound ??= await this.#listen(resources)
     const identity = await identify(this.#bound.port)
     if (this.#stopping.signal.aborted) throw new TransportStopped()
@@ -453,6 +457,16 @@ export class Cluster {
     return this.#query.ask(method, params, options)
   }
 
+  /** See `KeyRotation.rotate`. */
+  rotateKey(): Promise<KeyHolders> {
+    return this.#keys.rotate()
+  }
+
+  /** Applies a change of `cluster.encrypt` to the open connections. */
+  onKeysChanged(): void {
+    void this.#transport.renewConnections()
+  }
+
   /** Connects to the node at `address`, which then introduces the others. @throws the errors of `Transport.dial` */
   async joinAt(address: string): Promise<void> {
     const parsed = parseAddress(address)
@@ -568,7 +582,8 @@ export class Cluster {
         setLease: (until) => this.#setLease(until),
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
-          this.#updateCredentials(result)
+          this.#instance = result.instance
+          this.#keys.onHeartbeat(result)
         },
       },
       registration,
@@ -582,16 +597,6 @@ export class Cluster {
     this.#freshness.setLease(until)
     // Writes stop naming a silent node that refuses stale requests, so a later run cannot rely on being counted.
     if (!staleness?.deadline) receipts?.setLease(until)
-  }
-
-  /** Credentials change if the datastore is moved, restored or separated from its original. */
-  #updateCredentials({ instance, credentials }: HeartbeatResult): void {
-    this.#instance = instance
-    if (credentials === null || isDeepStrictEqual(credentials, this.#credentials)) return
-    this.#credentials = credentials
-    this.#options.logger.warn('cluster id or secret changed in the datastore: reconnecting')
-    this.#transport.rekey(credentials)
-    this.#options.receipts?.update()
   }
 
   async #renew(lost: ActiveRegistration, reported: RenewalReason): Promise<ActiveRegistration> {
@@ -616,6 +621,20 @@ export class Cluster {
 
   #enter({ identity: { name, address }, life }: ActiveRegistration): void {
     this.#membership.enter({ name, address, life })
+  }
+
+  #makeKeyRotation(): KeyRotation {
+    const { registry, receipts, clock, random, logger } = this.#options
+    return new KeyRotation({
+      registry,
+      transport: this.#transport,
+      ask: (method, params, options) => this.ask(method, params, options),
+      mayAnswer: (name) => this.#roster.mayAnswer(name),
+      onChanged: () => receipts?.update(),
+      clock,
+      random,
+      logger,
+    })
   }
 
   #makeRoster(): Roster {
@@ -722,6 +741,7 @@ export class Cluster {
     this.#membership.stop(departure)
     this.#returns.stop()
     this.#joins.stop()
+    this.#keys.stop()
     if (departure === 'left') await this.#recordLeave('left')
     await this.#options.receipts?.stop()
     this.#heartbeat = undefined

@@ -8,6 +8,28 @@ export class KeyInvalid extends TroopError {
   }
 }
 
+/** The node does not use the key in the datastore, so a rotation of that key would shut nobody out. */
+export class KeyConfigured extends TroopError {
+  constructor() {
+    super(
+      'key-configured',
+      'this node uses the key in cluster.encrypt, not the one in Postgres; nothing was changed',
+      {
+        hint: 'make a key with troop cluster keygen, and reload all nodes with [old, new], then [new, old], then [new]',
+      },
+    )
+  }
+}
+
+/** Two rotations ran at the same time. */
+export class KeyReplaced extends TroopError {
+  constructor() {
+    super('key-replaced', 'the cluster key was replaced by another one during this rotation', {
+      hint: 'troop cluster rotate-key',
+    })
+  }
+}
+
 /** The machine refused the connection, so the node has stopped. */
 export class NothingListens extends TroopError {
   constructor(address: string) {

@@ -10,6 +10,8 @@ import {
   type ConsistencyReport,
   clusterPositions,
   consistencyReport,
+  type KeyHolders,
+  keyHolders,
   type NodeReachability,
   type NodeReply,
   nodeReachability,
@@ -110,6 +112,8 @@ export interface ControlMethods {
   verify(limitMs: number): Promise<Readonly<Record<string, NodeReply>>>
   /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
   forceLeave(name: string, prune: boolean): Promise<boolean>
+  /** Replaces the cluster key in the datastore, and on all nodes. */
+  rotateKey(): Promise<KeyHolders>
 }
 
 /** Report of each node, or the reason why there is none. */
@@ -129,6 +133,8 @@ const replyTimeoutMs = 5000
 const reloadTimeoutMs = 60_000
 /** For replies of all nodes. The test of reachability takes the longest: up to 20 s beside a silent node. */
 const clusterTimeoutMs = 25_000
+/** The steps of a rotation take up to 42 s, after the datastore has stored the key. */
+const rotateTimeoutMs = 90_000
 
 /** Fits the reachability of about 270 nodes, the largest reply. */
 export const replyBytesMax = 8 << 20
@@ -170,6 +176,7 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
     verify: async (limitMs) => parseReports(await call('verify', limitMs + clusterTimeoutMs, { limitMs })),
     forceLeave: async (name, prune) =>
       z.boolean().parse(await call('forceLeave', replyTimeoutMs, { name, prune })),
+    rotateKey: async () => keyHolders.parse(await call('rotateKey', rotateTimeoutMs)),
     close: () => connection.stop(),
   }
 }

@@ -77,6 +77,7 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
     ['wouldPause', () => methods.wouldPause()],
     ['positions', () => methods.positions()],
     ['reachability', () => methods.reachability()],
+    ['rotateKey', () => methods.rotateKey()],
     ['explain', (params) => methods.explain(requestQuestion.parse(params))],
     ['verify', (params) => methods.verify(verifyParams.parse(params).limitMs)],
     [

@@ -109,3 +109,11 @@ export type ConsistencyReport = z.infer<typeof consistencyReport>
 
 /** Response of one node, not validated yet, or the reason why there is none. */
 export type NodeReply = { readonly value: unknown } | { readonly error: string }
+
+/** The names of the nodes after a rotation of the cluster key. */
+export const keyHolders = z.object({
+  /** These have answered over a connection that was made with the new key. */
+  confirmed: z.array(z.string()),
+  lagging: z.array(z.string()),
+})
+export type KeyHolders = z.infer<typeof keyHolders>

@@ -117,6 +117,37 @@ describe('TLS transport', () => {
     expect(codeOf(await thrown(a.dial(b)))).to.equal('peer-untrusted')
   })
 
+  for (const dialler of ['a', 'b']) {
+    it(`keeps a peer through the steps of a key rotation, if ${dialler} has dialled`, async () => {
+      const [old, fresh] = [key(), key()]
+      let keys = parseKeys([old])
+      const [a, b] = [await start('a', { keys: () => keys }), await start('b', { keys: () => keys })]
+      const peer = await (dialler === 'a' ? a.dial(b) : b.dial(a))
+      for (keys of [[old, fresh], [fresh, old], [fresh]].map(parseKeys))
+        await Promise.all([a.transport.renewConnections(), b.transport.renewConnections()])
+      expect(await peer.call('echo', 'still', limitMs)).to.equal('still')
+    })
+
+    it(`closes the connection of a removed key, if ${dialler} has dialled`, async () => {
+      let own = keys
+      const [a, b] = [await start('a', { keys: () => own }), await start('b')]
+      const peer = await (dialler === 'a' ? a.dial(b) : b.dial(a))
+      own = parseKeys([key()])
+      void a.transport.renewConnections()
+      expect(a.transport.counts().peers).to.equal(0)
+      expect((await peer.closed).message).to.equal('the key of this connection was removed')
+    })
+  }
+
+  for (const side of ['client', 'server']) {
+    it(`refuses a key that the ${side} removes during the handshake`, async () => {
+      const [atFirst, later] = [[keys], parseKeys([key()])]
+      const [a, b] = [await start('a', { keys: () => atFirst.pop() ?? later }), await start('b')]
+      await thrown(side === 'client' ? a.dial(b) : b.dial(a))
+      expect(a.transport.counts().peers).to.equal(0)
+    })
+  }
+
   it('takes over another cluster id and secret, and closes earlier connections', async () => {
     const [a, b] = [await start('a', { keys: undefined }), await start('b', { keys: undefined })]
     const peer = await a.dial(b)

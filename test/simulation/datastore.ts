@@ -213,6 +213,11 @@ export class Datastore {
     return { id: this.head.cluster, secret: this.#secret }
   }
 
+  replaceSecret(former: string, secret: string): { id: string; secret: string } {
+    if (this.#secret === former) this.#secret = secret
+    return this.credentials(secret)
+  }
+
   /** What a replica shows now. */
   replica(): State {
     const asOf = this.#scheduler.now - this.replicaLagMs

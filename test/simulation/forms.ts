@@ -444,6 +444,10 @@ export class SimulatedRegistry implements Registry {
     return this.#session.ask((datastore) => datastore.credentials(offered))
   }
 
+  replaceSecret(former: string, secret: string): Promise<{ id: string; secret: string }> {
+    return this.#session.ask((datastore) => datastore.replaceSecret(former, secret))
+  }
+
   forceLeave(name: string): Promise<boolean> {
     return this.#session.ask((datastore) => forceLeave(datastore, name), 'commit')
   }

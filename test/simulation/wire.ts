@@ -55,6 +55,10 @@ export class SimulatedWire implements StreamLayer {
 
   rekey(): void {}
 
+  keyStateOf(): 'first' {
+    return 'first'
+  }
+
   markAuthenticated(from: string): boolean {
     return this.#waiting.delete(from)
   }

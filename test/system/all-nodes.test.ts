@@ -19,8 +19,10 @@ describe('requests that concern all nodes', () => {
   before(async () => {
     group = await NodeGroup.make()
     wire = await TcpProxy.to(group.database.host, group.database.port)
-    const postgres = { ...group.database, port: wire.port }
-    one = await NodeProcess.prepare(postgres, { cluster: { ...cluster, ack_timeout: '3s' } })
+    const { host, user, password, database } = group.database
+    // With the default timeouts, so that the start without Postgres is quick.
+    const postgres = { host, port: wire.port, user, password, database }
+    one = await NodeProcess.prepare(postgres, { postgres, cluster: { ...cluster, ack_timeout: '3s' } })
     group.nodes.push(one)
     await one.launch()
     target = new URL(group.upstream.url).host
@@ -60,13 +62,13 @@ describe('requests that concern all nodes', () => {
     } finally {
       wire.mend()
     }
-    await one.logged(/registered.*resumed/)
+    await one.logged(/the start from the local copy is completed/)
   })
 
   it('waits for a paused node as long as a reloaded cluster.ack_timeout says', async () => {
     await one.configure({ cluster: { ...cluster, ack_timeout: '30s' } })
     one.signal('SIGHUP')
-    await one.logged(/reloaded.*ack_timeout/)
+    await one.logged(/"msg":"reloaded"/)
     expect((await one.ask('POST', '/cluster', { address: two.clusterAddress })).status).to.equal(200)
     two.signal('SIGSTOP')
     const answers = Promise.all([unanswered(), write('patient'), purge(), mark()])

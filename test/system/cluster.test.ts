@@ -184,9 +184,7 @@ describe('cluster', () => {
       // Whichever way was the quickest, the change came by one.
       for (const { propagation } of body.data) expect(Object.values(propagation)[0]).to.be.at.least(0)
 
-      // Nodes have a second to answer, which a busy machine may exceed.
-      let reaching = await ofOne('reachability')
-      while (reaching.code !== 0) reaching = await ofOne('reachability')
+      const reaching = await ofOne('reachability')
       const trip = String.raw`\d\S* m?s`
       const table = `1 +· +${trip} +${trip}\n +2 +${trip} +· +${trip}\n +3 +${trip} +${trip} +·\n`
       expect(reaching.stdout).to.match(new RegExp(`${table}.*Every node reaches`))

@@ -1,5 +1,5 @@
-// Answers reads from the node's local copy if the datastore fails. Only the handlers of GET are ever given the copy, and
-// a request reads either the datastore or the copy, never both.
+// Answers reads from the node's local copy if the datastore fails. Only handlers that store nothing are
+// given the copy, and a request reads either the datastore or the copy, never both.
 import type { RouterContext } from '@koa/router'
 import { codeOf } from '../../base/errors.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -26,7 +26,7 @@ export interface CopyReadOptions {
 type Handle = Route['handle']
 
 /**
- * Returns `routesOf(options)`, in which each GET falls back on the same route over the copy.
+ * Returns `routesOf(options)`, in which each read falls back on the same route over the copy.
  * @param routesOf  must return the same routes for each store. It gets the copy at the first outage.
  */
 export function withCopyReads<Options extends CopyReadOptions & { readonly store: Store }>(
@@ -37,7 +37,7 @@ export function withCopyReads<Options extends CopyReadOptions & { readonly store
   if (!copy) return routesOf(options)
   let overCopy: readonly Route[] | undefined
   return routesOf(options).map((route, index) => {
-    if (route.method !== 'get') return route
+    if (route.method !== 'get' && !route.storesNothing) return route
     const fromCopy: Handle = (ctx) => {
       overCopy ??= routesOf({ ...options, store: copy.store, rowSearch: copy.store })
       return overCopy[index]?.handle(ctx)

@@ -21,6 +21,8 @@ export interface Route {
   readonly isOpen?: boolean
   /** True if a token that can only read may use it: it changes nothing, and masks all secrets for such a token. */
   readonly isForReaders?: boolean
+  /** True if it only reads rows, though it is no GET. It can then work from the local copy. */
+  readonly storesNothing?: boolean
   /** The name of the plugin that declares it; undefined for Troop's own. */
   readonly plugin?: string
   readonly handle: (ctx: RouterContext) => unknown

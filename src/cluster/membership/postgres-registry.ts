@@ -99,6 +99,11 @@ export class PostgresRegistry implements Registry {
     return row
   }
 
+  async replaceSecret(former: string, secret: string): Promise<Credentials> {
+    await this.#write(sql`update cluster set secret = ${secret} where secret = ${former}`)
+    return this.credentials(secret)
+  }
+
   async instance(): Promise<string> {
     const query = sql<{ instance: string }>`select ${instance} as instance`
     const [row] = (await query.execute(this.#database.primary)).rows

@@ -42,6 +42,11 @@ export class ConnectedPeer implements Peer {
     return this.#closed.promise
   }
 
+  /** The connection that carries the messages; undefined once the peer is closed. */
+  get connection(): PeerConnection | undefined {
+    return this.#connections[0]?.connection
+  }
+
   async call(method: string, params: unknown, timeoutMs: number): Promise<unknown> {
     const [route] = this.#connections
     if (!route) throw new RpcClosed()

@@ -23,6 +23,9 @@ import {
   type TransportStats,
 } from './transport.ts'
 
+/** The place of a stream's key among the present keys. Dials use the first. */
+export type KeyState = 'first' | 'accepted' | 'removed'
+
 /** Streams whose two ends have the cluster's key. */
 export interface StreamLayer {
   /**
@@ -45,8 +48,9 @@ export interface StreamLayer {
   ): { abort(): void }
   /** Records a valid hello. Returns false if the connection was not waiting any more. */
   markAuthenticated(from: string): boolean
-  /** Sets the key, unless keys are configured. */
-  rekey(secret: string): void
+  /** Sets the keys, unless keys are configured. */
+  rekey(secrets: readonly string[]): void
+  keyStateOf(stream: Duplex): KeyState
   /** Connections without a valid hello yet. */
   readonly unauthenticated: number
   /** Stops listening and closes unauthenticated connections. Others stay open. */
@@ -61,6 +65,10 @@ export interface MeshTransportOptions {
   readonly logger: Logger
 }
 
+/** Connections that are replaced at once after a change of keys, and the time for each. As for other dials. */
+const renewalsAtOnce = 8
+const renewalTimeoutMs = 3000
+
 export class MeshTransport implements Transport {
   readonly #options: MeshTransportOptions
   readonly #refused: RefusedConnections
@@ -69,6 +77,8 @@ export class MeshTransport implements Transport {
   /** Reject the running dials. */
   readonly #dials = new Set<(error: Error) => void>()
   #dialCount = 0
+  /** Renewals of the connections run one after the other. */
+  #renewal = Promise.resolve()
   #handlers: TransportHandlers | undefined
   #self: Identity | undefined
   /** Cluster id. */
@@ -93,10 +103,17 @@ export class MeshTransport implements Transport {
     if (isAnother) this.#closeAll('superseded', `the node is now ${self.name} with registration ${self.life}`)
   }
 
-  rekey({ id, secret }: Credentials): void {
+  rekey({ id, secret }: Credentials, formerSecret?: string): void {
+    this.#options.streams.rekey(formerSecret === undefined ? [secret] : [secret, formerSecret])
+    if (id !== this.#cluster) this.#closeAll('superseded', 'the cluster has a new id')
     this.#cluster = id
-    this.#options.streams.rekey(secret)
-    this.#closeAll('superseded', 'the cluster has a new id or secret')
+    this.#closeRemoved()
+  }
+
+  renewConnections(): Promise<void> {
+    this.#closeRemoved()
+    this.#renewal = this.#renewal.then(() => this.#redialWithFirstKey())
+    return this.#renewal
   }
 
   async dial(address: Address, timeoutMs: number, expected?: ExpectedPeer): Promise<Peer> {
@@ -249,6 +266,30 @@ export class MeshTransport implements Transport {
     peer.add(ranked)
     this.#handlers?.onConnected(peer)
     return peer
+  }
+
+  /** Of two nodes, the one with the smaller name dials, since both prefer its latest connection. */
+  async #redialWithFirstKey(): Promise<void> {
+    const { streams, logger } = this.#options
+    const due = [...this.#peers.values()].filter(
+      ({ name, connection }) =>
+        (this.#self?.name ?? name) < name &&
+        connection &&
+        streams.keyStateOf(connection.stream) === 'accepted',
+    )
+    const redial = (peer: Peer) =>
+      this.dial(peer.address, renewalTimeoutMs, peer).catch((error) =>
+        logger.warn('member not connected with the new cluster key', { member: peer.name, error }),
+      )
+    while (due.length > 0) await Promise.all(due.splice(0, renewalsAtOnce).map(redial))
+  }
+
+  #closeRemoved(): void {
+    for (const connection of this.#connections) {
+      if (this.#options.streams.keyStateOf(connection.stream) !== 'removed') continue
+      // After any other reason, the other node would also close a connection that has the new key.
+      connection.close('duplicate', 'the key of this connection was removed')
+    }
   }
 
   #closeAll(reason: 'superseded' | 'stopping', message: string): void {

@@ -45,12 +45,14 @@ export interface PeerConnectionOptions {
 export class PeerConnection {
   /** Resolves when the socket is closed. */
   readonly closed: Promise<void>
+  readonly stream: Duplex
   readonly #connection: RpcConnection
   readonly #options: PeerConnectionOptions
   #peer: Peer | undefined
   #isClosed = false
 
   constructor(socket: Duplex, options: PeerConnectionOptions) {
+    this.stream = socket
     this.#options = options
     this.#connection = new RpcConnection(socket, {
       clock: options.clock,

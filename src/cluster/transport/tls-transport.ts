@@ -1,5 +1,6 @@
 // Connects nodes by TCP and TLS, with the cluster's key.
 import { createServer, type Server, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -8,14 +9,19 @@ import { type Address, formatAddress } from '../../base/net/address.ts'
 import { listen } from '../../base/os/port.ts'
 import { NothingListens, PeerUnreachable, PeerUntrusted } from '../errors.ts'
 import { type ClusterKey, type ClusterKeys, parseKeys } from './keys.ts'
-import { MeshTransport, type MeshTransportOptions, type StreamLayer } from './mesh-transport.ts'
+import {
+  type KeyState,
+  MeshTransport,
+  type MeshTransportOptions,
+  type StreamLayer,
+} from './mesh-transport.ts'
 import { addressOf, PendingHandshakes } from './pending-handshakes.ts'
 import { connectPsk, createDialContext, createPskServer, isPsk, isTrustFailure } from './tls.ts'
 
 export interface TlsStreamLayerOptions {
   /** Port 0 lets the system choose. */
   readonly listen: Address
-  /** Called for each handshake. By default, the key is the datastore's secret and changes with it. */
+  /** Returns the configured keys; call `renewConnections` after a change. Default: the datastore's secret. */
   readonly keys?: (() => ClusterKeys) | undefined
   readonly clock: Clock
   readonly logger: Logger
@@ -38,6 +44,8 @@ class TlsStreamLayer implements StreamLayer {
   readonly #handshakes: TlsServer
   readonly #server: Server
   readonly #dialContext = createDialContext()
+  /** The id of the key with which each stream was opened. */
+  readonly #keyIds = new WeakMap<Duplex, string>()
   /** Empty until the secret is known. */
   #datastoreKeys: readonly ClusterKey[] = []
   #handlers: Parameters<StreamLayer['listen']>[0] | undefined
@@ -48,7 +56,10 @@ class TlsStreamLayer implements StreamLayer {
       this.#handlers?.onRefused(reason, from),
     )
     this.#handshakes = createPskServer(() => this.#keys, {
-      onTrusted: (socket) => this.#handlers?.onStream(socket, addressOf(socket)),
+      onTrusted: (socket, key) => {
+        this.#keyIds.set(socket, key.id)
+        this.#handlers?.onStream(socket, addressOf(socket))
+      },
       onRefused: (socket, reason) => {
         const from = addressOf(socket)
         // Evicted connections were counted before.
@@ -58,8 +69,14 @@ class TlsStreamLayer implements StreamLayer {
     this.#server = createServer((socket) => this.#onConnection(socket))
   }
 
-  rekey(secret: string): void {
-    if (!this.#options.keys) this.#datastoreKeys = parseKeys([secret])
+  rekey(secrets: readonly string[]): void {
+    if (!this.#options.keys) this.#datastoreKeys = parseKeys(secrets)
+  }
+
+  keyStateOf(stream: Duplex): KeyState {
+    const index = this.#keys.findIndex(({ id }) => id === this.#keyIds.get(stream))
+    if (index < 0) return 'removed'
+    return index === 0 ? 'first' : 'accepted'
   }
 
   get #keys(): readonly ClusterKey[] {
@@ -80,10 +97,12 @@ class TlsStreamLayer implements StreamLayer {
     { onOpened, onFailed }: Parameters<StreamLayer['connect']>[1],
   ): { abort(): void } {
     const where = formatAddress(address)
-    const socket = connectPsk(address, this.#keys[0] as ClusterKey, this.#dialContext)
+    const key = this.#keys[0] as ClusterKey
+    const socket = connectPsk(address, key, this.#dialContext)
+    this.#keyIds.set(socket, key.id)
     socket.once('error', (error) => onFailed(dialError(where, error)))
     socket.once('secureConnect', () => {
-      if (isPsk(socket)) onOpened(socket)
+      if (isPsk(socket) && this.keyStateOf(socket) !== 'removed') onOpened(socket)
       else onFailed(new PeerUntrusted(where))
     })
     return { abort: () => void socket.destroy() }

@@ -23,20 +23,20 @@ const identityPrefix = 'troop1/'
 
 export interface PskServerEvents {
   /** The handshake succeeded with one of the keys. */
-  onTrusted(socket: TLSSocket): void
+  onTrusted(socket: TLSSocket, key: ClusterKey): void
   onRefused(socket: TLSSocket, reason: 'wrong-key' | 'no-handshake'): void
 }
 
 /** Returns a TLS server without a certificate. It does not listen: pass sockets by `emit('connection', socket)`. */
 export function createPskServer(keys: () => readonly ClusterKey[], events: PskServerEvents): Server {
   /** Result of the key lookup, by socket. */
-  const named = new WeakMap<TLSSocket, 'known' | 'unknown'>()
+  const named = new WeakMap<TLSSocket, ClusterKey | 'unknown'>()
   const server = createServer({
     ...suites,
     pskCallback(socket, identity) {
-      const secret = keys().find(({ id }) => identityPrefix + id === identity)?.secret
-      named.set(socket, secret ? 'known' : 'unknown')
-      return secret ?? null
+      const key = keys().find(({ id }) => identityPrefix + id === identity)
+      named.set(socket, key ?? 'unknown')
+      return key?.secret ?? null
     },
   })
   server.on('tlsClientError', (error, socket) => {
@@ -45,8 +45,10 @@ export function createPskServer(keys: () => readonly ClusterKey[], events: PskSe
     socket.destroy()
   })
   server.on('secureConnection', (socket) => {
-    // A session ticket skips the key lookup, and may be older than the removal of its key.
-    if (named.get(socket) === 'known') return events.onTrusted(socket)
+    // A session ticket skips the key lookup. It may be older than the removal of its key, as may the lookup.
+    const key = named.get(socket)
+    if (typeof key === 'object' && keys().some(({ id }) => id === key.id))
+      return events.onTrusted(socket, key)
     events.onRefused(socket, 'wrong-key')
     socket.destroy()
   })

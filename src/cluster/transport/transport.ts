@@ -48,8 +48,16 @@ export interface Transport {
    * @throws {NothingListens} {PeerUnreachable} {PeerUntrusted} {HelloRefused} {TransportStopped}
    */
   dial(address: Address, timeoutMs: number, expected?: ExpectedPeer): Promise<Peer>
-  /** Sets cluster id and secret, first before `start`. Closes all connections. */
-  rekey(credentials: Credentials): void
+  /**
+   * Sets cluster id and secret, first before `start`. Closes the connections of another id or a removed key.
+   * @param formerSecret  is still accepted
+   */
+  rekey(credentials: Credentials, formerSecret?: string): void
+  /**
+   * Closes the connections whose key was removed, at once. Then replaces those of any key but the first, so
+   * that its later removal interrupts nothing. Never throws.
+   */
+  renewConnections(): Promise<void>
   counts(): TransportStats
   /** Closes all connections with a reason, and stops listening. */
   stop(): Promise<void>
@@ -105,9 +113,9 @@ export type RefusalReason = (typeof refusalReasons)[number]
 /** Newer nodes may send other reasons, so `PeerEnd.reason` is any text. */
 export type EndReason =
   | RefusalReason
-  /** Two nodes had two connections. */
+  /** Ends this connection alone: the two nodes had two, or its key was removed. */
   | 'duplicate'
-  /** The node has registered again, or the cluster has new credentials. */
+  /** The node has registered again, or the cluster has a new id. */
   | 'superseded'
   | 'stopping'
   /** The connection broke, or the node does not answer. */

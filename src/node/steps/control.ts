@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { waitAtMost } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
+import { KeyConfigured } from '../../cluster/errors.ts'
 import type { ControlMethods, NodeStatus, Stopping } from '../../control/control.ts'
 import { createControlServer } from '../../control/server.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
@@ -60,6 +61,10 @@ function methodsOf(node: Controlled): ControlMethods {
     explain: (question) => explain(question, agent.store, workers),
     verify: async (limitMs) => Object.fromEntries(await agent.cluster.verify(limitMs)),
     forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
+    rotateKey: async () => {
+      if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
+      return agent.cluster.rotateKey()
+    },
   }
 }
 

@@ -35,6 +35,7 @@ export class Reloader implements Reloading {
 
   takeSecrets(config: Config): void {
     this.#node.setup.config = config
+    this.#node.agent.cluster.onKeysChanged()
     this.#node.admins.reload(adminOptionsOf(this.#node))
   }
 
@@ -87,6 +88,7 @@ export class Reloader implements Reloading {
     const { config } = node.setup
     node.database.changePasswords(passwordsOf(config))
     void node.problems.reload(sourcesOf(node.setup))
+    node.agent.cluster.onKeysChanged()
     node.jobs.reload()
     node.resolver.expireAll()
     node.agent.keep(retentionOf(config))

@@ -66,6 +66,15 @@ describe('a cluster of two nodes', () => {
     expect(await cluster.troop('cluster', 'verify')).to.include('[OK]')
   })
 
+  it('replaces the cluster key on both nodes', async () => {
+    const readKey = () => cluster.database.query('select secret from cluster')
+    const before = await readKey()
+    expect((await cluster.troop('cluster', 'rotate-key')).match(/has the new key/g)).to.have.length(2)
+    expect(await readKey()).to.not.deep.equal(before)
+    const { headers } = await cluster.write('POST', '/consumers', { username: 'rekeyed' })
+    expect(headers.get('x-troop-applied')).to.equal('2/2')
+  })
+
   it('names a killed node until it is removed, and the node has the missed write after its start', async () => {
     const { two } = cluster
     await cluster.addRoute('missed')

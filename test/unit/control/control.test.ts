@@ -84,6 +84,7 @@ describe('the control port', () => {
         c: { value: { ...audit, wrong: 'nothing' } },
       }),
       forceLeave: async (name) => name === 'a',
+      rotateKey: async () => ({ confirmed: ['a'], lagging: ['b'] }),
     }
     const listen = { host: '127.0.0.1', port: 0 }
     server = await createControlServer({ listen, token, methods, logger: silentLogger, clock: systemClock })
@@ -102,6 +103,7 @@ describe('the control port', () => {
     expect(await client.stop()).to.deep.equal({ pauses: true })
     expect(await client.quit()).to.deep.equal({ pauses: false })
     expect(asked).to.deep.equal(['stop', 'quit'])
+    expect(await client.rotateKey()).to.deep.equal({ confirmed: ['a'], lagging: ['b'] })
     expect(await client.forceLeave('a', false)).to.equal(true)
     expect(await client.forceLeave('b', true)).to.equal(false)
     await client.close()

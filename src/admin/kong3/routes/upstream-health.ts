@@ -112,6 +112,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly R
   /** @param address  of a target with several */
   const markRoute = (verdict: (typeof verdicts)[number], address: '' | '/:address'): Route => ({
     method: 'put',
+    storesNothing: true,
     path: `/upstreams/:upstreams/targets/:targets${address}/${verdict}`,
     summary: `Marks a target as ${verdict} on all nodes, until a probe or a request says otherwise`,
     parameters: [

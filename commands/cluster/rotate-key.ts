@@ -1,0 +1,24 @@
+import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+
+export class ClusterRotateKey extends TroopCommand {
+  static override summary = 'Replace the cluster key that is kept in Postgres'
+  static override description =
+    'Nodes keep serving. Each reads the new key from Postgres, and disconnects whoever has only the old one. The exit code is 0 only if all registered nodes have the new key.'
+  static override flags = { config: configFlag, json: jsonFlag }
+
+  override async run(): Promise<void> {
+    const { flags } = await this.parse(ClusterRotateKey)
+    if (flags.json) this.printToStderr()
+    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const { confirmed, lagging } = await node.ask((client) => client.rotateKey())
+    process.exitCode = lagging.length === 0 ? 0 : 1
+    if (flags.json) return this.printJson({ confirmed, lagging })
+
+    for (const name of confirmed) this.printer.line('ok', `${name} has the new key`)
+    for (const name of lagging)
+      this.printer.line('error', `${name} has not confirmed the new key, and may still accept the old one`, [
+        'It takes the new key when it reaches Postgres.',
+        `If the node is lost, remove it: troop cluster force-leave ${name}`,
+      ])
+  }
+}
