@@ -1,5 +1,5 @@
 // The table of docs/reference/revocation.md, on two real nodes: a right is taken away at one node, and its
-// holder is connected to the other.
+// holder is connected to the other. cluster-keys.test.ts has the row of the cluster key.
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
