@@ -102,6 +102,15 @@ describe('the values of the Helm chart', () => {
     expect(selected[0].spec.ports[0].name).to.equal(endpoints[0].port)
   })
 
+  it('let only the Admin API reach pods that are not ready, unless that is turned off', async () => {
+    const secrets = { adminTokens: { name: 'a', key: 'b' } }
+    const reaching = async (adminService: JsonObject) =>
+      (await render(sandbox.dir, { replicaCount: 1, secrets, adminService }))
+        .filter(({ spec }) => spec?.publishNotReadyAddresses)
+        .map(({ metadata }) => metadata.name)
+    expect([await reaching({}), await reaching({ readyOnly: true })]).to.deep.equal([['troop-admin'], []])
+  })
+
   it('reach the image, the node ports, the sidecars and the disruption budget', async () => {
     const digest = `sha256:${'a'.repeat(64)}`
     const objects = await render(sandbox.dir, {
