@@ -177,7 +177,7 @@ export class AgentCatalog implements Subscriber {
     this.#fallback = new LookupFallback({
       cache: this.#cache,
       copy: options.copy,
-      applied: () => this.#applied.position,
+      applied: () => (this.#isLoaded ? this.#applied : undefined),
       clock: options.clock,
       logger: this.#logger,
     })
@@ -599,7 +599,7 @@ export class AgentCatalog implements Subscriber {
     this.#cache.reset()
     this.#broadcaster.interrupt()
     this.#filter?.disable()
-    this.#copy?.suspend()
+    this.#copy?.suspend(this.#copySource)
     this.#flights.restart()
   }
 

@@ -31,8 +31,8 @@ export interface CatalogCopy {
    * @throws {CopyUnusable} unless that copy is readable, and complete for all entities of the source
    */
   scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy>
-  /** Ends the use of the copy, since the catalog leaves its history. */
-  suspend(): void
+  /** Ends the fill, since the catalog loads again. Until `begin`, the copy answers at the position before the load. */
+  suspend(source: CopySource): void
   /** Takes one whole transaction. */
   apply(changes: readonly RowChange[], stamp: Stamp): void
   /** Fills the entities that the source has added. */
@@ -41,8 +41,6 @@ export interface CatalogCopy {
   onPurge(entity?: string): void
   /** Learns that rows of the entity differed from Postgres. */
   onRepair(entity: string): void
-  /** True if the copy has all rows of the entity. */
-  has(entity: Table): boolean
   /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */
   isFirstFor(entity: Table): boolean
   /** Returns the rows at the applied position or a later one; undefined if they are unknown, or not read within `limitMs`. */

@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
 import type { Logger } from '../base/logs/logger.ts'
-import type { Position } from '../base/stamp.ts'
+import type { Stamp } from '../base/stamp.ts'
 import type { Cache, FlightResult } from '../cache/cache.ts'
 import { type CachedValue, toCachedValue } from './apply.ts'
 import type { CatalogCopy } from './catalog-copy.ts'
@@ -16,7 +16,8 @@ type Result = FlightResult<CachedValue>
 export interface LookupFallbackDeps {
   readonly cache: Cache<CachedValue>
   readonly copy: CatalogCopy | undefined
-  readonly applied: () => Position
+  /** Returns undefined during a full reload. Workers and the copy stay at the old position until its end. */
+  readonly applied: () => Stamp | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -85,14 +86,14 @@ export class LookupFallback {
   async #findLocally(key: string, query: Query): Promise<Result | undefined> {
     const { cache, copy, applied } = this.#deps
     const purged = cache.peekStale(key)
-    if (purged && purged.position <= applied())
-      return { value: purged.value, position: applied(), isStale: true }
+    const position = applied()?.position ?? 0
+    if (purged && purged.position <= position) return { value: purged.value, position, isStale: true }
     const copied = await copy?.find(query, copyLimitMs)
     if (!copied) return undefined
-    const { position } = copied.stamp
+    const { stamp } = copied
     const value = toCachedValue(key, query.lookup, copied.value)
     // An event that came during the read may have changed the value.
-    if (position === applied()) cache.fill(key, value, position, copied.stamp, true)
-    return { value, position, isStale: true }
+    if (stamp.digest === applied()?.digest) cache.fill(key, value, stamp.position, stamp, true)
+    return { value, position: stamp.position, isStale: true }
   }
 }

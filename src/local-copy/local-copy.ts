@@ -125,6 +125,12 @@ export class LocalCopy implements CatalogCopy {
   }
 
   begin(source: CopySource): void {
+    // The load has moved the applied position without events, so the former copy must catch up first.
+    this.#closeFormer()
+    this.#beginSuccessor(source)
+  }
+
+  #beginSuccessor(source: CopySource): void {
     const prepared = this.#startOver(source)
     if (this.#isStopped) return
     const state = { id: this.#options.random.uuid(), stamp: source.applied(), rows: 0, entities: [] }
@@ -158,9 +164,9 @@ export class LocalCopy implements CatalogCopy {
     return { stamp: state.stamp, follow }
   }
 
-  suspend(): void {
-    this.#closeContent()
-    this.#closeFormer()
+  suspend(source: CopySource): void {
+    this.#refill?.cancel()
+    if (this.#content) void this.#startOver(source)
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
@@ -265,7 +271,7 @@ export class LocalCopy implements CatalogCopy {
           this.#differences += rows
         },
         // Postgres may have lost these rows, so the copy that has them must be set aside.
-        onRowsMissing: () => this.begin(source),
+        onRowsMissing: () => this.#beginSuccessor(source),
         onFailure: (error) => this.#discard(source, error),
       },
       state,
@@ -322,7 +328,7 @@ export class LocalCopy implements CatalogCopy {
     // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and reports it.
     void this.#startOver(source)
     if (this.#isStopped) return
-    this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.begin(source))
+    this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))
   }
 
   #announce(): void {

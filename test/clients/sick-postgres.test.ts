@@ -86,7 +86,7 @@ for (const isPooled of [false, true]) {
 
     /** Waits until a lookup of each node has failed in Postgres for `reason`. */
     async function lookupsFail(reason: string): Promise<void> {
-      const line = new RegExp(`lookup not answered by the datastore.*${reason}`)
+      const line = new RegExp(`${reason}.*lookup not answered by the datastore`)
       for (const node of nodes) {
         await until(async () => {
           await expectServing(node)
@@ -108,6 +108,7 @@ for (const isPooled of [false, true]) {
       return () => rename(`${file}.lost`, file)
     }
 
+    /** The second kill comes while the node fills a new copy. */
     async function restartTwice(node: NodeProcess): Promise<void> {
       for (let round = 0; round < 2; round++) {
         await cluster.kill(node)
@@ -127,13 +128,16 @@ for (const isPooled of [false, true]) {
         await restartTwice(nodes[0])
       }, nodes.slice(1)))
 
-    it('starts from the copy beside a damaged table of services', () =>
+    it('serves every caller although a damaged table of services prevents a start and a full reload', () =>
       underTraffic(async () => {
         await using repairs = new AsyncDisposableStack()
         repairs.defer(await damage('gateway_services'))
         await cluster.kill(nodes[0])
         await nodes[0].launch()
         await expectRightCallers(nodes[0])
+        await cluster.sql(`select append_event('log', 'reset', null, null, 1)`)
+        for (const node of nodes) await node.logged(/full reload failed/)
+        await Promise.all(nodes.map(expectRightCallers))
       }, nodes.slice(1)))
 
     it('serves every caller beside a locked table', () =>
@@ -172,7 +176,6 @@ for (const isPooled of [false, true]) {
           await cluster.sql(`drop policy slow on ${keys};
             alter table ${keys} disable row level security, no force row level security`)
         })
-        await lookupsFail('')
         await until(async () => (await cluster.postgres.readLog()).includes('due to statement timeout'))
         await Promise.all(nodes.map(expectServing))
       }))

@@ -173,7 +173,7 @@ export class Agent {
       prepare: (events) => this.catalog.prepare(events),
       eventsMax: () => this.catalog.eventsMax(),
       load: async (reason) => {
-        // A load deletes the caches and suspends the copy, which are all that the node has in an outage.
+        // A load deletes the caches and voids the receipt, which the node needs in an outage.
         if (this.#pull.isAway()) await log.head()
         this.#checkForLoss()
         this.cluster.clear()

@@ -18,7 +18,7 @@ describe('LookupFallback', () => {
     const fallback = new LookupFallback({
       cache,
       copy: undefined,
-      applied: () => 5,
+      applied: () => ({ position: 5, digest: '' }),
       clock,
       logger: silentLogger,
     })

@@ -326,15 +326,15 @@ describe('the local copy', () => {
       const first = find('k1')
       await settle()
       goAway()
-      expect(await find('k1')).to.equal(1)
-      await pass(5000)
-      expect(await first).to.equal(1)
+      const second = find('k1')
+      await pass(500)
+      expect([await first, await second]).to.deep.equal([1, 1])
     })
 
-    it('does not stand in for a datastore that refuses the query', async () => {
+    it('answers a lookup that fails with any error', async () => {
       const { find } = await filledNode()
       datastore.answers = () => new Error('permission denied')
-      expect(await find('k1')).to.equal('unknown')
+      expect(await find('k1')).to.equal(1)
     })
 
     it('never finds a key whose deletion is applied but not committed', async () => {
@@ -349,12 +349,16 @@ describe('the local copy', () => {
       expect([await find('k2'), await find('k3')]).to.deep.equal([null, 3])
     })
 
-    it('knows nothing of a history that the node has left', async () => {
+    it('answers from the old history until the node has loaded the new one, and no longer', async () => {
       const { copy, find, follower } = await filledNode()
       goAway()
+      datastore.rewind(0, 'restored')
       datastore.scanFails = new DatastoreMarkedDown()
       await follower.load('other-history').catch(() => undefined)
-      expect([await find('k1'), copy.completeId]).to.deep.equal(['unknown', undefined])
+      expect([await find('k1'), copy.completeId]).to.deep.equal([1, undefined])
+      datastore.scanFails = undefined
+      await follower.load('other-history')
+      expect(await find('k1')).to.equal('unknown')
     })
   })
 
