@@ -1,0 +1,116 @@
+// A node that restarts beside a Postgres that has a damaged table, or has lost rows.
+import { readdir, readFile, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { until } from '../support/log.ts'
+import type { NodeProcess } from '../support/node-process.ts'
+
+const keys = 'gateway_keyauth_credentials'
+
+describe('the former local copy', () => {
+  let cluster: KeyedCluster
+  let node: NodeProcess
+  const statusOf = async (apikey: string) => (await node.call('/shop', { headers: { apikey } })).status
+  const problems = async () => (await node.askGateway('GET', '/cluster/problems')).text
+  const dump = () => join(node.dir, 'dump')
+
+  before(async function () {
+    cluster = await KeyedCluster.start(this)
+    node = await cluster.addNode()
+    await node.launch()
+    await cluster.configure(node)
+    await cluster.settled()
+    await cluster.client('pg_dump', '-F', 'custom', '-f', dump(), 'gateway')
+  })
+  after(() => cluster?.remove())
+
+  async function restart(meanwhile?: () => Promise<unknown>): Promise<void> {
+    await cluster.kill(node)
+    await meanwhile?.()
+    await node.launch()
+  }
+
+  async function exported(): Promise<string> {
+    const { code, stdout } = await cluster.troop(node, 'config', 'export', '--copy')
+    expect(code).to.equal(0)
+    return stdout
+  }
+
+  async function restore(): Promise<void> {
+    await cluster.loseDatabase()
+    await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump())
+  }
+
+  /** Returns the only report, and removes it. */
+  async function takeReport() {
+    const logs = join(node.dir, 'work', 'logs')
+    const names = (await readdir(logs)).filter((name) => name.startsWith('lost-changes-'))
+    expect(names).to.have.length(1)
+    const text = await readFile(join(logs, ...names), 'utf8')
+    await rm(join(logs, ...names))
+    expect(text).to.not.match(/key-\d/)
+    return JSON.parse(text)
+  }
+
+  it('answers for a damaged table after each restart, without the key that was revoked meanwhile', async () => {
+    const file = await cluster.sql(
+      `select current_setting('data_directory') || '/' || pg_relation_filepath('${keys}')`,
+    )
+    await restart(async () => {
+      await cluster.sql(`delete from ${keys} where key = 'key-998'`)
+      await cluster.sql('checkpoint')
+      await rename(file, `${file}.away`)
+    })
+    expectRight(await cluster.visit(node))
+    expect(await statusOf('key-998')).to.equal(401)
+    await until(async () => (await node.askGateway('GET', '/health')).body.copy === 'failed')
+    await restart()
+    expectRight(await cluster.visit(node))
+    expect(await exported())
+      .to.include('key-996')
+      .and.not.include('key-998')
+    await rename(`${file}.away`, file)
+    await cluster.settled()
+    expect(await readdir(join(node.dir, 'work'))).to.not.include('copy-set-aside')
+  })
+
+  it('shows a revocation that a restore has undone, although the node has restarted since', async () => {
+    await restore()
+    await cluster.settled()
+    expect(await statusOf('key-998')).to.equal(200)
+    expect(await problems())
+      .to.include('has lost changes')
+      .and.not.include('incomplete')
+    const { complete, differences } = await takeReport()
+    expect(complete).to.equal(true)
+    const revived = differences.filter(({ entity }: { entity: string }) => entity === keys)
+    expect(revived).to.have.length(1)
+    expect(revived[0]).to.include({ operation: 'delete', new: null })
+  })
+
+  it('is set aside and reported if a table has lost its rows without events', async () => {
+    await restart(() => cluster.sql(withoutEvents(`delete from ${keys}`)))
+    await cluster.settled()
+    expect((await takeReport()).differences).to.have.length(1000)
+    const aside = join(node.dir, 'work', 'copy-set-aside')
+    const newest = join(aside, ...(await readdir(aside)).sort().slice(-1))
+    expect((await cluster.troop(node, 'config', 'export', '--copy-dir', newest)).stdout).to.include('key-996')
+  })
+
+  it('is missed in the report, which then calls itself incomplete', async () => {
+    await restart(() => Promise.all([rm(join(node.dir, 'work', 'copy', 'rows.db')), restore()]))
+    await cluster.settled()
+    expect(await problems()).to.include('this list is incomplete')
+    expect(await takeReport()).to.include({ complete: false, differences: null })
+  })
+})
+
+function withoutEvents(statement: string): string {
+  return `alter table ${keys} disable trigger user; ${statement};
+    do $$ declare name text; begin
+      for name in select tgname from pg_trigger where tgrelid = '${keys}'::regclass and not tgisinternal loop
+        execute format('alter table ${keys} enable always trigger %I', name);
+      end loop;
+    end $$`
+}
