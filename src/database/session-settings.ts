@@ -23,6 +23,10 @@ const unknownSetting = '42704'
 
 const sessionSchemaQuery = 'select current_schema() as name'
 
+/** pg_dump forbids views in its session, and triggers read views. Postgres before 15.8 lacks the setting. */
+const allowViews = `case when current_setting('restrict_nonsystem_relation_kind', true) <> ''
+  then set_config('restrict_nonsystem_relation_kind', null, true) end`
+
 export class SessionSettings {
   readonly #client: pg.Client
   readonly #settings: Settings
@@ -83,7 +87,8 @@ export class SessionSettings {
    */
   query(statement: Statement, guard?: string): Promise<unknown> {
     const needsSettings = this.#isPooled && this.beginsTransaction(statement.text)
-    const preludes = [...(needsSettings ? [this.#setConfig('transaction')] : []), ...(guard ? [guard] : [])]
+    const preludes = needsSettings ? [`${this.#setConfig('transaction')}, ${allowViews}`] : []
+    if (guard) preludes.push(guard)
     if (preludes.length === 0) return this.#client.query(statement)
     return statement.values.length > 0
       ? this.#queryBound(preludes, statement)

@@ -81,6 +81,15 @@ describe('a connection through PgBouncer', () => {
     })
   }
 
+  it('deletes a consumer group in a session where pg_dump has forbidden views', async () => {
+    await open({ default_pool_size: 1 })
+    await test.query(`insert into gateway_consumer_groups (name) values ('gold')`)
+    await pooler.query(`set restrict_nonsystem_relation_kind = 'view, foreign-table'`)
+    const deletion = sql`delete from gateway_consumer_groups`
+    const { value } = await database.transaction((trx) => deletion.execute(trx), { actor: null })
+    expect(value.numAffectedRows).to.equal(1n)
+  })
+
   it("stays with a gateway to which only the pooler's search path leads", async () => {
     await open({ default_pool_size: 1 })
     await test.query('alter schema public rename to moved')
