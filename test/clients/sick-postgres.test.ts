@@ -1,5 +1,4 @@
 // Postgres falls ill in one way after another, under three nodes with complete copies, cold caches and traffic.
-import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
@@ -95,19 +94,6 @@ for (const isPooled of [false, true]) {
       }
     }
 
-    /** Takes the file of a table away, and returns the call that puts it back. */
-    async function damage(table: string): Promise<() => Promise<void>> {
-      const file = join(
-        cluster.postgres.dir,
-        'data',
-        await cluster.sql(`select pg_relation_filepath('${table}')`),
-      )
-      await cluster.postgres.stop()
-      await rename(file, `${file}.lost`)
-      await cluster.postgres.start()
-      return () => rename(`${file}.lost`, file)
-    }
-
     /** The second kill comes while the node fills a new copy. */
     async function restartTwice(node: NodeProcess): Promise<void> {
       for (let round = 0; round < 2; round++) {
@@ -121,7 +107,7 @@ for (const isPooled of [false, true]) {
     it('serves every caller beside a damaged table of keys, also after restarts', () =>
       underTraffic(async () => {
         await using repairs = new AsyncDisposableStack()
-        repairs.defer(await damage(keys))
+        repairs.defer(await cluster.damage(keys))
         await lookupsFail('could not open file')
         const read = await nodes[0].askGateway('GET', '/key-auths/key-7')
         expect([read.status, read.headers.has('x-troop-copy-position')]).to.deep.equal([200, true])
@@ -131,7 +117,7 @@ for (const isPooled of [false, true]) {
     it('serves every caller although a damaged table of services prevents a start and a full reload', () =>
       underTraffic(async () => {
         await using repairs = new AsyncDisposableStack()
-        repairs.defer(await damage('gateway_services'))
+        repairs.defer(await cluster.damage('gateway_services'))
         await cluster.kill(nodes[0])
         await nodes[0].launch()
         await expectRightCallers(nodes[0])

@@ -1,4 +1,5 @@
 // Postgres answers, but takes no registration or has lost everything. Nodes start from their copies, and say why.
+import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -61,6 +62,25 @@ describe('nodes on a Postgres that cannot be used', () => {
       says: 'Postgres takes no changes',
     },
   }
+
+  it('starts from its copy if Postgres can count the services, but has lost their long values', async () => {
+    const tags = Array.from({ length: 400 }, () => randomUUID())
+    expect((await node.askGateway('PATCH', '/services/shop', { tags })).status).to.equal(200)
+    await cluster.settled()
+    await cluster.kill(node)
+    const longValues = await cluster.sql(
+      `select reltoastrelid::regclass from pg_class where relname = 'gateway_services'`,
+    )
+    const repair = await cluster.damage(longValues)
+    try {
+      await node.launch()
+      expect(node.output).to.include('serves from its local copy').and.include('could not open file')
+      expectRight(await cluster.visit(node))
+    } finally {
+      await repair()
+    }
+    await cluster.settled()
+  })
 
   for (const [name, { begin, end, says }] of Object.entries(faults)) {
     it(`starts from its copy and serves every caller while Postgres ${name}`, async () => {

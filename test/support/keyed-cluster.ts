@@ -1,5 +1,6 @@
 // Three nodes on Debian's Postgres, with a guarded route and callers that no node has looked up yet.
 import { execFile } from 'node:child_process'
+import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -134,6 +135,15 @@ export class KeyedCluster {
   async changePassword(password: string): Promise<void> {
     await this.postgres.query(`alter role gateway password '${password}'`)
     await this.#pooler?.changePassword(password)
+  }
+
+  /** Takes the file of a table away, and returns the call that puts it back. */
+  async damage(table: string): Promise<() => Promise<void>> {
+    const file = join(this.postgres.dir, 'data', await this.sql(`select pg_relation_filepath('${table}')`))
+    await this.postgres.stop()
+    await rename(file, `${file}.lost`)
+    await this.postgres.start()
+    return () => rename(`${file}.lost`, file)
   }
 
   async loseDatabase(): Promise<void> {

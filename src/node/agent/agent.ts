@@ -203,7 +203,8 @@ export class Agent {
     this.#startup = new Startup({
       cluster: this.cluster,
       registry,
-      requireLoadable: () => store.count(...projected),
+      // A count would miss damage: it reads no long values, and may read only an index.
+      requireLoadable: () => store.scan(projected, () => {}),
       lostChanges: this.lostChanges,
       follower: this.#follower,
       pull: this.#pull,
