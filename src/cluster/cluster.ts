@@ -260,6 +260,11 @@ export class Cluster {
     return Math.max(this.#head, this.#options.applier.applied().position, ...positions)
   }
 
+  /** The cluster's id. Undefined before the start; it stays after the node has left. */
+  get id(): string | undefined {
+    return this.#keys.credentials?.id
+  }
+
   /** Undefined before the registration. */
   get savedLife(): SavedLife | undefined {
     const { credentials } = this.#keys

@@ -315,10 +315,11 @@ export class Agent {
   }
 
   async #heldCluster(): Promise<string | undefined> {
-    const life = this.cluster.savedLife
+    const { id } = this.cluster
     // A start from the copy reads the log before it has resumed its life.
-    if (this.position === null || !life) return clusterOf(await this.#resumption?.receipts.former())
-    return this.catalog.isEmpty ? undefined : life.credentials.id
+    if (this.position === null || id === undefined)
+      return clusterOf(await this.#resumption?.receipts.former())
+    return this.catalog.isEmpty ? undefined : id
   }
 
   /** Must run before a full reload clears the recent transactions. */

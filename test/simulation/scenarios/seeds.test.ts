@@ -28,6 +28,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('follows no empty cluster while it finishes its requests after a stop (1255)', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 1255 }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
