@@ -1,8 +1,8 @@
 // A node that restarts beside a Postgres that has a damaged table, or has lost rows.
-import { readdir, readFile, rename, rm } from 'node:fs/promises'
+import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { expectRight, KeyedCluster, takeReport } from '../support/keyed-cluster.ts'
 import { until } from '../support/log.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 
@@ -43,16 +43,6 @@ describe('the former local copy', () => {
   }
 
   /** Returns the only report, and removes it. */
-  async function takeReport() {
-    const logs = join(node.dir, 'work', 'logs')
-    const names = (await readdir(logs)).filter((name) => name.startsWith('lost-changes-'))
-    expect(names).to.have.length(1)
-    const text = await readFile(join(logs, ...names), 'utf8')
-    await rm(join(logs, ...names))
-    expect(text).to.not.match(/key-\d/)
-    return JSON.parse(text)
-  }
-
   it('answers for a damaged table after each restart, without the key that was revoked meanwhile', async () => {
     const file = await cluster.sql(
       `select current_setting('data_directory') || '/' || pg_relation_filepath('${keys}')`,
@@ -82,7 +72,7 @@ describe('the former local copy', () => {
     expect(await problems())
       .to.include('has lost changes')
       .and.not.include('incomplete')
-    const { complete, differences } = await takeReport()
+    const { complete, differences } = await takeReport(node)
     expect(complete).to.equal(true)
     const revived = differences.filter(({ entity }: { entity: string }) => entity === keys)
     expect(revived).to.have.length(1)
@@ -92,7 +82,7 @@ describe('the former local copy', () => {
   it('is set aside and reported if a table has lost its rows without events', async () => {
     await restart(() => cluster.sql(withoutEvents(`delete from ${keys}`)))
     await cluster.settled()
-    expect((await takeReport()).differences).to.have.length(1000)
+    expect((await takeReport(node)).differences).to.have.length(1000)
     const aside = join(node.dir, 'work', 'copy-set-aside')
     const newest = join(aside, ...(await readdir(aside)).sort().slice(-1))
     expect((await cluster.troop(node, 'config', 'export', '--copy-dir', newest)).stdout).to.include('key-996')
@@ -102,7 +92,7 @@ describe('the former local copy', () => {
     await restart(() => Promise.all([rm(join(node.dir, 'work', 'copy', 'rows.db')), restore()]))
     await cluster.settled()
     expect(await problems()).to.include('this list is incomplete')
-    expect(await takeReport()).to.include({ complete: false, differences: null })
+    expect(await takeReport(node)).to.include({ complete: false, differences: null })
   })
 })
 

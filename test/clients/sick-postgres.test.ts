@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
+import { expectRight, KeyedCluster, takeReport } from '../support/keyed-cluster.ts'
 import { until } from '../support/log.ts'
 import type { NodeProcess } from '../support/node-process.ts'
 
@@ -200,8 +200,12 @@ for (const isPooled of [false, true]) {
         })
         await Promise.all(writers)
         await cluster.settled()
-        for (const node of nodes)
+        for (const node of nodes) {
           expect([await statusOf(node, 'dumped'), await statusOf(node, 'later')]).to.deep.equal([200, 401])
+          const differences: { entity: string; operation: string }[] = (await takeReport(node)).differences
+          const ofKeys = differences.filter(({ entity }) => entity === keys)
+          expect(ofKeys.map(({ operation }) => operation)).to.have.members(['create', 'delete'])
+        }
       }))
   })
 }

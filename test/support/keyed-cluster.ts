@@ -1,6 +1,6 @@
 // Three nodes on Debian's Postgres, with a guarded route and callers that no node has looked up yet.
 import { execFile } from 'node:child_process'
-import { rename } from 'node:fs/promises'
+import { readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -220,6 +220,17 @@ export class KeyedCluster {
     await Promise.all(this.nodes.map((node) => node.remove()))
     await Promise.all([this.#upstream.stop(), this.#pooler?.stop(), this.postgres.remove()])
   }
+}
+
+/** Returns the node's one report of lost changes, and removes it. */
+export async function takeReport(node: NodeProcess) {
+  const logs = join(node.dir, 'work', 'logs')
+  const names = (await readdir(logs)).filter((name) => name.startsWith('lost-changes-'))
+  expect(names).to.have.length(1)
+  const text = await readFile(join(logs, ...names), 'utf8')
+  await rm(join(logs, ...names))
+  expect(text).to.not.match(/key-\d/)
+  return JSON.parse(text)
 }
 
 /** Every caller got the status that the configuration demands. */

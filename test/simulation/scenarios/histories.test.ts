@@ -59,6 +59,9 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       const unheard = network.cut('10.0.0.200', '10.0.0.3')
       change(node(1), 1000)
       scheduler.runUntil(() => node(1).applied.position > before, 500, 1)
+      // The push leaves once the commit is answered, and must arrive before any node learns of the loss.
+      run(60)
+      const unaware = ['10.0.0.1', '10.0.0.2'].map((host) => network.cut('10.0.0.200', host))
       datastore.loseTail(before)
       oracle.forgetWrites()
       changePast(1)
@@ -68,7 +71,9 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       run(50)
       held()
       scheduler.runUntil(() => node(3).applied.position > before, 500, 1)
+      expect(node(3).applied.position).to.equal(before + 1)
       unheard()
+      for (const mend of unaware) mend()
       run(2000)
       expect(node(3).applied).to.deep.equal({
         position: datastore.head.position,

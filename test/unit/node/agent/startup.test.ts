@@ -39,6 +39,7 @@ describe('Startup', () => {
     'no free connection': new NoFreeConnection('no datastore connection was free in time'),
     'a statement timeout': refused('57014'),
     'a transaction that was idle for too long': refused('25P03'),
+    'an error that the code does not know': refused('Z0001'),
     'a server without memory': refused('53200'),
     'a migration that has lost its connection': migration(new DatastoreAway(new Error('reset'))),
   })) {
@@ -49,7 +50,11 @@ describe('Startup', () => {
   }
 
   it('gives up after an error that would come again', async () => {
-    for (const error of [refused('42601'), migration(refused('23505')), migration(refused('57014'))])
+    for (const error of [
+      new TypeError('a mistake of the node'),
+      migration(refused('23505')),
+      migration(refused('57014')),
+    ])
       expect(await start('prepare', error).catch((thrown) => thrown)).to.equal(error)
   })
 })
