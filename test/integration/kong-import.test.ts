@@ -241,6 +241,8 @@ describe("the import of Kong's tables @slow", () => {
     await kong.query(`delete from plugins where name = 'own'`)
     expect(await Promise.all([start(), start()])).to.deep.equal(['2 silent', '2 silent'])
 
+    await kong.query('drop table plugins cascade')
+    expect(await start(), 'Kong is dropped in part').to.match(/^2 Kong's tables have changed/)
     await kong.query('truncate workspaces, ca_certificates cascade')
     expect(await start(), 'Kong is emptied').to.equal('2 silent')
   })

@@ -26,6 +26,11 @@ export function digestQuery(tables: readonly string[], schema?: string): RawBuil
   return sql`select concat_ws(' ', variadic array[${sql.join(parts)}]::text[]) as digest`
 }
 
+/** Returns the tables that had rows when the digest was made. */
+export function tablesOfDigest(digest: string): string[] {
+  return digest.split(/:\d+:-?\d+ ?/).filter(Boolean)
+}
+
 /** The tables of the gateway's entities, in the order that references need. */
 export function ownTables(plugins: readonly Plugin[]): string[] {
   return entitiesOf(plugins).flatMap(({ name, logged = true }) => (logged ? name : []))

@@ -6,7 +6,7 @@ import { tableOf } from '../../model/stored.ts'
 import type { Plugin } from '../../plugin-api/plugin.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { pluginTypes } from '../host/plugins.ts'
-import { digestQuery, emptyDigest, type ImportRecord, recordQuery } from './import-record.ts'
+import { digestQuery, emptyDigest, type ImportRecord, recordQuery, tablesOfDigest } from './import-record.ts'
 import { type KongSnapshot, type KongSource, withKongSnapshot } from './kong-snapshot.ts'
 import { planTables, type TablePlan } from './table-plan.ts'
 
@@ -16,6 +16,8 @@ export interface Comparison {
   readonly record: ImportRecord
   /** False also if Kong's tables have been emptied, since they then have nothing to import. */
   readonly hasChanged: boolean
+  /** True if an imported table was dropped. An import of the rest could leave routes without their plugins. */
+  readonly lacksTables: boolean
 }
 
 interface Reading {
@@ -34,13 +36,20 @@ export function compareWithKong(source: KongSource, reading: Reading, only?: str
     const [{ ofTroop }] = (await snapshot.query(sql.raw(schemasQuery))) as [Schemas]
     const gateways = only === undefined ? ofTroop : [only]
     if (gateways.length === 0) return []
-    const plan = planTables(model.entities.values(), await snapshot.tables())
+    const tables = await snapshot.tables()
+    const isDropped = (name: string) => !tables.some((table) => table.name === name)
+    const plan = planTables(model.entities.values(), tables)
     const digest = await kongDigest(snapshot, plan)
     const comparisons: Comparison[] = []
     for (const gateway of gateways) {
       const record = await findRecord(snapshot, gateway, plan, digest)
       if (record?.schema !== snapshot.schema) continue
-      comparisons.push({ gateway, record, hasChanged: digest !== emptyDigest && digest !== record.kong })
+      comparisons.push({
+        gateway,
+        record,
+        hasChanged: digest !== emptyDigest && digest !== record.kong,
+        lacksTables: tablesOfDigest(record.kong ?? emptyDigest).some(isDropped),
+      })
     }
     return comparisons
   })

@@ -17,6 +17,8 @@ export interface Difference {
   readonly warning: string
   /** The record of the import, if Kong's tables have changed since. */
   readonly outdated?: ImportRecord
+  /** True if the record and Kong's tables are complete enough for a start to repeat the import. */
+  readonly isRepeatable?: boolean
 }
 
 const remedy = 'to bring the configuration over, run "troop config import-kong"'
@@ -47,7 +49,7 @@ export async function importIfDue(
   if (importsByItself(config)) await waitForOtherCluster(database.primary, options.services.clock)
   if ((await isImportDue(database, config)) && (await takeOver())) return undefined
   let difference = await findDifference(database, options)
-  if (difference?.outdated?.own != null && importsByItself(config) && (await isAlone(database))) {
+  if (difference?.isRepeatable && importsByItself(config) && (await isAlone(database))) {
     if (await takeOver(difference.outdated)) return undefined
     // A node that starts at the same time may have imported the changes.
     difference = await findDifference(database, options)
@@ -92,6 +94,7 @@ export async function findDifference(
     return {
       warning: `Kong's tables have changed since the import, so a key that Kong has revoked may work here; ${waysToSettle}`,
       outdated: found.record,
+      isRepeatable: found.record.own !== null && !found.lacksTables,
     }
   } catch (error) {
     // A gateway must start without Kong's tables, also if the server has no connection left to read them.
