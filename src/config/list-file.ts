@@ -10,7 +10,7 @@ export interface ListLine {
 /** Returns the lines that have more than a comment. A `#` within a word begins no comment. */
 export function parseListFile(bytes: Buffer): ListLine[] {
   // Tokens and keys are ASCII, so a comment in a legacy encoding must not spoil the file.
-  const content = decodeText(bytes) ?? bytes.toString('latin1')
+  const content = decodeText(bytes) ?? bytes.toString('utf8')
   return content
     .split(/\r\n|\r|\n/)
     .map((line, index) => ({ number: index + 1, text: line.replace(/(^|\s)#.*/s, '').trim() }))

@@ -16,6 +16,7 @@ const savedForms: Record<string, (text: string) => string | Buffer> = {
   'UTF-16 LE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
   'UTF-16 BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
   'Latin-1': (text) => Buffer.from(text, 'latin1'),
+  'Latin-1 after the byte order mark of UTF-8': (text) => Buffer.from(`\xef\xbb\xbf${text}`, 'latin1'),
 }
 
 describe('secrets in the settings', () => {
