@@ -67,6 +67,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
       expect(`${status} ${text}`).to.match(/^503 .*another cluster.*troop migrations up.*nothing was changed/)
     for (const path of ['/health', '/routes'])
       expect((await added.askGateway('GET', path)).status).to.equal(200)
+    expect((await cluster.troop(added, 'cluster', 'rotate-key')).code).to.equal(1)
     expect(added.output).to.include('Warning: not ready')
     expectRight(await cluster.visit(old))
 

@@ -9,6 +9,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { expect } from 'chai'
+import pg from 'pg'
 import { WebSocket, WebSocketServer } from 'ws'
 import type { JsonObject } from '../../src/base/json.ts'
 import { CommandLine } from '../support/command-line.ts'
@@ -298,8 +299,63 @@ describe('taking a right away @slow', () => {
       expect(await statusesFor(secretOf('lucia'), one)).to.deep.equal([401, 401])
       expect(await statusesFor(secretOf('lucia'), two)).to.deep.equal([200, 200])
     })
+
+    it('does not bring back a token that is removed during a reload', async () => {
+      const [plugin, release] = [join(line.dir, 'slow.mjs'), join(line.dir, 'release')]
+      await writeFile(plugin, pluginWaitingFor(release))
+      await save('write', lineOf('leaver'))
+      await two.configure({ custom_plugins: [plugin] })
+      const reloaded = reload(two)
+      await two.logged(/the plugin waits/)
+      await save('write', lineOf('stayer'))
+      await writeFile(release, '')
+      await reloaded
+      expect(await statusesFor(secretOf('leaver'))).to.deep.equal([401, 401])
+      expect(await statusesFor(secretOf('stayer'))).to.deep.equal([200, 200])
+    })
+
+    it('refuses a token that is removed while the node drains', async () => {
+      await save('write', lineOf('leaver'))
+      await two.configure({ proxy: { drain_delay: '5m' } })
+      await reload(two)
+      two.signal('SIGQUIT')
+      await two.logged(/"msg":"stopping"/)
+      await save('write', lineOf('stayer'))
+      expect(await statusesFor(secretOf('leaver'))).to.deep.equal([401, 401])
+    })
+
+    it('never admits a token that is removed while the node starts', async () => {
+      two.signal('SIGKILL')
+      await two.ended()
+      await writeFile(join(line.dir, 'write'), lineOf('leaver'))
+      const holder = new pg.Client(group.database)
+      await holder.connect()
+      await holder.query('begin; lock table nodes in exclusive mode')
+      const launched = two.launch()
+      try {
+        await two.logged(/database\.+/)
+        await save('write', lineOf('stayer'))
+      } finally {
+        await holder.end()
+      }
+      expect(two.output).to.not.include('"msg":"started"')
+      await launched
+      expect(await statusesFor(secretOf('leaver'))).to.deep.equal([401, 401])
+    })
   })
 })
+
+/** The source of a plugin that does not finish loading until the file at `path` exists. */
+function pluginWaitingFor(path: string): string {
+  return `
+    import { existsSync } from 'node:fs'
+    import { setTimeout } from 'node:timers/promises'
+    console.log('the plugin waits')
+    while (!existsSync(${JSON.stringify(path)})) await setTimeout(10)
+    export default {
+      name: 'slow', priority: 1, perConsumer: false, config: {}, entities: [], migrations: {}, open: () => ({}),
+    }`
+}
 
 /** Returns each body and each message of a WebSocket as it arrives. */
 async function startEchoService(): Promise<Server> {

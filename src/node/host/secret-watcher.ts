@@ -20,7 +20,7 @@ export class SecretWatcher {
   readonly #stopping = new AbortController()
   #logged: readonly ConfigIssue[] = []
 
-  /** @param onRotated  called with the new secrets, until `config` returns them */
+  /** @param onRotated  called with the new secrets, which `config` must return from then on */
   constructor(
     config: () => Config,
     onRotated: (config: Config) => void,
@@ -63,7 +63,7 @@ export class SecretWatcher {
     this.#logged = [...faults, ...warnings]
     if (rotated.length === 0) return
     this.#onRotated(after)
-    if (this.#config() === after) this.#logger.info('secrets read again', { settings: rotated })
+    this.#logger.info('secrets read again', { settings: rotated })
   }
 
   #logNew(message: string, issues: readonly ConfigIssue[]): void {

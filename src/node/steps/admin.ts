@@ -12,18 +12,22 @@ export interface WholeNode extends WithMetrics {
 }
 
 export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
-  const { options, life, listeners, agent, workers } = earlier
+  const { options, setup, life, later, listeners, agent, workers } = earlier
   const cacheView = new CacheView(agent.catalog, () => workers.count('routed'))
   const metrics = life.resources.use('metrics', createMetrics(earlier))
   metrics.start()
   const node = { ...earlier, cacheView, metrics, admins: new AdminApis() }
   node.statusListener.serve(adminOptionsOf(node))
   await node.waitingRoom.stop()
+  const { config } = setup
   await node.admins.start(adminOptionsOf(node), {
     resources: life.resources,
     onListening: listeners.add,
     report: options.report,
   })
+  later.reloadAdmins = () => node.admins.reload(adminOptionsOf(node))
+  // A token file may have changed while the ports opened.
+  if (setup.config !== config) later.reloadAdmins()
   return node
 }
 

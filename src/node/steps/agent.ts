@@ -79,6 +79,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     bringsConfiguration: () => bringsConfiguration(config),
     services,
   })
+  later.cluster = agent.cluster
   const ackTimeoutMs = () => setup.config['cluster.ack_timeout']
   const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock, ackTimeoutMs))
   const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }

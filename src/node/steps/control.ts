@@ -63,6 +63,7 @@ function methodsOf(node: Controlled): ControlMethods {
     forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
     rotateKey: async () => {
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
+      await later.expected?.requireWritable()
       return agent.cluster.rotateKey()
     },
   }

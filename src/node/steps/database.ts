@@ -40,10 +40,12 @@ export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
   // Between datacenters, a new connection costs a request too many round trips.
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
-  // A node that starts may wait for the password. The watcher offers the other secrets again until the node is ready.
+  // A removed secret must also end on a node that starts or drains, which can take minutes.
   const takeSecrets = (config: Config) => {
+    setup.config = config
     database.changePasswords(passwordsOf(config))
-    if (life.state === 'serving') later.reloader?.takeSecrets(config)
+    later.cluster?.onKeysChanged()
+    later.reloadAdmins?.()
   }
   life.resources.use('secret files', new SecretWatcher(() => setup.config, takeSecrets, services)).start()
   return { ...node, setup, datastore, database }

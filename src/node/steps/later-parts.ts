@@ -1,3 +1,4 @@
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { Config } from '../../config/config.ts'
 import type { Reloaded } from '../../control/control.ts'
 import type { PluginHosts } from '../admin/plugin-hosts.ts'
@@ -5,6 +6,7 @@ import type { PluginJobs } from '../admin/plugin-jobs.ts'
 import type { WaitingRoom } from '../admin/waiting-room.ts'
 import type { FileApplier } from '../declarative/file-applier.ts'
 import type { NodeActivity } from '../metrics/node-activity.ts'
+import type { ExpectedConfiguration } from '../problems/expected-configuration.ts'
 import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 
@@ -13,14 +15,18 @@ import type { WorkerPool } from '../workers/worker-pool.ts'
  * signal, a probe or another node can come at any moment of the start.
  */
 export interface LaterParts {
+  cluster?: Cluster
   workers?: WorkerPool
   pluginHosts?: PluginHosts
   waitingRoom?: WaitingRoom
   /** Stays undefined without files to apply. */
   files?: FileApplier
+  expected?: ExpectedConfiguration
   problems?: ProblemMonitor
   activity?: NodeActivity
   jobs?: PluginJobs
+  /** Gives the Admin APIs the present settings. */
+  reloadAdmins?: () => void
   reloader?: Reloading
 }
 
@@ -29,6 +35,4 @@ export interface Reloading {
   readonly config: Config
   /** Changes nothing if the configuration is invalid. */
   reload(): Promise<Reloaded>
-  /** Takes settings that differ from the present ones only in their secrets. */
-  takeSecrets(config: Config): void
 }

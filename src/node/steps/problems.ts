@@ -21,6 +21,7 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
   const { setup, later, agent } = node
   const { clock, logger } = node.services
   const expected = await watchExpectations(node)
+  later.expected = expected
   const problems = new ProblemMonitor({
     catalog: agent.catalog,
     log: agent.events,

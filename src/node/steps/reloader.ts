@@ -1,6 +1,12 @@
 // Reads the settings, certificates and plugins again, and hands them to the parts of a node that serves.
 import { isDeepStrictEqual } from 'node:util'
-import { type Config, changedSettings, loadConfig, reloadedConfig } from '../../config/config.ts'
+import {
+  type Config,
+  changedSettings,
+  loadConfig,
+  reloadedConfig,
+  rotatedConfig,
+} from '../../config/config.ts'
 import type { SettingName } from '../../config/settings.ts'
 import { templateSettings } from '../../config/template-files.ts'
 import type { Reloaded } from '../../control/control.ts'
@@ -33,14 +39,9 @@ export class Reloader implements Reloading {
     return reloaded
   }
 
-  takeSecrets(config: Config): void {
-    this.#node.setup.config = config
-    this.#node.agent.cluster.onKeysChanged()
-    this.#node.admins.reload(adminOptionsOf(this.#node))
-  }
-
   async #reloadNow(): Promise<Reloaded> {
     const { options, setup, workers, services } = this.#node
+    const before = setup.config
     const { config: written } = await loadConfig({
       path: options.configPath,
       env: options.env ?? process.env,
@@ -48,7 +49,9 @@ export class Reloader implements Reloading {
     const next = await this.#read(reloadedConfig(setup.config, written))
     if (!isDeepStrictEqual(next.plugins, setup.plugins)) await this.#prepareFor(next.plugins)
     await workers.reload(next.proxy)
-    const changed = { ...changedSettings(setup.config, written), plugins: changedPlugins(setup, next) }
+    // A secret that was removed from its file during the reload must not come back.
+    if (setup.config !== before) next.config = (await rotatedConfig(next.config)).config
+    const changed = { ...changedSettings(before, written), plugins: changedPlugins(setup, next) }
     changed.applied.push(...changedFiles(setup, next).filter((name) => !changed.applied.includes(name)))
     logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
     Object.assign(setup, next)
