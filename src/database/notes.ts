@@ -47,7 +47,7 @@ export async function forgetOtherCluster(db: AnyDatabase): Promise<void> {
   await sql`delete from datastore_notes where name = 'other-cluster' and ${hasRoutes}`.execute(db)
 }
 
-/** Returns none once a person has agreed to an empty datastore. */
+/** Returns no notes once a person has agreed to an empty datastore. */
 export async function readExpectations(db: AnyDatabase): Promise<Expectation[]> {
   const notes = sql<{ name: string }>`select name from datastore_notes where not ${isAgreed}`
   const { rows } = await notes.execute(db)

@@ -1,4 +1,4 @@
-// Finds whom `troop undo --by` means. A part of a name suits a search, but `ci` must not undo `lucia`.
+// Finds the authors for `troop undo --by`. A part of a name suits a search, but `ci` must not undo `lucia`.
 import type { ChangeLog } from './change-log.ts'
 import { listActors } from './change-search.ts'
 

@@ -1,4 +1,4 @@
-// Compares the former copy with its complete successor, to find what Postgres has lost. Both are read page by page.
+// Compares the former copy with its complete successor, page by page, to find the rows that Postgres has lost.
 //
 // If the log has the former copy's stamp, a loss is a row that the successor lacks and that no event has deleted. If the
 // log has another history, a loss is any difference between the former copy and the rows that the node has loaded.

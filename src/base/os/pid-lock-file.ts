@@ -60,7 +60,7 @@ export class PidLockFile {
 
 /**
  * The pid of the lock's owner; undefined if it is free.
- * @param isHeld  what the caller knows otherwise; it decides about a process whose descriptors are hidden
+ * @param isHeld  the result of another lock; it decides about a process whose descriptors are hidden
  */
 export async function lockHolderPid(path: string, isHeld?: boolean): Promise<number | undefined> {
   return (await look(path, isHeld))?.claimant

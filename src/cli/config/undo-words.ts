@@ -63,7 +63,7 @@ function parseChange(change: string, name: string | undefined): Partial<UndoRequ
   return { position: Math.min(position, until), until: Math.max(position, until) }
 }
 
-/** Says whom `--by` has matched, unless that is the name as it was typed. */
+/** Names the authors that `--by` has matched, unless that is the name as it was typed. */
 export function matchedLines({ undoes }: UndoReport, by: string | undefined): string[] {
   const authors = [...new Set(undoes.map(({ actor }) => actor ?? 'someone'))]
   if (by === undefined || authors.every((author) => author === by)) return []

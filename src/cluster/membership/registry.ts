@@ -94,7 +94,7 @@ export interface Registry {
    * Any node that can read the datastore may join.
    */
   credentials(offered: string): Promise<Credentials>
-  /** Stores `secret` if the stored one is still `former`. Returns what is stored afterwards. */
+  /** Stores `secret` if the stored one is still `former`. Returns the credentials afterwards. */
   replaceSecret(former: string, secret: string): Promise<Credentials>
   /**
    * Identifies the running database server and its database. Differs between a server and a copy of its files, and
