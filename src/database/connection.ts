@@ -58,14 +58,13 @@ export class Connection implements PostgresPoolClient {
   query<R>(cursor: PostgresCursor<R>): PostgresCursor<R>
   query(sql: unknown, parameters: readonly unknown[] = []): unknown {
     if (typeof sql !== 'string') throw new TypeError('cursors are not used here')
-    if (!this.#client.settings.beginsTransaction(sql)) return this.#query(sql, parameters)
-    if (!this.passGate) return this.#begin(sql, parameters)
+    if (!this.passGate || !this.#client.settings.beginsTransaction(sql))
+      return this.queryUngated(sql, parameters)
     return this.passGate(sql, (guard) => this.#begin(sql, parameters, guard))
   }
 
-  /** For a single statement outside of a transaction. */
   readonly queryUngated = (sql: string, parameters: readonly unknown[] = []): Promise<unknown> =>
-    this.#begin(sql, parameters)
+    this.#client.settings.beginsTransaction(sql) ? this.#begin(sql, parameters) : this.#query(sql, parameters)
 
   /** Does nothing after a failure, since closing the connection rolls back too. */
   async rollback(): Promise<void> {
