@@ -482,8 +482,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a start from the copy holds no cluster until it has resumed its life',
     'src/node/agent/agent.ts',
-    'if (this.position === null || !life) return',
-    'if (this.position !== null && !life) return undefined\n    if (this.position === null) return',
+    'if (this.position === null || id === undefined)',
+    'if (this.position !== null && id === undefined) return undefined\n    if (this.position === null)',
   ),
   one(
     'the copy of a lost cluster is deleted instead of set aside',

@@ -10,6 +10,9 @@ import { NodeGroup } from '../support/node-group.ts'
 import { type Answer, type NodeProcess, patientPostgres } from '../support/node-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 
+/** Only the message of a commit begins with the guard. pg_stat_activity cuts off the statements after it. */
+const isCommit = `query like 'with unused as %'`
+
 describe('a configuration file', () => {
   let group: NodeGroup
   /** Reaches the datastore by `wire`. */
@@ -60,7 +63,7 @@ describe('a configuration file', () => {
   const commitWaits = () =>
     until(async () => {
       const waiting = await group.database.query(
-        `select from pg_stat_activity where datname = current_database() and query like '%set constraints all%'
+        `select from pg_stat_activity where datname = current_database() and ${isCommit}
            and wait_event = 'advisory'`,
       )
       return waiting.length > 0
@@ -68,7 +71,7 @@ describe('a configuration file', () => {
   const noApplyRuns = () =>
     until(async () => {
       const running = await group.database.query(
-        `select from pg_stat_activity where datname = current_database() and query like '%set constraints all%'
+        `select from pg_stat_activity where datname = current_database() and ${isCommit}
            and state = 'active' and pid <> pg_backend_pid()`,
       )
       return running.length === 0

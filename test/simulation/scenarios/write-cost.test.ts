@@ -2,18 +2,21 @@ import { expect } from 'chai'
 import { type Scenario, scenario } from './scenario.ts'
 
 describe('reads of the log in a simulated cluster @slow', () => {
-  /** Returns how often each node reads the log within 50 ms after `act`. */
-  function readsAfter({ world, run }: Scenario, act: () => void): number[] {
+  /** Returns how often each node reads the log within `forMs` after `act`. */
+  function readsAfter({ world, run }: Scenario, forMs: number, act: () => void): number[] {
     const reads = () => world.nodes.map(({ agent }) => agent.followed.pulls)
     const before = reads()
     act()
-    run(50)
+    run(forMs)
     return reads().map((count, i) => count - (before[i] as number))
   }
 
   it('are one for each write on the writer, and rare on the other nodes', () =>
     scenario(3, (parts) => {
-      const writes = Array.from({ length: 20 }, () => readsAfter(parts, () => parts.change(parts.node(1))))
+      // Each statement of a write can take 40 ms.
+      const writes = Array.from({ length: 20 }, () =>
+        readsAfter(parts, 200, () => parts.change(parts.node(1))),
+      )
       expect(writes.map(([writer]) => writer)).to.deep.equal(Array(20).fill(1))
       // Latencies are drawn at random, so a notification sometimes overtakes the announcement.
       const others = writes.flatMap((reads) => reads.slice(1))
@@ -22,6 +25,6 @@ describe('reads of the log in a simulated cluster @slow', () => {
 
   it('follow at once on all nodes if no node made the change', () =>
     scenario(3, (parts) => {
-      expect(readsAfter(parts, () => parts.changePast(1))).to.deep.equal([1, 1, 1])
+      expect(readsAfter(parts, 50, () => parts.changePast(1))).to.deep.equal([1, 1, 1])
     }))
 })
