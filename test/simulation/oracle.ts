@@ -16,7 +16,7 @@ import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
 import { keysOfGatewayRow } from './routes.ts'
 import type { Tables } from './tables.ts'
-import { hasTarget, hasUpstream } from './targets.ts'
+import { hasTarget, upstreamIdOf } from './targets.ts'
 import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
 import type { World } from './world.ts'
 
@@ -305,7 +305,7 @@ export class Oracle {
     marks.note('request: to a target')
     const applied = this.#recordOf(node).states.at(-1)
     const what = `${node.label} sends a request to ${target}`
-    if (applied && !hasUpstream(applied.tables) && this.#lingers(node, target)) return
+    if (applied && this.#lingers(node, applied, target)) return
     if (!applied || !hasTarget(applied.tables, target))
       return this.fail('targets', `${what}, which is none at ${applied?.position}`)
     const complete = this.#complete
@@ -316,9 +316,10 @@ export class Oracle {
   }
 
   /** A removed upstream serves the requests that were matched before it for a moment. Only a lost history removes it here. */
-  #lingers(node: SimulatedNode, target: string): boolean {
+  #lingers(node: SimulatedNode, applied: State, target: string): boolean {
     const { lastJump } = this.#recordOf(node)
     if (!lastJump?.from || !hasTarget(lastJump.from.tables, target)) return false
+    if (upstreamIdOf(applied.tables) === upstreamIdOf(lastJump.from.tables)) return false
     return (
       this.#world.scheduler.now < Math.max(lastJump.atMs, node.process.resumedAtMs) + lingerMs + clockSlackMs
     )
