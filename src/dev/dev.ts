@@ -6,7 +6,6 @@ import { systemClock } from '../base/clock.ts'
 import { codeOf, describeError } from '../base/errors.ts'
 import { homeDir } from '../base/os/home.ts'
 import { lockHolderPid, PidLockFile } from '../base/os/pid-lock-file.ts'
-import { canBind, tryPort } from '../base/os/port.ts'
 import { systemRandom } from '../base/random.ts'
 import { loadConfig } from '../config/config.ts'
 import { NodeClient } from '../node/host/node-client.ts'
@@ -17,6 +16,7 @@ import { LocalNode, stopNode } from './local-node.ts'
 import { type NodeView, Overview } from './overview.ts'
 import { type PluginCode, PluginWatch } from './plugin-watch.ts'
 import { shellPath } from './shell.ts'
+import { isPortFree, sparePorts } from './spare-ports.ts'
 
 export interface DevOptions {
   readonly nodes: number
@@ -73,6 +73,7 @@ class Dev {
   readonly #dir: string
   readonly #stopping = new AbortController()
   readonly #nodes: LocalNode[] = []
+  readonly #sparePorts = sparePorts(systemRandom)
   /** Nodes that served and whose process has ended. */
   readonly #ended = new Set<LocalNode>()
   /** Examples and notes, in the order in which the key `m` shows them. */
@@ -295,10 +296,11 @@ class Dev {
   /** Returns the usual ports, with free ones in place of those in use. */
   async #chooseListeners(number: number): Promise<Record<string, string>> {
     const { env, screen } = this.#options
-    const chosen: Record<string, string> = { TROOP_PROXY_LISTEN_SSL: `127.0.0.1:${await freePort(0)}` }
+    const sparePort = async () => (await this.#sparePorts.next()).value
+    const chosen: Record<string, string> = { TROOP_PROXY_LISTEN_SSL: `127.0.0.1:${await sparePort()}` }
     for (const [variable, usual] of Object.entries(listeners)) {
       const port = usual + 10 * (number - 1)
-      const free = env[variable] === undefined ? await freePort(port) : await freePort(0)
+      const free = env[variable] === undefined && (await isPortFree(port)) ? port : await sparePort()
       if (free !== port && env[variable] === undefined) screen.print(`  port ${port} is taken: using ${free}`)
       chosen[variable] = `127.0.0.1:${free}`
     }
@@ -306,14 +308,8 @@ class Dev {
   }
 }
 
-/** Returns `wanted` if it is free, else any free port. */
-function freePort(wanted: number): Promise<number> {
-  const options = { host: '127.0.0.1', exclusive: true }
-  return tryPort({ ...options, port: wanted }).catch(() => tryPort({ ...options, port: 0 }))
-}
-
 async function areFree(addresses: readonly string[]): Promise<boolean> {
   const ports = addresses.map((address) => Number(address.split(':')[1]))
-  const free = await Promise.all(ports.map((port) => canBind({ host: '127.0.0.1', port, exclusive: true })))
+  const free = await Promise.all(ports.map(isPortFree))
   return free.every(Boolean)
 }

@@ -78,6 +78,9 @@ describe('troop dev', () => {
       expect((await type(/remove what/)).trim()).to.equal('')
 
       const settings = await readFile(join(home, '.troop', 'dev', 'node-1', 'settings.sh'), 'utf8')
+      // While a node is down, any outgoing connection could take a port of the system's ephemeral range.
+      const ports = [...settings.matchAll(/127\.0\.0\.1:(\d+)/g)].map(([, port]) => Number(port))
+      expect(ports.filter((port) => port < 32_768)).to.have.length(6)
       const second = await promisify(execFile)(process.execPath, [troopProgram, 'dev'], { env }).catch(
         (error) => error,
       )
