@@ -50,7 +50,7 @@ COPY --from=build /packages/node_modules /opt/troop/node_modules
 COPY --from=build /out/docker-entrypoint.sh /
 COPY --from=build /out/troop /opt/troop
 # KONG_PREFIX names the working directory, because TROOP_WORKING_DIR would override a user's KONG_PREFIX.
-# src/config/kong-env/image-prefix.ts says when Kong's own prefix takes its place.
+# src/settings/kong-env/image-prefix.ts says when Kong's own prefix takes its place.
 # The drain delay leaves open requests most of the 10 s after which Docker kills a container.
 ENV KONG_PREFIX=/var/lib/troop \
     TROOP_KONG_ENV=true \

@@ -18,17 +18,17 @@ const entryPoints = [
   'src/kong-bin.ts',
   'commands/index.ts',
   'src/node/workers/worker.ts',
-  'src/local-copy/sqlite-thread.ts',
+  'src/catalog/local-copy/sqlite-thread.ts',
   'src/node/declarative/configuration-child.ts',
-  'src/plugin-api/module-hooks.ts',
+  'src/plugins/api/module-hooks.ts',
   'src/index.ts',
   'src/testing/testing.ts',
-  // Loaded at their first use, by src/lua/parts.ts.
-  'src/lua/check/source-check.ts',
-  'src/lua/fields/expressions.ts',
-  'src/lua/plugins/lua-plugin.ts',
-  'src/lua/plugins/plugin-check.ts',
-  'src/lua/snippets/snippets.ts',
+  // Loaded at their first use, by src/plugins/lua/parts.ts.
+  'src/plugins/lua/check/source-check.ts',
+  'src/plugins/lua/fields/expressions.ts',
+  'src/plugins/lua/plugins/lua-plugin.ts',
+  'src/plugins/lua/plugins/plugin-check.ts',
+  'src/plugins/lua/snippets/snippets.ts',
 ]
 
 /** The packages of src/base/packages.ts. Each gets its own file, since a thread holds the text of all files that it loads. */

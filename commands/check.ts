@@ -1,9 +1,9 @@
 import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { type Config, type LoadedConfig, loadConfig, maskConfiguration } from '../src/config/config.ts'
-import { type ConfigIssue, ConfigurationInvalid } from '../src/config/errors.ts'
 import { certificateFaults, certificateWarnings } from '../src/node/host/certificates.ts'
+import { type Config, type LoadedConfig, loadConfig, maskConfiguration } from '../src/settings/config.ts'
+import { type ConfigIssue, ConfigurationInvalid } from '../src/settings/errors.ts'
 
 export class Check extends TroopCommand {
   static override summary = "Check the node's settings"

@@ -17,7 +17,7 @@ export class Dev extends TroopCommand {
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(Dev)
-    const { runDev } = await import('../src/dev/dev.ts')
+    const { runDev } = await import('../src/cli/dev/dev.ts')
     const { stdin, stdout } = process
     // Printing fails if the terminal is gone, but the nodes still have to stop.
     stdout.removeAllListeners('error').on('error', () => undefined)

@@ -8,13 +8,13 @@ import { Printer } from '../src/cli/printer.ts'
 import { failureLines, readRecentFailures } from '../src/cli/recent-failures.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf } from '../src/cli/wrap.ts'
-import { loadConfig } from '../src/config/config.ts'
 import {
   type RequestExplanation,
   type RequestQuestion,
   requestExplanation,
   requestQuestion,
 } from '../src/reports/request-explanation.ts'
+import { loadConfig } from '../src/settings/config.ts'
 
 /** With --exit-code, if no service gets the request. */
 const notServedCode = 2

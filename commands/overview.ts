@@ -4,8 +4,8 @@ import { agreementOf } from '../src/cli/cluster/agreement.ts'
 import { pairLines } from '../src/cli/table.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf, wrapped } from '../src/cli/wrap.ts'
-import { loadConfig } from '../src/config/config.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
+import { loadConfig } from '../src/settings/config.ts'
 
 /** Commands, described by their summaries, and groups of them with a meaning of their own. */
 const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {

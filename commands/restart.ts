@@ -1,12 +1,12 @@
 import { Flags } from '@oclif/core'
+import { inlineFiles, readFiles } from '../src/admin/declarative/reading/input-files.ts'
 import { printErrors, withRemedy } from '../src/cli/config/error-list.ts'
 import { readGateway } from '../src/cli/config/read-gateway.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { appliedNames, type LoadedConfig, loadConfig } from '../src/config/config.ts'
-import { inlineFiles, readFiles } from '../src/declarative/reading/input-files.ts'
 import { startTimeoutMs } from '../src/node/host/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/host/node-client.ts'
+import { appliedNames, type LoadedConfig, loadConfig } from '../src/settings/config.ts'
 
 export class Restart extends TroopCommand {
   static override summary = 'Stop the node and start it'

@@ -3,11 +3,11 @@ import { Flags } from '@oclif/core'
 import { codeOf, describeError, TroopError } from '../src/base/errors.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import type { LoadedConfig } from '../src/config/config.ts'
 import { startTimeoutMs, tellLauncher } from '../src/node/host/background-launch.ts'
 import { FilesRefused, PortTaken, type StartFaults } from '../src/node/host/errors.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
 import type { RunningNode as StartedNode } from '../src/node/node.ts'
+import type { LoadedConfig } from '../src/settings/config.ts'
 
 export class Start extends TroopCommand {
   static override summary = 'Start a node, and wait until it serves'

@@ -3,7 +3,7 @@ import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/c
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import type { NodeStatus } from '../src/control/control.ts'
+import type { NodeStatus } from '../src/node/control/control.ts'
 import type { NodeClient } from '../src/node/host/node-client.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeReach } from '../src/reports/reach.ts'

@@ -1,5 +1,5 @@
 // The indexes of the log, apart from its primary key. A migration is a transaction, in which the build of an index stops all
-// writes. So nodes build them after the migrations (src/database/log-indexes.ts).
+// writes. So nodes build them after the migrations (src/datastore/postgres/log-indexes.ts).
 import { type KyselyPlugin, RawNode, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 

@@ -5,6 +5,16 @@ export type { Clock } from './base/clock.ts'
 export type { Json, JsonObject, Row } from './base/json.ts'
 export type { Logger } from './base/logs/logger.ts'
 export type { View } from './catalog/catalog.ts'
+export {
+  commonFields,
+  consumerField,
+  credentialFields,
+  defineEntity,
+  type Lookup,
+  type Table as Entity,
+  type TableField as Field,
+  type TableFields as Fields,
+} from './model/tables/define.ts'
 export type {
   AdminHost,
   AdminReply,
@@ -13,8 +23,8 @@ export type {
   AdminRoute,
   Answer,
   NodeAnswers,
-} from './plugin-api/admin.ts'
-export type { ConfigOf } from './plugin-api/config-type.ts'
+} from './plugins/api/admin.ts'
+export type { ConfigOf } from './plugins/api/config-type.ts'
 export type {
   Ask,
   Counters,
@@ -26,8 +36,8 @@ export type {
   Tally,
   Where,
   Writer,
-} from './plugin-api/host.ts'
-export type { JobFailure, JobRows, JobTools } from './plugin-api/job.ts'
+} from './plugins/api/host.ts'
+export type { JobFailure, JobRows, JobTools } from './plugins/api/job.ts'
 export {
   type AccessTools,
   andThen,
@@ -36,7 +46,7 @@ export {
   type Phases,
   type Plugin,
   Refusal,
-} from './plugin-api/plugin.ts'
+} from './plugins/api/plugin.ts'
 export type {
   BodyLimit,
   BodyPipe,
@@ -46,22 +56,12 @@ export type {
   PluginHeaders,
   PluginRequest,
   ResponseObserver,
-} from './plugin-api/request.ts'
-export type { BodyChange, PluginResponse } from './plugin-api/response.ts'
-export { abortSignalOf } from './plugin-api/shipped.ts'
-export { type CredentialColumns, createCredentialTable } from './plugin-kit/auth/credential-table.ts'
-export { identifyOwner } from './plugin-kit/auth/identity.ts'
-export { type HttpCall, HttpClient, type HttpResult } from './plugin-kit/http-client.ts'
-export { type CounterTable, counterTable } from './plugin-kit/limits/counter-table.ts'
-export { PerRequest } from './plugin-kit/per-request.ts'
-export { queryValues } from './plugin-kit/query.ts'
-export {
-  commonFields,
-  consumerField,
-  credentialFields,
-  defineEntity,
-  type Lookup,
-  type Table as Entity,
-  type TableField as Field,
-  type TableFields as Fields,
-} from './tables/define.ts'
+} from './plugins/api/request.ts'
+export type { BodyChange, PluginResponse } from './plugins/api/response.ts'
+export { abortSignalOf } from './plugins/api/shipped.ts'
+export { type CredentialColumns, createCredentialTable } from './plugins/kit/auth/credential-table.ts'
+export { identifyOwner } from './plugins/kit/auth/identity.ts'
+export { type HttpCall, HttpClient, type HttpResult } from './plugins/kit/http-client.ts'
+export { type CounterTable, counterTable } from './plugins/kit/limits/counter-table.ts'
+export { PerRequest } from './plugins/kit/per-request.ts'
+export { queryValues } from './plugins/kit/query.ts'

@@ -2,16 +2,19 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { settingsList } from '../src/config/settings.ts'
-import { gatewayPlugins } from '../src/plugins/plugins.ts'
+import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../migrations/migrations.ts'
+import { gatewayPlugins } from '../src/plugins/shipped/plugins.ts'
+import { settingsList } from '../src/settings/settings.ts'
 import { generatedPages } from './support/docs.ts'
 import {
-  faultOfDoor,
-  faultOfLayers,
-  faultOfPlugins,
-  faultOfSubfolders,
   folderOf,
   type ImportRule,
+  topFolders,
+  validateDoor,
+  validateLayers,
+  validatePlugins,
+  validateSubfolders,
+  validateTopFolders,
 } from './support/layers.ts'
 import { pluginLink } from './support/plugin-tables.ts'
 import { publicMembers, undocumented } from './support/public-members.ts'
@@ -22,25 +25,38 @@ const sources = readSources('src', 'commands', 'migrations')
 describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
 
+  it('has the folders of the architecture in src, each of which imports only those before it', () => {
+    expect(readdirSync(join(root, 'src')).filter((name) => !name.endsWith('.ts'))).to.have.members(topFolders)
+    expect(wrongImports(validateTopFolders)).to.deep.equal([])
+  })
+
+  it('names the file of each migration after its module and its key', () => {
+    const modules = { core: coreMigrations, datastore: datastoreMigrations, gateway: gatewayMigrations }
+    for (const [module, migrations] of Object.entries(modules)) {
+      const numbered = readdirSync(join(root, 'migrations', module)).filter((name) => /^\d/.test(name))
+      expect(numbered).to.have.members(Object.keys(migrations).map((key) => `${key}.ts`))
+    }
+  })
+
   it('imports across folders only along the arrows of the layering table', () => {
-    expect(wrongImports(faultOfLayers)).to.deep.equal([])
+    expect(wrongImports(validateLayers)).to.deep.equal([])
   })
 
   it('imports within a folder only from earlier subfolders', () => {
-    expect(wrongImports(faultOfSubfolders)).to.deep.equal([])
+    expect(wrongImports(validateSubfolders)).to.deep.equal([])
   })
 
   it('lets no plugin import another', () => {
-    expect(wrongImports(faultOfPlugins)).to.deep.equal([])
+    expect(wrongImports(validatePlugins)).to.deep.equal([])
   })
 
   it('enters each folder by its door', () => {
-    expect(wrongImports(faultOfDoor)).to.deep.equal([])
+    expect(wrongImports(validateDoor)).to.deep.equal([])
   })
 
-  it('has only plugins in src/plugins, and only commands in commands', () => {
+  it('has only plugins in src/plugins/shipped, and only commands in commands', () => {
     const isStray = ({ path, text }: Source) =>
-      /^src\/plugins\/(?!plugins\.ts$)[^/]+$/.test(path) ||
+      /^src\/plugins\/shipped\/(?!plugins\.ts$)[^/]+$/.test(path) ||
       (/^commands\/(?!index\.ts$)/.test(path) && !/^export class \w+ extends \w+Command /m.test(text))
     expect(sources.filter(isStray).map(({ path }) => path)).to.deep.equal([])
   })
@@ -52,7 +68,9 @@ describe('the repository', () => {
   it('asks for time and chance only in src/base, and in the clock of the page', () => {
     const forbidden =
       /\bDate\.now\b|\bnew Date\(\)|\bperformance\b|\bhrtime\b|\bset(Timeout|Interval|Immediate)\b|\bMath\.random\b|\brandom(UUID|Bytes|Int)\b|'node:timers/
-    expect(linesWith(forbidden, (path) => !/^src\/(base\/|page\/state\/clock)/.test(path))).to.deep.equal([])
+    expect(
+      linesWith(forbidden, (path) => !/^src\/(base\/|admin\/ui\/state\/clock)/.test(path)),
+    ).to.deep.equal([])
   })
 
   it('does nothing and keeps nothing on import: no module-level let', () => {
@@ -82,7 +100,7 @@ describe('the repository', () => {
   it('creates no index of the log in a migration: migrations/log-indexes.ts says why', () => {
     const build =
       /\bindex\b[^`;]*?\bon\s+(only\s+)?"?events\b|\.on\('events'\)|alter table "?events\b[^`;]*\b(unique|primary key|exclude)\b/i
-    const allowed = ['migrations/history.ts', 'migrations/log-indexes.ts']
+    const allowed = ['migrations/datastore/0003_history.ts', 'migrations/log-indexes.ts']
     const wrong = sources.filter(
       ({ path, text }) => !allowed.includes(path) && build.test(withoutComments(text)),
     )
@@ -188,7 +206,7 @@ describe('the repository', () => {
   it('names each public member of the plugin interface in docs/reference/writing-plugins.md, in a chapter that names its type', () => {
     const members = publicMembers()
     expect(members.get('Plugin')).to.include('priority').and.not.include('isLua')
-    const remedy = 'explain these members, or move them to src/plugin-api/shipped.ts'
+    const remedy = 'explain these members, or move them to src/plugins/api/shipped.ts'
     expect(undocumented(members, read('docs/reference/writing-plugins.md')), remedy).to.deep.equal([])
   })
 
@@ -216,10 +234,10 @@ describe('the repository', () => {
 })
 
 /** `from → to: fault` of every import that breaks a rule. */
-function wrongImports(faultOf: ImportRule): string[] {
+function wrongImports(validate: ImportRule): string[] {
   return sources.flatMap(({ path, imports }) =>
     imports.flatMap((imported) => {
-      const fault = faultOf(path, imported)
+      const fault = validate(path, imported)
       return fault === undefined ? [] : `${path} → ${imported.path}: ${fault}`
     }),
   )

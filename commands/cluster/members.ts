@@ -5,7 +5,7 @@ import { untilInterrupted } from '../../src/cli/interrupt.ts'
 import { LiveLines } from '../../src/cli/live-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { widthOf } from '../../src/cli/wrap.ts'
-import type { ControlClient } from '../../src/control/control.ts'
+import type { ControlClient } from '../../src/node/control/control.ts'
 import type { MemberPosition } from '../../src/reports/node-reports.ts'
 
 /** Refresh interval of `--watch`. */

@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core'
+import { contentsOf, nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { splitList } from '../../src/base/list.ts'
 import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
 import { watchFlags } from '../../src/cli/config/change-watch.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
-import { contentsOf, nameAll, readFiles } from '../../src/declarative/reading/input-files.ts'
 import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
 
 export class ConfigApply extends ApplyingCommand {

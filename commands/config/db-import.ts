@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core'
+import { contentsOf, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
 import { DatastoreCommand } from '../../src/cli/kong/datastore-command.ts'
-import { contentsOf, readFiles } from '../../src/declarative/reading/input-files.ts'
 import { configurationRequest } from '../../src/reports/configuration-change.ts'
 
 export class ConfigDbImport extends DatastoreCommand {

@@ -1,4 +1,6 @@
 import { Args, Errors, Flags } from '@oclif/core'
+import { FileMissing } from '../../src/admin/declarative/errors.ts'
+import { contentsOf, nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { splitList } from '../../src/base/list.ts'
 import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
@@ -8,8 +10,6 @@ import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/m
 import { AdminFailed } from '../../src/cli/errors.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import { FileMissing } from '../../src/declarative/errors.ts'
-import { contentsOf, nameAll, readFiles } from '../../src/declarative/reading/input-files.ts'
 import {
   type ConfigurationRequest,
   configurationReport,

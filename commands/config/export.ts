@@ -6,8 +6,8 @@ import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
 import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import { loadConfig } from '../../src/config/config.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import { loadConfig } from '../../src/settings/config.ts'
 
 /** A copy is exported whole, and from this machine. */
 const notForCopies = ['tags', 'at', 'format', 'admin']

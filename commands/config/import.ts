@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
+import { contentsOf, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import { contentsOf, readFiles } from '../../src/declarative/reading/input-files.ts'
 import { configurationRequest } from '../../src/reports/configuration-change.ts'
 
 export class ConfigImport extends TroopCommand {

@@ -1,14 +1,14 @@
 import { Flags } from '@oclif/core'
+import type { GatewayFiles } from '../../src/admin/declarative/declarative.ts'
+import type { FileFault } from '../../src/admin/declarative/errors.ts'
+import { nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { readGateway } from '../../src/cli/config/read-gateway.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import { loadConfig } from '../../src/config/config.ts'
-import type { GatewayFiles } from '../../src/declarative/declarative.ts'
-import type { FileFault } from '../../src/declarative/errors.ts'
-import { nameAll, readFiles } from '../../src/declarative/reading/input-files.ts'
 import type { ReportedError } from '../../src/reports/configuration-change.ts'
+import { loadConfig } from '../../src/settings/config.ts'
 
 export class ConfigValidate extends TroopCommand {
   static override summary = 'Check files that describe a gateway; needs no node'

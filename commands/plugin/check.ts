@@ -17,7 +17,7 @@ export class PluginCheck extends TroopCommand {
   override async run(): Promise<void> {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(PluginCheck)
-    const { checkLuaPlugin } = await import('../../src/lua/lua.ts')
+    const { checkLuaPlugin } = await import('../../src/plugins/lua/lua.ts')
     const report = await checkLuaPlugin(resolve(this.callerDir, args.folder))
     const findings = report.findings.map((one) => ({ ...one, file: relative(this.callerDir, one.file) }))
     if (findings.length > 0) process.exitCode = 1

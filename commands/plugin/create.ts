@@ -3,10 +3,10 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, extname, join, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { codeOf } from '../../src/base/errors.ts'
+import { shellWord } from '../../src/cli/dev/shell.ts'
 import { NameRefused, WouldOverwrite } from '../../src/cli/errors.ts'
 import { type EditorTypes, type Language, skeletonOf } from '../../src/cli/plugin-skeleton.ts'
 import { TroopCommand } from '../../src/cli/troop-command.ts'
-import { shellWord } from '../../src/dev/shell.ts'
 
 export class PluginCreate extends TroopCommand {
   static override summary = 'Begin a plugin: a folder with one that works, and its test'

@@ -5,7 +5,7 @@ import { basename, dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { NothingToTest } from '../../src/cli/errors.ts'
 import { TroopCommand } from '../../src/cli/troop-command.ts'
-import { offeringModule } from '../../src/plugin-api/module-hooks.ts'
+import { offeringModule } from '../../src/plugins/api/module-hooks.ts'
 
 export class PluginTest extends TroopCommand {
   static override summary = "Run a plugin's tests: those of a folder and below it, or one file"

@@ -6,19 +6,11 @@ import type { Json, Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
-import {
-  type Attempt,
-  Cache,
-  type CacheCounters,
-  type Entry,
-  type FlightResult,
-  type SingleFlight,
-} from '../cache/cache.ts'
+import type { FoundRows, ReadSource, StampedReader, TakeRows } from '../datastore/rows/store.ts'
 import type { LogEvent, RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
-import type { FoundRows, ReadSource, StampedReader, TakeRows } from '../store/store.ts'
-import type { Lookup, Table } from '../tables/define.ts'
 import {
   applyOperation,
   type CachedValue,
@@ -28,6 +20,14 @@ import {
   toCachedValue,
   toDrop,
 } from './apply.ts'
+import {
+  type Attempt,
+  Cache,
+  type CacheCounters,
+  type Entry,
+  type FlightResult,
+  type SingleFlight,
+} from './cache/cache.ts'
 import { CacheInspector } from './cache-inspector.ts'
 import type { CatalogCopy, CopySource, ScannedCopy } from './catalog-copy.ts'
 import { ChangeBroadcaster, type ChangeListener, type Changes } from './change-broadcaster.ts'

@@ -2,9 +2,9 @@
 // operations to their own caches.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
-import type { Cache } from '../cache/cache.ts'
 import type { RowChange } from '../event-log/event.ts'
-import type { Lookup, Table } from '../tables/define.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
+import type { Cache } from './cache/cache.ts'
 import { isCachedUnder, isInAllLists, keyOfRow } from './keys.ts'
 
 /** A row, or the list of rows of a `many` lookup. */

@@ -1,7 +1,7 @@
 // Lists what one thread has cached, as keys and hashes, so that verification sends no values between threads.
 import { hash } from 'node:crypto'
-import type { Cache } from '../cache/cache.ts'
 import type { CachedValue } from './apply.ts'
+import type { Cache } from './cache/cache.ts'
 import type { ProjectedTables } from './projected-tables.ts'
 
 /** The entity of a projected table, whose keys are the ids of its rows; null for the cache, whose keys are its own. */

@@ -1,9 +1,9 @@
-// The catalog's view of the local copy (src/local-copy), which has all logged rows on the node's disk.
+// The catalog's view of the local copy (src/catalog/local-copy), which has all logged rows on the node's disk.
 import type { Row } from '../base/json.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
+import type { KeyPage, TakeRows } from '../datastore/rows/store.ts'
 import type { RowChange } from '../event-log/event.ts'
-import type { KeyPage, TakeRows } from '../store/store.ts'
-import type { Table } from '../tables/define.ts'
+import type { Table } from '../model/tables/define.ts'
 import type { Query } from './keys.ts'
 
 /** The copy's view of the catalog. */

@@ -1,7 +1,7 @@
 // What the data plane may ask of the catalog.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
-import type { Lookup, Table } from '../tables/define.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
 
 /**
  * The catalog as one request sees it. A request whose view no longer holds at a lookup is resolved again from the start, so

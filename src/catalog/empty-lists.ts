@@ -2,7 +2,7 @@
 // says what the lists of rows that refer to it hold: only the rows that are in every such list.
 
 import type { RowChange } from '../event-log/event.ts'
-import type { Table } from '../tables/define.ts'
+import type { Table } from '../model/tables/define.ts'
 import { idOf } from './apply.ts'
 import type { Query } from './keys.ts'
 

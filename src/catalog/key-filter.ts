@@ -2,7 +2,7 @@
 //
 // A thread that has applied position p reports a key as absent only if no row had it at p. A key that the filter contains
 // may have no row; it is looked up as usual.
-import type { Lookup, Table } from '../tables/define.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
 import { KeySet } from './key-set.ts'
 import { cacheKey, type KeyValues } from './keys.ts'
 

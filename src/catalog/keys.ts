@@ -2,7 +2,7 @@
 
 import { detachText } from '../base/detach-text.ts'
 import type { Row } from '../base/json.ts'
-import type { Lookup, Table } from '../tables/define.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
 
 /** The values of the columns `lookup.by`, in that order. */
 export type KeyValues = readonly (string | null)[]

@@ -1,6 +1,6 @@
 // The tables that a thread has whole. Projections such as the router follow them.
 import type { Json, Row } from '../base/json.ts'
-import { type Table, wholeFilter } from '../tables/define.ts'
+import { type Table, wholeFilter } from '../model/tables/define.ts'
 import { idOf } from './apply.ts'
 import { mapRow, type PackedRows, unpackRows } from './packed-rows.ts'
 import { SharedValues } from './shared-values.ts'

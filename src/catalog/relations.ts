@@ -1,7 +1,7 @@
 // Says which lookups follow from a row, so that one read answers them all. A request that has found a credential goes
 // on to its consumer, and then to that consumer's plugins and groups.
-import type { Relation } from '../store/store.ts'
-import type { Lookup, Table } from '../tables/define.ts'
+import type { Relation } from '../datastore/rows/store.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
 
 export class Relations {
   /** By the prefix of a lookup. */

@@ -4,6 +4,8 @@ import type { Clock } from '../base/clock.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
+import { applyOperation, type CachedValue } from './apply.ts'
 import {
   type Attempt,
   Cache,
@@ -11,9 +13,7 @@ import {
   type Entry,
   type FlightResult,
   type SingleFlight,
-} from '../cache/cache.ts'
-import type { Lookup, Table } from '../tables/define.ts'
-import { applyOperation, type CachedValue } from './apply.ts'
+} from './cache/cache.ts'
 import { CacheInspector } from './cache-inspector.ts'
 import type { Catalog, Projection, View } from './catalog.ts'
 import type { CatalogSnapshot, Changes } from './change-broadcaster.ts'

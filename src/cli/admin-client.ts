@@ -2,15 +2,15 @@
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { parseAdminToken } from '../base/admin-token.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
-import { allTokens } from '../config/admin-tokens.ts'
-import type { Config } from '../config/config.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
+import { allTokens } from '../settings/admin-tokens.ts'
+import type { Config } from '../settings/config.ts'
 import { AdminFailed } from './errors.ts'
 
 export interface AdminAccess {
   readonly url: string
   readonly token: string | undefined
-  /** See control/local-user.ts. */
+  /** See node/control/local-user.ts. */
   readonly user?: string | undefined
 }
 

@@ -1,5 +1,5 @@
 // Words for a node's datastore and local copy, and for the last time that it confirmed its state.
-import type { NodeStatus } from '../control/control.ts'
+import type { NodeStatus } from '../node/control/control.ts'
 import type { CopyState } from '../reports/copy-state.ts'
 import { agoCell, spanCell } from './cells.ts'
 

@@ -1,6 +1,7 @@
 // Output of `troop dev`: a live table on a terminal, otherwise a line for each change.
-import type { DevScreen } from '../dev/dev.ts'
+
 import { agoCell, countCell, statusCell, tookCell } from './cells.ts'
+import type { DevScreen } from './dev/dev.ts'
 import { LiveLines } from './live-lines.ts'
 import { type Paint, paintFor } from './printer.ts'
 import { type Column, tableLines, unknownCell } from './table.ts'

@@ -1,7 +1,7 @@
 // Tells what would happen to a request: the answer, how it comes about, and which routes came close.
 
-import { shellWord } from '../dev/shell.ts'
 import type { ExplainedPlugin, Reference, RequestExplanation } from '../reports/request-explanation.ts'
+import { shellWord } from './dev/shell.ts'
 import type { Paint } from './printer.ts'
 import { pairLines } from './table.ts'
 import { wrapped } from './wrap.ts'

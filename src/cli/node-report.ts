@@ -1,6 +1,6 @@
 // Describes the node of this machine on a terminal.
 import { formatAddress, parseAddress, reachableAddress } from '../base/net/address.ts'
-import type { NodeStatus } from '../control/control.ts'
+import type { NodeStatus } from '../node/control/control.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { describeReach } from '../reports/reach.ts'

@@ -1,19 +1,18 @@
 // Access to the datastore's schema for commands.
 
+import type { GatewayConfiguration } from '../admin/declarative/configuration.ts'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { silentLogger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
-import type { LoadedConfig } from '../config/config.ts'
-import { Database } from '../database/database.ts'
-import { buildLogIndexes } from '../database/log-indexes.ts'
+import { Database } from '../datastore/postgres/database.ts'
+import { buildLogIndexes } from '../datastore/postgres/log-indexes.ts'
 import {
   listMigrations,
   type ModuleMigrations,
   requirePostgres15,
   resetDatabase,
-} from '../database/migrate.ts'
-import type { GatewayConfiguration } from '../declarative/configuration.ts'
+} from '../datastore/postgres/migrate.ts'
 import {
   agreeToDatastore,
   migrateDatastore,
@@ -22,6 +21,7 @@ import {
 } from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
 import { importIfDue, isImportDue, reportKongTables } from '../node/kong-import/kong-tables.ts'
+import type { LoadedConfig } from '../settings/config.ts'
 
 /** Dropping tables waits for locks of running nodes. */
 const statementLimitMs = 60_000

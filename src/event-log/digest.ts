@@ -1,4 +1,4 @@
-// The hash chain of the log, as computed by `event_digest` in migrations/0001_log.ts.
+// The hash chain of the log, as computed by `event_digest` in migrations/core/0001_log.ts.
 import { hash } from 'node:crypto'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { LogEvent } from './event.ts'

@@ -1,4 +1,8 @@
 // The interface to the log. postgres-event-log.ts implements it; test/simulation has a simulated log.
+//
+// Only triggers in Postgres write the log. They call `append_event`, which also sends the NOTIFY. Its current
+// form is in migrations/datastore/0003_history.ts. Statements that change many rows append their events
+// together, by the functions of migrations/gateway/0007_bulk_speed.ts.
 import type { Stamp } from '../base/stamp.ts'
 import type { LogEvent } from './event.ts'
 

@@ -1,8 +1,8 @@
 // Pages of the log for the Admin API, with parsed events. Nodes follow the log by EventLog instead.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position, Stamp } from '../base/stamp.ts'
-import type { Database } from '../database/database.ts'
-import { DatastoreError } from '../database/errors.ts'
+import type { Database } from '../datastore/postgres/database.ts'
+import { DatastoreError } from '../datastore/postgres/errors.ts'
 import { type LogEvent, parseChange, type RowChange } from './event.ts'
 
 export type LoggedChange = RowChange & Pick<LogEvent, 'position' | 'first' | 'digest'>

@@ -2,7 +2,7 @@
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
-import { DatastoreUnusable } from '../database/errors.ts'
+import { DatastoreUnusable } from '../datastore/postgres/errors.ts'
 import type { EventLog } from './event-log.ts'
 import type { Follower } from './follower.ts'
 

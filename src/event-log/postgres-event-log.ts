@@ -1,8 +1,8 @@
 // Reads and prunes the log in Postgres.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position, Stamp } from '../base/stamp.ts'
-import type { Database } from '../database/database.ts'
-import { DatastoreError } from '../database/errors.ts'
+import type { Database } from '../datastore/postgres/database.ts'
+import { DatastoreError } from '../datastore/postgres/errors.ts'
 import type { LogEvent } from './event.ts'
 import type { EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'

@@ -4,8 +4,8 @@ import { sql } from 'kysely'
 import pg from 'pg'
 import pgListen, { type Subscriber } from 'pg-listen'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
-import type { Database, ListeningClient } from '../database/database.ts'
-import { DatastoreUnusable } from '../database/errors.ts'
+import type { Database, ListeningClient } from '../datastore/postgres/database.ts'
+import { DatastoreUnusable } from '../datastore/postgres/errors.ts'
 import type { Subscription } from './notification-listener.ts'
 
 /** Interval of connection checks. A check is left out if another statement has run since the last one. */

@@ -1,10 +1,10 @@
 // The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong tells them.
 
 import type { Json, JsonObject } from '../base/json.ts'
-import { takesNoMask } from '../tables/masks.ts'
-import { takesNoReference } from '../tables/reference-text.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
 import { isMalformed } from './regex/regex.ts'
+import { takesNoMask } from './tables/masks.ts'
+import { takesNoReference } from './tables/reference-text.ts'
 
 export interface ErrorResponse {
   readonly status: number

@@ -2,10 +2,10 @@
 // them, so a document is its table, printed. Functions, formats and faults are left out there.
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
-import type { Table } from '../tables/define.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
 import type { References } from './references.ts'
 import type { LuaPattern } from './regex/lua-pattern.ts'
+import type { Table } from './tables/define.ts'
 
 export type FieldType =
   | 'string'

@@ -3,10 +3,10 @@
 
 import type { Json, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
-import type { Table, TableField } from '../tables/define.ts'
 import { entitiesWith } from './entities/entities.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 import { asShown, maskField } from './secrets/masked-row.ts'
+import type { Table, TableField } from './tables/define.ts'
 
 const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
   string: 'string',

@@ -2,8 +2,8 @@
 import { isObject, type JsonObject, mapObject } from '../base/json.ts'
 import { maskConfig } from '../model/secrets/masked-row.ts'
 import { readersConfig } from '../model/secrets/masked-table.ts'
-import type { ShippedPlugin } from '../plugin-api/shipped.ts'
-import { maskTable } from '../tables/masks.ts'
+import { maskTable } from '../model/tables/masks.ts'
+import type { ShippedPlugin } from '../plugins/api/shipped.ts'
 
 /** @param isReader  as for `maskRow` */
 export function maskedConfig(

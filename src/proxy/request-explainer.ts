@@ -7,10 +7,11 @@ import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { formatAddress } from '../base/net/address.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { readersColumns } from '../model/secrets/masked-table.ts'
-import type { PluginHost } from '../plugin-api/host.ts'
-import type { Phases, Plugin } from '../plugin-api/plugin.ts'
-import type { PluginRequest } from '../plugin-api/request.ts'
-import type { ShippedPhases } from '../plugin-api/shipped.ts'
+import { holdsSecret, mask, maskUrl } from '../model/tables/masks.ts'
+import type { PluginHost } from '../plugins/api/host.ts'
+import type { Phases, Plugin } from '../plugins/api/plugin.ts'
+import type { PluginRequest } from '../plugins/api/request.ts'
+import type { ShippedPhases } from '../plugins/api/shipped.ts'
 import { referenceTo } from '../reports/reference.ts'
 import type {
   Asker,
@@ -18,7 +19,6 @@ import type {
   RequestExplanation,
   RequestQuestion,
 } from '../reports/request-explanation.ts'
-import { holdsSecret, mask, maskUrl } from '../tables/masks.ts'
 import { RowUnusable } from './http/errors.ts'
 import { Headers } from './http/headers.ts'
 import { type GatewayResponse, http2Version, type IncomingRequest } from './http/request.ts'

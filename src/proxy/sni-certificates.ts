@@ -3,7 +3,7 @@
 import QuickLRU from 'quick-lru'
 import { certificateName } from '../base/net/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { andThen, type KeyPair } from '../plugin-api/plugin.ts'
+import { andThen, type KeyPair } from '../plugins/api/plugin.ts'
 import { contextOf, type ServerContext } from './inbound/tls-server.ts'
 import type { Routing } from './pipeline/match.ts'
 

@@ -21,7 +21,7 @@ export const undoRequest = z
     until: moment.exactOptional(),
     /** In place of `position`: the changes after this, as the history lists them. */
     since: moment.exactOptional(),
-    /** With `since` or `position`: only the changes of this author, see history/authors.ts. */
+    /** With `since` or `position`: only the changes of this author, see admin/history/authors.ts. */
     actor: filter.exactOptional(),
     /** With `since` or `position`: only the changes of a row that has all these tags. */
     tags: z.array(filter).min(1).exactOptional(),

@@ -3,8 +3,8 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import { type Random, systemRandom } from '../base/random.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
-import { toViolation } from '../store/constraints.ts'
-import { writeEach } from '../store/row-changes.ts'
+import { toViolation } from '../datastore/rows/constraints.ts'
+import { writeEach } from '../datastore/rows/row-changes.ts'
 import type {
   Filter,
   IdPage,
@@ -18,8 +18,8 @@ import type {
   TakeRows,
   WriteResult,
   WrittenRow,
-} from '../store/store.ts'
-import { type Lookup, type Table, wholeFilter } from '../tables/define.ts'
+} from '../datastore/rows/store.ts'
+import { type Lookup, type Table, wholeFilter } from '../model/tables/define.ts'
 
 export interface MemoryStoreOptions {
   /** All entities, for cascading deletes. Default: none. */

@@ -1,8 +1,8 @@
 // Places for a gateway that has one thread and no cluster.
-import type { PlaceCluster } from '../node/places/cluster-link.ts'
-import type { NodePlaces } from '../node/places/node-places.ts'
-import { PlaceClient } from '../node/places/place-client.ts'
-import type { Places } from '../plugin-api/shipped.ts'
+import type { PlaceCluster } from '../limits/concurrency/cluster-link.ts'
+import type { NodePlaces } from '../limits/concurrency/node-places.ts'
+import { PlaceClient } from '../limits/concurrency/place-client.ts'
+import type { Places } from '../plugins/api/shipped.ts'
 
 const noWatch = () => ({ end: () => undefined })
 

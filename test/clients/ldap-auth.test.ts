@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { hashPassword } from '../../src/tables/password-hash.ts'
+import { hashPassword } from '../../src/model/tables/password-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { ModelSetup, route } from '../support/models.ts'

@@ -3,11 +3,16 @@ import { expect } from 'chai'
 import { sql } from 'kysely'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Database } from '../../src/database/database.ts'
-import { LoginRefused } from '../../src/database/errors.ts'
-import { buildLogIndexes } from '../../src/database/log-indexes.ts'
-import { migrateUp, ownModules, requirePostgres15, resetDatabase } from '../../src/database/migrate.ts'
-import { probeSharing } from '../../src/database/shared-sessions.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
+import { LoginRefused } from '../../src/datastore/postgres/errors.ts'
+import { buildLogIndexes } from '../../src/datastore/postgres/log-indexes.ts'
+import {
+  migrateUp,
+  ownModules,
+  requirePostgres15,
+  resetDatabase,
+} from '../../src/datastore/postgres/migrate.ts'
+import { probeSharing } from '../../src/datastore/postgres/shared-sessions.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { openDatabase, until } from '../support/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'

@@ -6,9 +6,9 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { stringify } from 'yaml'
 import { codeOf } from '../../src/base/errors.ts'
-import { loadConfig } from '../../src/config/config.ts'
-import { ConfigurationInvalid, describeFaults } from '../../src/config/errors.ts'
-import { settingsList } from '../../src/config/settings.ts'
+import { loadConfig } from '../../src/settings/config.ts'
+import { ConfigurationInvalid, describeFaults } from '../../src/settings/errors.ts'
+import { settingsList } from '../../src/settings/settings.ts'
 import { anyJson, isUnpolluted, runs } from './runs.ts'
 
 const names = settingsList.map(([name]) => name)

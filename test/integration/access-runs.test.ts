@@ -1,8 +1,8 @@
 // How often `access` runs for a request if the configuration changes while a plugin waits.
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { type AccessTools, definePlugin } from '../../src/plugin-api/plugin.ts'
-import type { PluginRequest } from '../../src/plugin-api/request.ts'
+import { type AccessTools, definePlugin } from '../../src/plugins/api/plugin.ts'
+import type { PluginRequest } from '../../src/plugins/api/request.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'

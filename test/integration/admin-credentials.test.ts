@@ -5,7 +5,7 @@ import { Redaction } from '../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { PluginShapes } from '../../src/kong08/admin/plugin-shapes.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
-import { isPassword } from '../../src/tables/password-hash.ts'
+import { isPassword } from '../../src/model/tables/password-hash.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../support/admin.ts'
 import { cheapHash, oldHash } from '../support/passwords.ts'
 

@@ -6,7 +6,12 @@ import { expect } from 'chai'
 import type { Json, Row } from '../../src/base/json.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import { packageVersion } from '../../src/base/os/version.ts'
-import { DatastoreAway, DatastoreError, LoginRefused, OutcomeUnknown } from '../../src/database/errors.ts'
+import {
+  DatastoreAway,
+  DatastoreError,
+  LoginRefused,
+  OutcomeUnknown,
+} from '../../src/datastore/postgres/errors.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import type { ApiCache } from '../../src/kong08/admin/api-table.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { type GatewayAdmin, startGatewayAdmin } from '../support/gateway-admin.ts'
 

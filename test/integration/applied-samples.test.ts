@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
-import { gatewayPlugins } from '../../src/plugins/plugins.ts'
+import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
 import type { ConfigurationReport } from '../../src/reports/configuration-change.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 import { kongFiles } from '../support/kong-files.ts'

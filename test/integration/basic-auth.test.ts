@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { LookupUnavailable } from '../../src/catalog/errors.ts'
-import type { Writer } from '../../src/plugin-api/host.ts'
+import type { Writer } from '../../src/plugins/api/host.ts'
 import { noWriter } from '../../src/testing/data-plane.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'

@@ -1,7 +1,7 @@
-// Events of transactions that write many rows (migrations/bulk-changes.ts, bulk-speed.ts).
+// Events of transactions that write many rows (migrations/gateway/0003_bulk_changes.ts, 0007_bulk_speed.ts).
 import { expect } from 'chai'
 import pg from 'pg'
-import { storedEntities } from '../../src/plugins/plugins.ts'
+import { storedEntities } from '../../src/plugins/shipped/plugins.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 const [first, second, third] = [1, 2, 3].map((n) => `'00000000-0000-4000-8000-00000000000${n}'`)

@@ -1,8 +1,8 @@
 // The log as changes, one for each transaction.
 import { expect } from 'chai'
 import { sql } from 'kysely'
-import type { Database } from '../../src/database/database.ts'
-import { ChangeLog } from '../../src/history/change-log.ts'
+import { ChangeLog } from '../../src/admin/history/change-log.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'

@@ -1,11 +1,11 @@
 // Files applied by the Admin API, on Postgres.
 
 import { expect } from 'chai'
-import { OutcomeUnknown } from '../../src/database/errors.ts'
+import { OutcomeUnknown } from '../../src/datastore/postgres/errors.ts'
 import { record, text } from '../../src/model/fields.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
+import { isPassword } from '../../src/model/tables/password-hash.ts'
 import type { ConfigurationReport } from '../../src/reports/configuration-change.ts'
-import { isPassword } from '../../src/tables/password-hash.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { rootCertificate } from '../support/certificate.ts'
 import {

@@ -3,8 +3,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
-import { LocalCounters } from '../../src/node/counters/local-counters.ts'
-import type { Ask, Tally } from '../../src/plugin-api/host.ts'
+import { LocalCounters } from '../../src/limits/counters/local-counters.ts'
+import type { Ask, Tally } from '../../src/plugins/api/host.ts'
 
 export interface CountingTask {
   readonly buffer: SharedArrayBuffer

@@ -1,7 +1,7 @@
 // A plugin of one's own, for APIs and for routes.
 import { expect } from 'chai'
 import type { Json, JsonObject } from '../../src/base/json.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { forEachModel, ModelSetup } from '../support/models.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { postgresDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { type DatastoreWorld, datastoreSuite } from '../support/datastore-suite.ts'
 import { openDatabase, until } from '../support/log.ts'

@@ -1,6 +1,6 @@
 // The log read as people read it, on a real one.
 import { expect } from 'chai'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { EventPages, type LogRequest, type PageLimits } from '../../src/event-log/event-pages.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { definePlugin, Refusal } from '../../src/plugin-api/plugin.ts'
+import { definePlugin, Refusal } from '../../src/plugins/api/plugin.ts'
 import { type RequestExplanation, requestQuestion } from '../../src/reports/request-explanation.ts'
 import { TestGateway } from '../support/gateway.ts'
 

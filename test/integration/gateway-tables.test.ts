@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
 import { gatewayMigrations } from '../../migrations/migrations.ts'
-import { storedEntities } from '../../src/plugins/plugins.ts'
+import { storedEntities } from '../../src/plugins/shipped/plugins.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 describe('tables of the gateway model', () => {

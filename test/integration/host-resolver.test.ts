@@ -6,10 +6,10 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { SrvHosts } from '../../src/balancing/srv-hosts.ts'
-import { resolveRecords } from '../../src/balancing/srv-records.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
+import { SrvHosts } from '../../src/proxy/balancing/srv-hosts.ts'
+import { resolveRecords } from '../../src/proxy/balancing/srv-records.ts'
 import { canConnect } from '../../src/proxy/outbound/can-connect.ts'
 import {
   briefWaitMs,

@@ -1,6 +1,6 @@
 // A cancelled request counts against the limit of streams until its work has ended (CVE-2023-44487).
 import { expect } from 'chai'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { settingIds } from '../../src/proxy/http2/frames.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'

@@ -6,8 +6,8 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
 import { element, integer, text } from '../../src/base/net/der.ts'
-import { Directory, type DirectoryOptions } from '../../src/plugins/ldap-auth/directory.ts'
-import { endpointOf } from '../../src/plugins/ldap-auth/ldap-authenticator.ts'
+import { Directory, type DirectoryOptions } from '../../src/plugins/shipped/ldap-auth/directory.ts'
+import { endpointOf } from '../../src/plugins/shipped/ldap-auth/ldap-authenticator.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 
 describe('LDAP client', () => {

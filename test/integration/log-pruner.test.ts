@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import pg from 'pg'
 import { PostgresRegistry } from '../../src/cluster/membership/postgres-registry.ts'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import type { Retention } from '../../src/event-log/log-pruner.ts'
 import { PostgresEventLog, pageLimits } from '../../src/event-log/postgres-event-log.ts'
 import { openDatabase, until } from '../support/log.ts'

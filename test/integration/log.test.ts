@@ -1,7 +1,7 @@
-// The log as triggers write it (migrations/0001_log.ts), and as a node reads it.
+// The log as triggers write it (migrations/core/0001_log.ts), and as a node reads it.
 import { expect } from 'chai'
 import pg from 'pg'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { eventDigest, extendsChain } from '../../src/event-log/digest.ts'
 import { type LogEvent, parseChange, type RowChange, transactionsOf } from '../../src/event-log/event.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { loadPlugins } from '../../src/node/host/plugins.ts'
-import { definePlugin, type Plugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin, type Plugin } from '../../src/plugins/api/plugin.ts'
 import { BenchClock } from '../../src/testing/bench-clock.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'
 

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { Json } from '../../src/base/json.ts'
 import { loadPlugins } from '../../src/node/host/plugins.ts'
-import type { Plugin } from '../../src/plugin-api/plugin.ts'
+import type { Plugin } from '../../src/plugins/api/plugin.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'
 import { ask } from '../support/raw-http.ts'
 

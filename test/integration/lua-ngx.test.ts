@@ -2,7 +2,7 @@
 import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { Json } from '../../src/base/json.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { LuaGateway, luaOptions } from '../support/lua-gateway.ts'
 import { ask } from '../support/raw-http.ts'
 

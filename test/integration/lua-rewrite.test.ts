@@ -1,8 +1,8 @@
 // Lua's phase `rewrite` runs before the route is chosen.
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { CallerTables } from '../../src/lua/pdk/caller-tables.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
+import { CallerTables } from '../../src/plugins/lua/pdk/caller-tables.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { until } from '../support/log.ts'
 import { LuaGateway } from '../support/lua-gateway.ts'

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { type AccessTools, definePlugin } from '../../src/plugin-api/plugin.ts'
+import { type AccessTools, definePlugin } from '../../src/plugins/api/plugin.ts'
 import { BenchClock } from '../../src/testing/bench-clock.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'
 import { LuaGateway, luaOptions } from '../support/lua-gateway.ts'

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { Kysely, PostgresDialect, sql } from 'kysely'
 import pg from 'pg'
-import * as history from '../../migrations/history.ts'
+import * as history from '../../migrations/datastore/0003_history.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
-import type { MigrationFailed } from '../../src/database/errors.ts'
+import type { MigrationFailed } from '../../src/datastore/postgres/errors.ts'
 import {
   coreModule,
   listMigrations,
@@ -12,8 +12,8 @@ import {
   ownModules,
   requirePostgres15,
   resetDatabase,
-} from '../../src/database/migrate.ts'
-import { Session } from '../../src/database/session.ts'
+} from '../../src/datastore/postgres/migrate.ts'
+import { Session } from '../../src/datastore/postgres/session.ts'
 import { dropDatabase, type TestDatabase, testDatabase } from '../support/postgres.ts'
 
 const ranks: MigrationModule = {

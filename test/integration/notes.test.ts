@@ -1,9 +1,9 @@
 // The notes of a datastore, and the migration that creates their table.
 import { expect } from 'chai'
-import { up } from '../../migrations/datastore-notes.ts'
+import { up } from '../../migrations/gateway/0022_datastore_notes.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Database } from '../../src/database/database.ts'
-import { noteExpectation, readExpectations, waitForOtherCluster } from '../../src/database/notes.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
+import { noteExpectation, readExpectations, waitForOtherCluster } from '../../src/datastore/postgres/notes.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 

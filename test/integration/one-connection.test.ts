@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import { PostgresRegistry } from '../../src/cluster/membership/postgres-registry.ts'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import type { Subscription } from '../../src/event-log/notification-listener.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { postgresSubscription } from '../../src/event-log/postgres-subscription.ts'

@@ -1,8 +1,8 @@
 // Which kinds of JWT pass openid-connect and oidc as bearer tokens, and how a user learns of the others.
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { oidc } from '../../src/plugins/openid-connect/oidc.ts'
-import { openidConnect } from '../../src/plugins/openid-connect/openid-connect.ts'
+import { oidc } from '../../src/plugins/shipped/openid-connect/oidc.ts'
+import { openidConnect } from '../../src/plugins/shipped/openid-connect/openid-connect.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { RoutePlugin } from '../support/route-plugin.ts'
 import { ScriptedIssuer } from '../support/scripted-issuer.ts'

@@ -84,6 +84,6 @@ describe('npm package', () => {
     const args = [join(installed, 'dist', 'src', 'bin.js')]
     await withPlainStart({ args, dir, datastore, env }, async () => {}).finally(() => datastore.drop())
     const line = (await readFile(log, 'utf8')).split('\n').find((line) => line.includes('error unhandled'))
-    expect(line).to.include(`${pathToFileURL(installed)}/src/plugin-kit/query.ts:`)
+    expect(line).to.include(`${pathToFileURL(installed)}/src/plugins/kit/query.ts:`)
   })
 })

@@ -1,10 +1,10 @@
 // A placeholder that nobody has filled does not become a secret through the Admin API.
 import { expect } from 'chai'
+import { readGateway } from '../../src/admin/declarative/declarative.ts'
+import { exportGateway } from '../../src/admin/declarative/export.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { readGateway } from '../../src/declarative/declarative.ts'
-import { exportGateway } from '../../src/declarative/export.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import { pluginTypes } from '../../src/node/host/plugins.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'

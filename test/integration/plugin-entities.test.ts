@@ -9,9 +9,9 @@ import {
   defineEntity,
   definePlugin,
 } from '../../src/index.ts'
+import { maskTable } from '../../src/model/tables/masks.ts'
 import { pluginTypes, shippedParts } from '../../src/node/host/plugins.ts'
-import { joinPlugins } from '../../src/plugin-api/plugin-loader.ts'
-import { maskTable } from '../../src/tables/masks.ts'
+import { joinPlugins } from '../../src/plugins/api/plugin-loader.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'
 
 const card = defineEntity({

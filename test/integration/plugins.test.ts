@@ -7,14 +7,14 @@ import { expect } from 'chai'
 import { codeOf, describeError, type TroopError } from '../../src/base/errors.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
 import { shippedParts } from '../../src/node/host/plugins.ts'
-import { loadPlugins } from '../../src/plugin-api/plugin-loader.ts'
+import { loadPlugins } from '../../src/plugins/api/plugin-loader.ts'
 
 describe('plugin loader', () => {
   let directory: string
 
   before(async () => {
     directory = await mkdtemp(join(tmpdir(), 'troop-plugins-'))
-    const contract = pathToFileURL(resolve('src/plugin-api/plugin.ts')).href
+    const contract = pathToFileURL(resolve('src/plugins/api/plugin.ts')).href
     const make = `import { definePlugin } from ${JSON.stringify(contract)}\n`
     const files: Record<string, string> = {
       'good.mjs': `${make}export default definePlugin({ name: 'good', phases: {} })`,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
-import { seriesMetrics } from '../../src/plugins/prometheus/metrics.ts'
+import { seriesMetrics } from '../../src/plugins/shipped/prometheus/metrics.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { ModelSetup, route } from '../support/models.ts'

@@ -2,8 +2,8 @@
 // rejection that nobody hears, would end the worker; mocha fails the test in which either happens.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { definePlugin, type Phases } from '../../src/plugin-api/plugin.ts'
-import type { PluginAnswer } from '../../src/plugin-api/request.ts'
+import { definePlugin, type Phases } from '../../src/plugins/api/plugin.ts'
+import type { PluginAnswer } from '../../src/plugins/api/request.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import type { Forwarding, Subject } from '../support/models.ts'

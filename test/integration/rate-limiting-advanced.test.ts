@@ -1,7 +1,7 @@
 // rate-limiting-advanced on real sockets, with a clock that the tests move. test/system has the shared stores.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { lookUpAnyRow } from '../support/late-lookup.ts'

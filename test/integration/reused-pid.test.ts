@@ -8,7 +8,7 @@ import { expect } from 'chai'
 import { ContainerLock } from '../../src/base/os/container-lock.ts'
 import { lockHolderPid, PidLockFile } from '../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { hasStalePid, pidFileIn } from '../../src/database/embedded/postmaster.ts'
+import { hasStalePid, pidFileIn } from '../../src/datastore/postgres/embedded/postmaster.ts'
 import { NodeFiles } from '../../src/node/host/node-files.ts'
 import { findNodePid, type WorkingDir, workingDirAt } from '../../src/node/host/working-dir.ts'
 

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
 import { record, text } from '../../src/model/fields.ts'
 import { workspace } from '../../src/model/logged-row.ts'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { recorderName } from '../../src/testing/data-plane.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import {

@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { LogFields } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { loadConfig } from '../../src/config/config.ts'
 import {
   certificateFaults,
   certificateWarnings,
@@ -18,6 +17,7 @@ import {
 } from '../../src/node/host/certificates.ts'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import { loadConfig } from '../../src/settings/config.ts'
 import { certificate, certificateKey } from '../support/certificate.ts'
 import { collect } from '../support/gateway.ts'
 import { ManualClock } from '../support/manual-clock.ts'

@@ -1,7 +1,7 @@
 // The log backwards, a transaction at a time.
 import { expect } from 'chai'
-import type { Database } from '../../src/database/database.ts'
-import { readTransactions, type TransactionRequest } from '../../src/history/transaction-search.ts'
+import { readTransactions, type TransactionRequest } from '../../src/admin/history/transaction-search.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { patientDatabase } from '../support/gateway-admin.ts'
 import { openDatabase } from '../support/log.ts'
 import { type TestDatabase, testDatabase } from '../support/postgres.ts'

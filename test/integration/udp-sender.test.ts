@@ -1,7 +1,7 @@
 // The carrier of datagrams by itself, with a clock that the test moves.
 import { expect } from 'chai'
-import { NotSent } from '../../src/plugin-kit/logging/record-queue.ts'
-import { UdpSender } from '../../src/plugin-kit/logging/udp-sender.ts'
+import { NotSent } from '../../src/plugins/kit/logging/record-queue.ts'
+import { UdpSender } from '../../src/plugins/kit/logging/udp-sender.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { UdpSink } from '../support/udp-sink.ts'
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import net, { type AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway } from '../support/gateway.ts'
 import { forEachProtocolAndModel } from '../support/protocol-variants.ts'

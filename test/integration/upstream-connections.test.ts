@@ -2,7 +2,7 @@
 
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { definePlugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin } from '../../src/plugins/api/plugin.ts'
 import type { UpstreamFailed } from '../../src/proxy/http/errors.ts'
 import type { Timeouts } from '../../src/proxy/outbound/timeouts.ts'
 import { type Counter, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'

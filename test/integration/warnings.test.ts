@@ -1,8 +1,8 @@
 // Values that are valid but doubtful are stored, and their author hears of them.
 import { expect } from 'chai'
+import { readGateway } from '../../src/admin/declarative/declarative.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { readGateway } from '../../src/declarative/declarative.ts'
 import { list, record, text } from '../../src/model/fields.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../support/gateway-admin.ts'

@@ -11,11 +11,9 @@ import type {
   RegistrationState,
   Registry,
 } from '../../src/cluster/membership/registry.ts'
-import { DatastoreUnusable } from '../../src/database/errors.ts'
-import { asRefusalOfWrites } from '../../src/database/gate.ts'
-import { type LogPage, type LogRequest, toLoggedChange } from '../../src/event-log/event-pages.ts'
-import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
-import { writeEach } from '../../src/store/row-changes.ts'
+import { DatastoreUnusable } from '../../src/datastore/postgres/errors.ts'
+import { asRefusalOfWrites } from '../../src/datastore/postgres/gate.ts'
+import { writeEach } from '../../src/datastore/rows/row-changes.ts'
 import type {
   Filter,
   FoundRows,
@@ -31,8 +29,10 @@ import type {
   WriteOptions,
   WriteResult,
   WrittenRow,
-} from '../../src/store/store.ts'
-import { type Lookup, type Table, wholeFilter } from '../../src/tables/define.ts'
+} from '../../src/datastore/rows/store.ts'
+import { type LogPage, type LogRequest, toLoggedChange } from '../../src/event-log/event-pages.ts'
+import { type Lookup, type Table, wholeFilter } from '../../src/model/tables/define.ts'
+import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import type { Committed, Datastore, NodeRow, State } from './datastore.ts'
 import type { Session, Statement } from './session.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'

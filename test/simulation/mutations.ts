@@ -18,13 +18,13 @@ function one(mistake: string, file: string, from: string, to: string): Mutation 
 }
 
 const follower = 'src/event-log/follower.ts'
-const cache = 'src/cache/cache.ts'
+const cache = 'src/catalog/cache/cache.ts'
 const push = 'src/cluster/delivery/change-pusher.ts'
 const members = 'src/cluster/membership/membership-state.ts'
 const cluster = 'src/cluster/cluster.ts'
-const receipt = 'src/local-copy/receipt.ts'
-const keeper = 'src/local-copy/receipt-keeper.ts'
-const gate = 'src/database/gate.ts'
+const receipt = 'src/catalog/local-copy/receipt.ts'
+const keeper = 'src/catalog/local-copy/receipt-keeper.ts'
+const gate = 'src/datastore/postgres/gate.ts'
 const resumption = 'src/node/agent/resumption.ts'
 
 export const mutations: readonly Mutation[] = [
@@ -42,7 +42,7 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a load is cached later than its floor is checked',
-    'src/cache/single-flight.ts',
+    'src/catalog/cache/single-flight.ts',
     'const entry = this.#cache.fill(flight.key, value, position, flight.floor, isStale)',
     `const isIn = position >= flight.floor.position
     const late = { position: 0 }
@@ -82,13 +82,13 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'an unknown entry is reported as absent',
-    'src/cache/single-flight.ts',
+    'src/catalog/cache/single-flight.ts',
     'this.#end(flight, (waiter) => waiter.reject(error))\n    }',
     'this.#end(flight, (waiter) => waiter.resolve({ value: null, position: this.#options.position(), isStale: true }))\n    }',
   ),
   one(
     'stale entries are not served while Postgres is down',
-    'src/cache/cache.ts',
+    'src/catalog/cache/cache.ts',
     'return entry && entry.epoch < this.#epoch ? entry : undefined',
     'return undefined',
   ),
@@ -350,13 +350,13 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a target with weight 0 still gets requests that were waiting for a connection',
-    'src/balancing/monitored-upstream.ts',
+    'src/proxy/balancing/monitored-upstream.ts',
     'else if (!monitored.memory.isGone) this.#left.push(monitored)',
     '',
   ),
   one(
     'a write does not wait for requests to the targets that it removes',
-    'src/balancing/health-monitor.ts',
+    'src/proxy/balancing/health-monitor.ts',
     'return this.#isSettled() ? undefined : this.#waitUntilSettled()',
     'return undefined',
   ),
@@ -444,13 +444,13 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a page of the fill overwrites a newer event',
-    'src/local-copy/table-copy.ts',
+    'src/catalog/local-copy/table-copy.ts',
     ' && !pass.changed?.has(id)',
     '',
   ),
   one(
     'a copy that is asked first is not read again after a purge',
-    'src/local-copy/local-copy.ts',
+    'src/catalog/local-copy/local-copy.ts',
     'if (this.#options.isAskedFirst) this.#content?.reread(entity)',
     '',
   ),
@@ -487,7 +487,7 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'the copy of a lost cluster is deleted instead of set aside',
-    'src/local-copy/succession.ts',
+    'src/catalog/local-copy/succession.ts',
     'return count > 0 || ',
     'return ',
   ),

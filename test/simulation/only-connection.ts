@@ -1,9 +1,9 @@
 // The one connection of a process while the datastore refuses further ones. Statements and transactions take turns on
 // it, and notifications arrive only between them.
 import { type Clock, withTimeout } from '../../src/base/clock.ts'
-import { DatastoreError } from '../../src/database/errors.ts'
+import { DatastoreError } from '../../src/datastore/postgres/errors.ts'
 
-/** As src/database/session-pool.ts waits by default if the server is full. */
+/** As src/datastore/postgres/session-pool.ts waits by default if the server is full. */
 const waitMs = 9000
 
 export class OnlyConnection {

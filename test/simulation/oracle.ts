@@ -5,8 +5,8 @@ import type { Row } from '../../src/base/json.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
 import type { SavedLife } from '../../src/cluster/delivery/receipts.ts'
-import type { RegistrationRef } from '../../src/database/database.ts'
-import type { WriteResult } from '../../src/store/store.ts'
+import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
+import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import { watchCopy } from './copy-oracle.ts'
 import type { State } from './datastore.ts'
 import { copyOf, keysOf } from './forms.ts'
@@ -86,7 +86,7 @@ const reloadMs = 3000
 const calmMs = 3000
 /** As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given up. */
 const attemptsMax = 5
-/** As in src/balancing/health-monitor.ts. */
+/** As in src/proxy/balancing/health-monitor.ts. */
 const lingerMs = 100
 /** Clocks of different machines are not the same. */
 const clockSlackMs = 3

@@ -1,9 +1,10 @@
 // The upstream side of a worker: the real balancer, attempts and exchanges, on simulated connections to the targets.
-import type { Balancing } from '../../src/balancing/balancing.ts'
+
 import { formatAddress } from '../../src/base/net/address.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Deadline } from '../../src/base/threads/deadline.ts'
 import type { WriteBatch } from '../../src/base/write-batch.ts'
+import type { Balancing } from '../../src/proxy/balancing/balancing.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { Attempts, type AttemptsContext } from '../../src/proxy/outbound/attempts.ts'
 import { HttpExchange } from '../../src/proxy/outbound/exchange.ts'

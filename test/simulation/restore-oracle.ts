@@ -1,6 +1,7 @@
 // The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of half-filled tables.
-import { DatastoreAway, DatastoreError } from '../../src/database/errors.ts'
-import type { Receipt } from '../../src/local-copy/receipt.ts'
+
+import type { Receipt } from '../../src/catalog/local-copy/receipt.ts'
+import { DatastoreAway, DatastoreError } from '../../src/datastore/postgres/errors.ts'
 import { hasRoutes, type State } from './datastore.ts'
 import type { SimulatedNode } from './node.ts'
 import type { CopyFile } from './storage.ts'

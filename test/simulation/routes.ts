@@ -1,9 +1,9 @@
 // Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at each state.
 import type { Json, Row } from '../../src/base/json.ts'
+import type { StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { gatewayTables, tableOf } from '../../src/model/stored.ts'
-import { keyauthCredentials } from '../../src/plugins/key-auth/keyauth-credentials.ts'
-import type { StoreTransaction } from '../../src/store/store.ts'
-import type { Table } from '../../src/tables/define.ts'
+import type { Table } from '../../src/model/tables/define.ts'
+import { keyauthCredentials } from '../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
 import type { Question } from './request.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 import { waitingPlugins } from './waiting-plugins.ts'

@@ -8,8 +8,8 @@ import {
   DatastoreError,
   DatastoreUnusable,
   OutcomeUnknown,
-} from '../../src/database/errors.ts'
-import { Gate, type Inspection } from '../../src/database/gate.ts'
+} from '../../src/datastore/postgres/errors.ts'
+import { Gate, type Inspection } from '../../src/datastore/postgres/gate.ts'
 import type { Subscribe, Subscription } from '../../src/event-log/notification-listener.ts'
 import type { Datastore, State } from './datastore.ts'
 import type { Network } from './network.ts'
@@ -20,7 +20,7 @@ import type { Scheduler } from './scheduler.ts'
 /** The datastore's machine. */
 export const datastoreHost = '10.0.0.200'
 
-/** As src/database/database.ts has them by default, with the grace for the server's own time-out. */
+/** As src/datastore/postgres/database.ts has them by default, with the grace for the server's own time-out. */
 const queryTimeoutMs = 6000
 /** What a statement takes the server. */
 const serviceMs = { least: 0.05, most: 1.5 } as const

@@ -6,8 +6,8 @@ import type {
   RowWrite,
   StoredCopy,
   StoredRow,
-} from '../../src/local-copy/copy-storage.ts'
-import type { Receipt, ReceiptStorage } from '../../src/local-copy/receipt.ts'
+} from '../../src/catalog/local-copy/copy-storage.ts'
+import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
 import type { Disk } from './disk.ts'
 import type { Process } from './process.ts'
 

@@ -2,9 +2,9 @@
 // written is never changed, so a state that was kept stays what it was.
 import type { Json, Row } from '../../src/base/json.ts'
 import { byCreation, idOf } from '../../src/catalog/apply.ts'
-import { AlreadyExists, DoesNotExist } from '../../src/store/errors.ts'
-import type { Filter } from '../../src/store/store.ts'
-import type { Table } from '../../src/tables/define.ts'
+import { AlreadyExists, DoesNotExist } from '../../src/datastore/rows/errors.ts'
+import type { Filter } from '../../src/datastore/rows/store.ts'
+import type { Table } from '../../src/model/tables/define.ts'
 
 /** All rows by table and id. */
 export type Tables = ReadonlyMap<string, ReadonlyMap<string, Row>>

@@ -1,7 +1,7 @@
 // An upstream with targets: how people deploy its servers meanwhile, and which targets it has at each state.
 import type { Row } from '../../src/base/json.ts'
+import type { StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { gatewayTables } from '../../src/model/stored.ts'
-import type { StoreTransaction } from '../../src/store/store.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 
 /** How often each is done, of the sum of all. */

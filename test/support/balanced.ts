@@ -1,11 +1,11 @@
 // Upstreams with targets for tests of balancing: rows as the Admin API stores them, and balancers without a main thread.
 
-import { AddressMemory } from '../../src/balancing/address-memory.ts'
-import { Balancer } from '../../src/balancing/balancer.ts'
-import type { TargetAddress } from '../../src/balancing/target-address.ts'
-import { upstreamSettings } from '../../src/balancing/upstream-settings.ts'
-import type { AddressState, RequestNews, UpstreamState } from '../../src/balancing/upstream-state.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
+import { AddressMemory } from '../../src/proxy/balancing/address-memory.ts'
+import { Balancer } from '../../src/proxy/balancing/balancer.ts'
+import type { TargetAddress } from '../../src/proxy/balancing/target-address.ts'
+import { upstreamSettings } from '../../src/proxy/balancing/upstream-settings.ts'
+import type { AddressState, RequestNews, UpstreamState } from '../../src/proxy/balancing/upstream-state.ts'
 import { seededRandom } from '../simulation/chance.ts'
 import { ManualClock } from './manual-clock.ts'
 

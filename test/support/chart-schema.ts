@@ -1,6 +1,6 @@
 // The schema of the Helm chart's values. It takes the names of settings from their table, so Helm refuses a misspelt one.
 import type { Json, JsonObject } from '../../src/base/json.ts'
-import { settingsList } from '../../src/config/settings.ts'
+import { settingsList } from '../../src/settings/settings.ts'
 
 /** The templates set these, or keep them unset, so that they agree with the ports and volumes of the pod. */
 const ownedByChart = /_listen(_|$)|^(working_dir|apply|ssl_(cert|key)_path|cluster\.advertise)$/

@@ -1,14 +1,14 @@
 // A catalog that follows a real Postgres into a real local copy, without the rest of a node.
 import { AgentCatalog } from '../../src/catalog/agent-catalog.ts'
-import type { Database } from '../../src/database/database.ts'
+import { type CopyOptions, LocalCopy } from '../../src/catalog/local-copy/local-copy.ts'
+import { SqliteStorage } from '../../src/catalog/local-copy/sqlite-storage.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
+import { PostgresStore } from '../../src/datastore/rows/postgres-store.ts'
 import { EventPages } from '../../src/event-log/event-pages.ts'
 import { Follower } from '../../src/event-log/follower.ts'
 import { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../src/kong08/plugins/plugins.ts'
-import { type CopyOptions, LocalCopy } from '../../src/local-copy/local-copy.ts'
-import { SqliteStorage } from '../../src/local-copy/sqlite-storage.ts'
 import { entitiesOf } from '../../src/node/host/plugins.ts'
-import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { parts, until } from './log.ts'
 
 export const shippedTables = entitiesOf(kong08Plugins)

@@ -1,8 +1,8 @@
 // Request counters in this process' memory, for tests without a node.
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
-import { LocalCounters, localCountersBuffer } from '../../src/node/counters/local-counters.ts'
-import type { Counters } from '../../src/plugin-api/host.ts'
+import { LocalCounters, localCountersBuffer } from '../../src/limits/counters/local-counters.ts'
+import type { Counters } from '../../src/plugins/api/host.ts'
 
 /** Makes a worker's counters. Cluster counters are local, too, unless given. */
 export function testCounters({

@@ -1,7 +1,7 @@
 // Test suite for request counters, local and cluster-wide.
 import { expect } from 'chai'
 import type { Period } from '../../src/base/calendar.ts'
-import type { Ask, Counting, Tally } from '../../src/plugin-api/host.ts'
+import type { Ask, Counting, Tally } from '../../src/plugins/api/host.ts'
 
 export interface CountingUnderTest {
   readonly counting: Counting

@@ -1,9 +1,9 @@
 // Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is outdated.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Setting, settingsList } from '../../src/config/settings.ts'
 import { familyGroups } from '../../src/node/metrics/metric-families.ts'
 import type { Family } from '../../src/node/metrics/metrics-snapshot.ts'
+import { type Setting, settingsList } from '../../src/settings/settings.ts'
 import { hostileAnswers } from '../integration/hostile/hostile-answers.ts'
 import type { HostileClass, HostileRequest } from '../integration/hostile/hostile-request.ts'
 import { hostileRequests } from '../integration/hostile/hostile-requests.ts'
@@ -61,7 +61,7 @@ function configurationPage(): string {
     .filter((text) => text !== '')
   return `# Configuration
 
-<!-- Made from src/config/settings.ts by "npm run docs". -->
+<!-- Made from src/settings/settings.ts by "npm run docs". -->
 
 Every setting has a default. [The production set-up](../start/production.md#3-configure-the-nodes) has a complete \`troop.yml\`. In that file, a name with
 dots is nested: \`postgres.host\` is \`postgres: {host: db.internal}\`.

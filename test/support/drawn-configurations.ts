@@ -1,9 +1,9 @@
 // Small configurations with every kind of entity, and changes of them, for fast-check. A configuration has a fixed set of
 // slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that they bear on each other.
 import fc from 'fast-check'
+import type { StoredRows } from '../../src/admin/declarative/planning/matching.ts'
+import { blankRow, idsIn, referencesOf } from '../../src/admin/declarative/planning/plan.ts'
 import type { Json, JsonObject, Row } from '../../src/base/json.ts'
-import type { StoredRows } from '../../src/declarative/planning/matching.ts'
-import { blankRow, idsIn, referencesOf } from '../../src/declarative/planning/plan.ts'
 import type { Entity } from '../../src/model/schema.ts'
 import { configuredKinds } from '../../src/model/stored.ts'
 import { certificate, certificateKey } from './certificate.ts'

@@ -1,11 +1,11 @@
 // An Admin API with an event log on Postgres and a follower.
 
+import { PostgresStore } from '../../src/datastore/rows/postgres-store.ts'
 import type { LogEvent } from '../../src/event-log/event.ts'
 import { EventPages } from '../../src/event-log/event-pages.ts'
 import type { PostgresEventLog } from '../../src/event-log/postgres-event-log.ts'
 import type { Kong08AdminOptions } from '../../src/kong08/admin/admin.ts'
 import { EventFeed } from '../../src/node/agent/event-feed.ts'
-import { PostgresStore } from '../../src/store/postgres-store.ts'
 import { startAdmin, type TestAdmin } from './admin.ts'
 import { openDatabase, Recorder } from './log.ts'
 import { type LogNode, startNode } from './log-node.ts'

@@ -1,12 +1,12 @@
 // Random configurations, as a file would give them. Few names and ids, so that two of them collide in all ways.
 
 import fc from 'fast-check'
+import type { Entry } from '../../src/admin/declarative/entry.ts'
+import { deriveId } from '../../src/admin/declarative/planning/entity-ids.ts'
+import { uniqueKeys } from '../../src/admin/declarative/planning/matching.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import type { Entry } from '../../src/declarative/entry.ts'
-import { deriveId } from '../../src/declarative/planning/entity-ids.ts'
-import { uniqueKeys } from '../../src/declarative/planning/matching.ts'
 import { GatewayModel } from '../../src/model/model.ts'
 import { configuredKinds } from '../../src/model/stored.ts'
 import { withShippedEntities } from './shipped-entities.ts'

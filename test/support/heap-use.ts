@@ -1,6 +1,6 @@
 // Prints the heap use of several kinds of cache entries, beside the cache's own estimate, as JSON. Needs --expose-gc.
 import type { Json } from '../../src/base/json.ts'
-import { Cache } from '../../src/cache/cache.ts'
+import { Cache } from '../../src/catalog/cache/cache.ts'
 
 /** Bytes per entry. */
 export interface HeapUse {

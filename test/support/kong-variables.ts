@@ -3,10 +3,10 @@
 import {
   differingStreamDirectives,
   differingWorkerDirectives,
-} from '../../src/config/kong-env/differences.ts'
-import { commonDirectives, proxyDirectives } from '../../src/config/kong-env/nginx-rows.ts'
-import type { Row } from '../../src/config/kong-env/row.ts'
-import { rows } from '../../src/config/kong-env/table.ts'
+} from '../../src/settings/kong-env/differences.ts'
+import { commonDirectives, proxyDirectives } from '../../src/settings/kong-env/nginx-rows.ts'
+import type { Row } from '../../src/settings/kong-env/row.ts'
+import { rows } from '../../src/settings/kong-env/table.ts'
 import { fillBlock } from './generated-block.ts'
 
 type NamedRow = readonly [name: string, row: Row]

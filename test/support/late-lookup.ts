@@ -1,7 +1,7 @@
 // Makes `access` run again: only a lookup notices that the configuration has changed while a plugin waited.
 import { gatewayTables } from '../../src/model/stored.ts'
-import type { AccessTools } from '../../src/plugin-api/plugin.ts'
-import { lookupBy } from '../../src/tables/define.ts'
+import { lookupBy } from '../../src/model/tables/define.ts'
+import type { AccessTools } from '../../src/plugins/api/plugin.ts'
 
 const { consumers } = gatewayTables
 

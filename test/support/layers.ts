@@ -1,8 +1,33 @@
-// Who may import whom. docs/internals/architecture.md describes the folders, and tidy.test.ts holds the source to these rules.
+// Who may import whom. docs/internals/architecture.md describes the folders, and tidy.test.ts holds the
+// source to these rules.
 import type { Import } from './sources.ts'
 
-/** Says what is wrong with an import. @param from  the importing file, from the root */
+/**
+ * Says what is wrong with an import.
+ *
+ * @param from  the importing file, from the root
+ */
 export type ImportRule = (from: string, imported: Import) => string | undefined
+
+/** The folders of `src`. Each imports only those before it. */
+export const topFolders: readonly string[] = [
+  'base',
+  'reports',
+  'settings',
+  'model',
+  'datastore',
+  'event-log',
+  'cluster',
+  'catalog',
+  'plugins',
+  'limits',
+  'proxy',
+  'admin',
+  'kong08',
+  'node',
+  'cli',
+  'testing',
+]
 
 /** The types that plugins are written against, without the code that loads and checks plugins. */
 const pluginInterface = [
@@ -15,86 +40,66 @@ const pluginInterface = [
   'shipped',
   'plugin-scope',
   'body-hold',
-].map((name) => `plugin-api/${name}.ts`)
+].map((name) => `plugins/api/${name}.ts`)
 
-/** Each folder imports only folders above it. `x (types)` allows `import type` only; `folder/file` allows that file only. */
+/**
+ * The layers, with what each may import. A layer is a folder without the subfolders that have their own row.
+ * `x (types)` allows `import type` only; `folder/file` allows that file only.
+ */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   migrations: [],
   base: [],
+  'base/rpc': ['base'],
   reports: ['base'],
-  config: ['base'],
-  rpc: ['base'],
-  control: ['base', 'reports', 'rpc'],
-  tables: ['base'],
-  database: ['base', 'migrations'],
-  'event-log': ['base', 'database'],
-  store: ['base', 'tables', 'database', 'event-log (types)'],
-  cache: ['base'],
-  catalog: ['base', 'reports', 'tables', 'store', 'cache', 'event-log (types)'],
-  'local-copy': ['base', 'tables', 'store (types)', 'event-log (types)', 'catalog'],
-  cluster: ['base', 'reports', 'database', 'event-log', 'rpc'],
-  balancing: ['base', 'reports'],
-  model: ['base', 'tables'],
-  declarative: ['base', 'reports', 'tables', 'store', 'model'],
-  history: ['base', 'reports', 'tables', 'database', 'event-log', 'store', 'model', 'declarative'],
-  'plugin-api': ['base', 'tables', 'catalog (types)', 'model'],
-  'plugin-kit': ['base', 'tables', 'catalog (types)', 'model', 'plugin-api'],
-  lua: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit'],
-  plugins: ['base', 'tables', 'catalog (types)', 'model', 'plugin-api', 'plugin-kit', 'lua'],
-  proxy: ['base', 'reports', 'tables', 'catalog', 'balancing', 'model', ...pluginInterface],
+  settings: ['base'],
+  'model/tables': ['base'],
+  model: ['base', 'model/tables'],
+  'datastore/postgres': ['base', 'migrations'],
+  'datastore/rows': ['base', 'model/tables', 'datastore/postgres'],
+  'event-log': ['base', 'datastore/postgres'],
+  cluster: ['base', 'reports', 'datastore/postgres', 'event-log', 'base/rpc'],
+  'catalog/cache': ['base'],
+  catalog: ['base', 'reports', 'model/tables', 'datastore/rows', 'catalog/cache', 'event-log (types)'],
+  'catalog/local-copy': ['base', 'model/tables', 'datastore/rows (types)', 'event-log (types)', 'catalog'],
+  'plugins/api': ['base', 'model/tables', 'catalog (types)', 'model'],
+  'plugins/kit': ['base', 'model/tables', 'catalog (types)', 'model', 'plugins/api'],
+  'plugins/lua': ['base', 'model/tables', 'catalog (types)', 'model', 'plugins/api', 'plugins/kit'],
+  'plugins/shipped': [
+    'base',
+    'model/tables',
+    'catalog (types)',
+    'model',
+    'plugins/api',
+    'plugins/kit',
+    'plugins/lua',
+  ],
+  limits: ['base', 'datastore/postgres', 'cluster', 'plugins/api', 'plugins/kit'],
+  'proxy/balancing': ['base', 'reports'],
+  proxy: ['base', 'reports', 'model/tables', 'catalog', 'proxy/balancing', 'model', ...pluginInterface],
+  'admin/declarative': ['base', 'reports', 'model/tables', 'datastore/rows', 'model'],
+  'admin/history': [
+    'base',
+    'reports',
+    'model/tables',
+    'datastore/postgres',
+    'event-log',
+    'datastore/rows',
+    'model',
+    'admin/declarative',
+  ],
   admin: [
     'base',
     'reports',
-    'tables',
+    'model/tables',
     'event-log (types)',
-    'store',
+    'datastore/rows',
     'model',
-    'declarative',
-    'history',
+    'admin/declarative',
+    'admin/history',
     ...pluginInterface,
   ],
-  kong08: [
-    'base',
-    'reports',
-    'tables',
-    'store',
-    'catalog',
-    'model',
-    'plugin-api',
-    'plugin-kit',
-    'plugins',
-    'proxy',
-    'admin',
-  ],
-  // A plugin is one folder: `node` and `testing` know only the list of plugins, and `admin` is handed what it needs of them.
-  node: [
-    'base',
-    'reports',
-    'config',
-    'rpc',
-    'control',
-    'tables',
-    'database',
-    'event-log',
-    'store',
-    'cache',
-    'catalog',
-    'local-copy',
-    'cluster',
-    'balancing',
-    'model',
-    'declarative',
-    'history',
-    'plugin-api',
-    'plugin-kit',
-    'lua',
-    'plugins/plugins.ts',
-    'proxy',
-    'admin',
-    'kong08',
-  ],
   // Runs in the browser, so it takes only files without imports of Node.
-  page: [
+  'admin/ui': [
     'base (types)',
     'reports (types)',
     'reports/cluster-activity.ts',
@@ -104,46 +109,100 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'base/json.ts',
     'base/text.ts',
   ],
-  dev: ['base', 'reports', 'config', 'control', 'node'],
-  testing: [
+  kong08: [
     'base',
-    'tables',
-    'store',
+    'reports',
+    'model/tables',
+    'datastore/rows',
     'catalog',
     'model',
-    'plugin-api',
-    'plugins/plugins.ts',
+    'plugins/api',
+    'plugins/kit',
+    'plugins/shipped',
+    'proxy',
+    'admin',
+  ],
+  'node/control': ['base', 'reports', 'base/rpc'],
+  // A plugin is one folder: `node` and `testing` know only the list of plugins, and `admin` is handed what it needs of them.
+  node: [
+    'base',
+    'reports',
+    'settings',
+    'base/rpc',
+    'node/control',
+    'model/tables',
+    'datastore/postgres',
+    'event-log',
+    'datastore/rows',
+    'catalog/cache',
+    'catalog',
+    'catalog/local-copy',
+    'cluster',
+    'proxy/balancing',
+    'model',
+    'admin/declarative',
+    'admin/history',
+    'plugins/api',
+    'plugins/kit',
+    'plugins/lua',
+    'plugins/shipped/plugins.ts',
+    'limits',
+    'proxy',
+    'admin',
+    'kong08',
+  ],
+  'cli/dev': ['base', 'reports', 'settings', 'node/control', 'node'],
+  cli: [
+    'base',
+    'reports',
+    'settings',
+    'node/control',
+    'datastore/postgres',
+    'model',
+    'admin/declarative',
+    'admin/history',
+    'node',
+    'cli/dev',
+  ],
+  testing: [
+    'base',
+    'model/tables',
+    'datastore/rows',
+    'catalog',
+    'model',
+    'plugins/api',
+    'plugins/shipped/plugins.ts',
+    'limits',
     'proxy',
     'admin',
     'kong08',
     'node',
   ],
-  cli: ['base', 'reports', 'config', 'control', 'database', 'model', 'declarative', 'history', 'node', 'dev'],
   commands: [
     'base',
     'reports',
-    'config',
-    'control',
-    'declarative',
-    'plugin-api/module-hooks.ts',
-    'lua',
+    'settings',
+    'node/control',
+    'admin/declarative',
+    'plugins/api/module-hooks.ts',
+    'plugins/lua',
     'node',
-    'dev',
+    'cli/dev',
     'cli',
   ],
   'bin.ts': ['base'],
   'kong-bin.ts': ['cli'],
-  'index.ts': ['base', 'tables', 'catalog', 'plugin-api', 'plugin-kit'],
+  'index.ts': ['base', 'model/tables', 'catalog', 'plugins/api', 'plugins/kit'],
 }
 
 /** The files that lie directly in a folder. */
 const loose = '.'
 
-/** Each subfolder imports only those before it. The subfolders of other folders are parts of one whole. */
+/** Each subfolder imports only those before it. The subfolders of other layers are parts of one whole. */
 const subfolders: Readonly<Record<string, readonly string[]>> = {
   base: [loose, 'net', 'http', 'logs', 'threads', 'os'],
-  database: [loose, 'embedded'],
-  'plugin-kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
+  'datastore/postgres': [loose, 'embedded'],
+  'plugins/kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
   proxy: [
     'http',
     'http2',
@@ -160,8 +219,6 @@ const subfolders: Readonly<Record<string, readonly string[]>> = {
   node: [
     'host',
     'kong-import',
-    'counters',
-    'places',
     'agent',
     'workers',
     'problems',
@@ -173,60 +230,74 @@ const subfolders: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** Collections of independent files, each of which others may import. */
-const withoutDoor = [
-  'base/',
-  'reports/',
-  'tables/',
-  'model/',
-  'declarative/',
-  'history/',
-  'plugin-api/',
-  'plugin-kit/',
-  'admin/server/',
-  'node/host/',
-  'node/kong-import/',
-  'cli/',
+/** Layers and subfolders of independent files, each of which others may import. */
+const withoutDoor: readonly string[] = [
+  'base',
+  'reports',
+  'model/tables',
+  'model',
+  'admin/declarative',
+  'admin/history',
+  'plugins/api',
+  'plugins/kit',
+  'admin/server',
+  'node/host',
+  'node/kong-import',
+  'cli',
 ]
 
+/** The door of any other layer is the file with the name of its folder. */
+const doors: Readonly<Record<string, string>> = {
+  settings: 'config.ts',
+  'datastore/postgres': 'database.ts',
+  'datastore/rows': 'store.ts',
+  'plugins/shipped': 'plugins.ts',
+}
+
 /**
- * Files besides a folder's door (the file with its name) and its errors that others may enter by: the data that
- * a folder speaks in, where the door would pull its machinery along.
+ * Files besides a layer's door and its errors that others may enter by: the data that a layer speaks in,
+ * where the door would pull its machinery along.
  */
 const sideDoors: readonly string[] = [
   'migrations/log-indexes.ts',
   'migrations/migrations.ts',
-  'src/balancing/balancer.ts',
-  'src/balancing/hash-value.ts',
-  'src/balancing/health.ts',
-  'src/balancing/srv-hosts.ts',
-  'src/balancing/target-address.ts',
-  'src/balancing/upstream-state.ts',
+  'src/base/rpc/wire.ts',
   'src/catalog/apply.ts',
   'src/catalog/catalog-copy.ts',
   'src/catalog/keys.ts',
-  'src/config/admin-tokens.ts',
-  'src/config/kong-env/sources.ts',
-  'src/control/readiness.ts',
-  'src/database/embedded/embedded.ts',
-  'src/database/log-indexes.ts',
-  'src/database/migrate.ts',
-  'src/database/notes.ts',
-  'src/database/tables.ts',
-  'src/dev/shell.ts',
+  'src/cli/dev/shell.ts',
+  'src/datastore/postgres/embedded/embedded.ts',
+  'src/datastore/postgres/log-indexes.ts',
+  'src/datastore/postgres/migrate.ts',
+  'src/datastore/postgres/notes.ts',
+  'src/datastore/postgres/tables.ts',
   'src/event-log/digest.ts',
-  'src/event-log/event.ts',
   'src/event-log/event-pages.ts',
+  'src/event-log/event.ts',
   'src/event-log/log-pruner.ts',
-  'src/lua/fields/custom-fields.ts',
-  'src/rpc/wire.ts',
+  'src/node/control/readiness.ts',
+  'src/plugins/lua/fields/custom-fields.ts',
+  'src/proxy/balancing/balancer.ts',
+  'src/proxy/balancing/hash-value.ts',
+  'src/proxy/balancing/health.ts',
+  'src/proxy/balancing/srv-hosts.ts',
+  'src/proxy/balancing/target-address.ts',
+  'src/proxy/balancing/upstream-state.ts',
+  'src/settings/admin-tokens.ts',
+  'src/settings/kong-env/sources.ts',
 ]
 
-/** They put the parts of other folders together; `kong08` has a form of its own of parts of each folder. */
-const mayUseAnyFile = ['node', 'testing', 'kong08']
+/** They put the parts of other layers together; `kong08` has a form of its own of parts of each layer. */
+const mayUseAnyFile = ['limits', 'node', 'testing', 'kong08']
 
-export const faultOfLayers: ImportRule = (importer, { path, typeOnly }) => {
+export const validateTopFolders: ImportRule = (importer, { path }) => {
   const [from, to] = [folderOf(importer), folderOf(path)]
+  const isBackwards = topFolders.includes(from) && topFolders.indexOf(to) > topFolders.indexOf(from)
+  return isBackwards ? `${from} comes before ${to}` : undefined
+}
+
+export const validateLayers: ImportRule = (importer, { path, typeOnly }) => {
+  const [from, to] = [layerOf(importer), layerOf(path)]
   const allowed = mayImport[from]
   if (!allowed) return `the table has no row for ${from}`
   if (from === to || allowed.includes(to) || allowed.includes(path.replace(/^src\//, ''))) return undefined
@@ -234,39 +305,45 @@ export const faultOfLayers: ImportRule = (importer, { path, typeOnly }) => {
   return `${from} may not import ${to}`
 }
 
-export const faultOfSubfolders: ImportRule = (importer, { path }) => {
-  const order = subfolders[folderOf(importer)]
-  if (!order || folderOf(path) !== folderOf(importer)) return undefined
+export const validateSubfolders: ImportRule = (importer, { path }) => {
+  const order = subfolders[layerOf(importer)]
+  if (!order || layerOf(path) !== layerOf(importer)) return undefined
   const [from, to] = [subfolderOf(importer), subfolderOf(path)]
   const unknown = [from, to].find((name) => !order.includes(name))
   if (unknown !== undefined) return `the table lacks the subfolder ${unknown}`
   return order.indexOf(to) <= order.indexOf(from) ? undefined : `${from} comes before ${to}`
 }
 
-export const faultOfPlugins: ImportRule = (importer, { path }) => {
-  if (folderOf(importer) !== 'plugins' || folderOf(path) !== 'plugins' || subfolderOf(importer) === loose)
-    return undefined
-  return subfolderOf(importer) === subfolderOf(path) ? undefined : 'shared code belongs in plugin-kit'
+export const validatePlugins: ImportRule = (importer, { path }) => {
+  const areShipped = [importer, path].every((file) => layerOf(file) === 'plugins/shipped')
+  if (!areShipped || subfolderOf(importer) === loose) return undefined
+  return subfolderOf(importer) === subfolderOf(path) ? undefined : 'shared code belongs in plugins/kit'
 }
 
-export const faultOfDoor: ImportRule = (importer, { path }) => {
-  const [from, to] = [folderOf(importer), folderOf(path)]
+export const validateDoor: ImportRule = (importer, { path }) => {
+  const [from, to] = [layerOf(importer), layerOf(path)]
   if (from === to || mayUseAnyFile.includes(from) || sideDoors.includes(path)) return undefined
-  const name = path.replace(/^src\//, '')
-  const isDoor =
-    [`${to}/${to}.ts`, `${to}/errors.ts`].includes(name) ||
-    withoutDoor.some((start) => name.startsWith(start))
-  return isDoor ? undefined : `${to} is entered by ${to}.ts`
+  if (withoutDoor.includes(to) || withoutDoor.includes(`${to}/${subfolderOf(path)}`)) return undefined
+  const door = doors[to] ?? `${to.split('/').at(-1)}.ts`
+  return [`src/${to}/${door}`, `src/${to}/errors.ts`].includes(path)
+    ? undefined
+    : `${to} is entered by ${door}`
 }
 
-/** `src/cache/floor.ts` is in cache, `commands/start.ts` in commands, `src/bin.ts` is by itself. */
+/** `src/catalog/cache/floor.ts` is in catalog, `commands/start.ts` in commands, `src/bin.ts` is by itself. */
 export function folderOf(path: string): string {
   const [top, next] = path.split('/') as [string, string]
   return top === 'src' ? next : top
 }
 
-/** @param path  below `src` */
+/** `src/catalog/cache/floor.ts` is in the layer catalog/cache, and `src/base/os/port.ts` in base. */
+function layerOf(path: string): string {
+  const nested = path.split('/').slice(1, 3).join('/')
+  return path.startsWith('src/') && nested in mayImport ? nested : folderOf(path)
+}
+
+/** Returns the folder below the layer of a file in `src`. */
 function subfolderOf(path: string): string {
-  const [, , subfolder, below] = path.split('/')
+  const [subfolder, below] = path.slice(`src/${layerOf(path)}/`.length).split('/')
   return below === undefined ? loose : (subfolder as string)
 }

@@ -6,7 +6,7 @@ import { stat } from 'node:fs/promises'
 import { systemClock } from '../../src/base/clock.ts'
 import { type Logger, openLog, silentLogger } from '../../src/base/logs/logger.ts'
 import { loadPino } from '../../src/base/packages.ts'
-import { LogWriter } from '../../src/plugin-kit/logging/log-writer.ts'
+import { LogWriter } from '../../src/plugins/kit/logging/log-writer.ts'
 
 export const rounds = 200
 

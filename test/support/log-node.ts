@@ -1,6 +1,6 @@
 // The log follower of a node, on Postgres.
 import { expect } from 'chai'
-import type { Database } from '../../src/database/database.ts'
+import type { Database } from '../../src/datastore/postgres/database.ts'
 import { Follower } from '../../src/event-log/follower.ts'
 import { HeadPoller } from '../../src/event-log/head-poller.ts'
 import { NotificationListener } from '../../src/event-log/notification-listener.ts'

@@ -1,11 +1,11 @@
 // A Lua runtime with its modules, and without a gateway.
 import { systemRandom } from '../../src/base/random.ts'
-import type { ModuleContext } from '../../src/lua/modules/module-context.ts'
-import { luaModules } from '../../src/lua/modules/modules.ts'
-import { LuaError } from '../../src/lua/runtime/errors.ts'
-import { LuaRuntime, type LuaRuntimeOptions } from '../../src/lua/runtime/runtime.ts'
-import { type HostValue, toData } from '../../src/lua/runtime/values.ts'
-import type { PluginHost } from '../../src/plugin-api/host.ts'
+import type { PluginHost } from '../../src/plugins/api/host.ts'
+import type { ModuleContext } from '../../src/plugins/lua/modules/module-context.ts'
+import { luaModules } from '../../src/plugins/lua/modules/modules.ts'
+import { LuaError } from '../../src/plugins/lua/runtime/errors.ts'
+import { LuaRuntime, type LuaRuntimeOptions } from '../../src/plugins/lua/runtime/runtime.ts'
+import { type HostValue, toData } from '../../src/plugins/lua/runtime/values.ts'
 import { ManualClock } from './manual-clock.ts'
 
 export class LuaBench {

@@ -1,7 +1,7 @@
 // A gateway with one route, for the tests of snippets and of the functions that they call.
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import { sharedDictionaryBuffer } from '../../src/base/threads/shared-dictionary.ts'
-import type { LuaOptions } from '../../src/plugin-api/host.ts'
+import type { LuaOptions } from '../../src/plugins/api/host.ts'
 import { recorderName } from '../../src/testing/data-plane.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from './gateway.ts'

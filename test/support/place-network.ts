@@ -1,9 +1,9 @@
 // The `PlaceState`s of several nodes, with a network whose every step the test chooses.
-import type { Verdict } from '../../src/node/places/ledger.ts'
-import type { PlaceMessage } from '../../src/node/places/message.ts'
-import { PlaceState } from '../../src/node/places/place-state.ts'
-import { View } from '../../src/node/places/view.ts'
-import type { PlaceAsk } from '../../src/plugin-api/shipped.ts'
+import type { Verdict } from '../../src/limits/concurrency/ledger.ts'
+import type { PlaceMessage } from '../../src/limits/concurrency/message.ts'
+import { PlaceState } from '../../src/limits/concurrency/place-state.ts'
+import { View } from '../../src/limits/concurrency/view.ts'
+import type { PlaceAsk } from '../../src/plugins/api/shipped.ts'
 
 export interface TestClaim extends Omit<PlaceAsk, 'waitMs'> {
   readonly id: number

@@ -1,5 +1,5 @@
 // Two plugins, called one after the other, whose phases a test can replace at any time.
-import { definePlugin, type Phases, type Plugin } from '../../src/plugin-api/plugin.ts'
+import { definePlugin, type Phases, type Plugin } from '../../src/plugins/api/plugin.ts'
 
 /** Returns the plugins `first` and `second`, which call the current phases. */
 export function pluginPair(first: () => Phases, second: () => Phases): Plugin[] {

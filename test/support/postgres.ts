@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { EmbeddedServer } from '../../src/database/embedded/embedded-server.ts'
+import { EmbeddedServer } from '../../src/datastore/postgres/embedded/embedded-server.ts'
 
 export interface TestDatabase {
   readonly host: string
@@ -179,7 +179,7 @@ interface ServerAddress {
 async function makeTemplate(address: ServerAddress): Promise<void> {
   // These are hundreds of modules, which a process with a prepared server does not need.
   const { Kysely, PostgresDialect } = await import('kysely')
-  const { migrateUp, ownModules } = await import('../../src/database/migrate.ts')
+  const { migrateUp, ownModules } = await import('../../src/datastore/postgres/migrate.ts')
   const { kong08Plugins } = await import('../../src/kong08/plugins/plugins.ts')
   await asAdministrator(address, `create database ${template}`)
   const pool = new pg.Pool({ ...address, database: template, max: 2 })

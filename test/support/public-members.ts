@@ -2,7 +2,7 @@
 import { readSources, withoutComments } from './sources.ts'
 
 const interfaceFiles =
-  /^src\/(plugin-api\/(plugin|request|response|host|admin|job)|plugin-kit\/(http-client|per-request))\.ts$/
+  /^src\/plugins\/(api\/(plugin|request|response|host|admin|job)|kit\/(http-client|per-request))\.ts$/
 
 /**
  * Returns the names of the members by their interface or class, for the types that src/index.ts exports and the types

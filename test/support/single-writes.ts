@@ -1,7 +1,13 @@
 // Transactions that write a single row.
 import type { Row } from '../../src/base/json.ts'
-import type { Filter, Store, StoreTransaction, WriteResult, WrittenRow } from '../../src/store/store.ts'
-import type { Table } from '../../src/tables/define.ts'
+import type {
+  Filter,
+  Store,
+  StoreTransaction,
+  WriteResult,
+  WrittenRow,
+} from '../../src/datastore/rows/store.ts'
+import type { Table } from '../../src/model/tables/define.ts'
 
 export type SingleWrite = WrittenRow & Pick<WriteResult, 'stamp' | 'nodes'>
 

@@ -6,7 +6,7 @@ import { dirname, join, normalize, relative } from 'node:path'
 export const root = dirname(dirname(import.meta.dirname))
 
 export interface Source {
-  /** From the root, e.g. `src/rpc/wire.ts`. */
+  /** From the root, e.g. `src/base/rpc/wire.ts`. */
   readonly path: string
   readonly text: string
   readonly imports: readonly Import[]

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import pg from 'pg'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { EmbeddedServer } from '../../src/database/embedded/embedded-server.ts'
+import { EmbeddedServer } from '../../src/datastore/postgres/embedded/embedded-server.ts'
 import type { TestServer } from './postgres.ts'
 
 const run = promisify(execFile)

@@ -2,11 +2,11 @@
 import { expect } from 'chai'
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
+import type { IdPage, RowChange, Store, StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { keyauthCredential as credential } from '../../src/kong08/plugins/key-auth-credential.ts'
-import { storedEntities } from '../../src/plugins/plugins.ts'
-import type { IdPage, RowChange, Store, StoreTransaction } from '../../src/store/store.ts'
-import { consumer } from '../../src/tables/consumer.ts'
-import type { Table } from '../../src/tables/define.ts'
+import { consumer } from '../../src/model/tables/consumer.ts'
+import type { Table } from '../../src/model/tables/define.ts'
+import { storedEntities } from '../../src/plugins/shipped/plugins.ts'
 
 export interface OpenStore {
   readonly store: Store

@@ -1,11 +1,11 @@
 // A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of two workers, the budget for
 // retries and the attempts are the real ones.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Balancing } from '../../src/balancing/balancing.ts'
-import { HealthMonitor } from '../../src/balancing/health-monitor.ts'
-import type { MonitoredUpstream } from '../../src/balancing/monitored-upstream.ts'
 import type { Timer } from '../../src/base/clock.ts'
 import type { Row } from '../../src/base/json.ts'
+import { Balancing } from '../../src/proxy/balancing/balancing.ts'
+import { HealthMonitor } from '../../src/proxy/balancing/health-monitor.ts'
+import type { MonitoredUpstream } from '../../src/proxy/balancing/monitored-upstream.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../../src/proxy/http/errors.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import type { Upstream } from '../../src/proxy/http/upstream.ts'

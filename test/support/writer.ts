@@ -1,8 +1,8 @@
 // A writer for plugins, for tests without a node.
 import type { Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import type { Where, Writer } from '../../src/plugin-api/host.ts'
-import type { Table } from '../../src/tables/define.ts'
+import type { Table } from '../../src/model/tables/define.ts'
+import type { Where, Writer } from '../../src/plugins/api/host.ts'
 import type { ScriptedCatalog } from '../../src/testing/scripted-catalog.ts'
 
 /** Keeps rows in memory, and puts them into `catalog`, too. */

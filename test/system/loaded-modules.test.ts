@@ -16,11 +16,11 @@ const onFirstUse = [
   'node_modules/re2js/',
   'node_modules/yaml/',
   'node_modules/luaparse/',
-  'src/lua/runtime/',
-  'src/lua/pdk/',
-  'src/plugins/acme/keeper.ts',
-  'src/plugins/acme/issuer.ts',
-  'src/dev/dev.ts',
+  'src/plugins/lua/runtime/',
+  'src/plugins/lua/pdk/',
+  'src/plugins/shipped/acme/keeper.ts',
+  'src/plugins/shipped/acme/issuer.ts',
+  'src/cli/dev/dev.ts',
   'src/testing/',
 ]
 
@@ -48,6 +48,6 @@ describe('a plain start', () => {
   it('loads no package but quick-lru in the other threads, and none of the code of the agent', async () => {
     const urls = await readFile(join(dir, 'threads'), 'utf8')
     expect([...new Set(urls.match(/(?<=node_modules\/)[^/]+/g))]).to.deep.equal(['quick-lru'])
-    expect(urls.match(/\/src\/(admin|cli|cluster|database|declarative)\/(?!errors).*/g)).to.equal(null)
+    expect(urls.match(/\/src\/(admin|cli|cluster|datastore\/postgres)\/(?!(declarative\/)?errors).*/g)).to.equal(null)
   })
 })

@@ -3,10 +3,10 @@
 
 import type Koa from 'koa'
 import { packageFile } from '../../base/package-file.ts'
-import type { ServiceOptions } from '../../declarative/configuration-service.ts'
-import type { ChangeLog } from '../../history/change-log.ts'
-import { rewindBy } from '../../history/past.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
+import type { ServiceOptions } from '../declarative/configuration-service.ts'
+import type { ChangeLog } from '../history/change-log.ts'
+import { rewindBy } from '../history/past.ts'
 import {
   type AdminServerOptions,
   createAdminServer,

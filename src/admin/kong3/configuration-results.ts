@@ -1,7 +1,7 @@
 // Steps shared by the routes that apply files and the routes that undo changes.
 import type { RouterContext } from '@koa/router'
 import type { ZodType } from 'zod'
-import type { ConfigurationResult } from '../../declarative/configuration-service.ts'
+import type { ConfigurationResult } from '../declarative/configuration-service.ts'
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'
 import { badRequest } from '../server/errors.ts'
 import { send } from '../server/reply.ts'

@@ -1,13 +1,13 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
+import type { Filter, IdPage, RowReader } from '../../datastore/rows/store.ts'
 import { checkConstraints } from '../../model/checks/constraints.ts'
 import { invalidPrimaryKey, invalidUniqueField } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { References } from '../../model/references.ts'
 import type { Entity, Field } from '../../model/schema.ts'
 import { fromStored, gatewayTables, tableOf } from '../../model/stored.ts'
-import type { Filter, IdPage, RowReader } from '../../store/store.ts'
-import type { Table } from '../../tables/define.ts'
-import { isUuid } from '../../tables/uuid.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 import { refuse } from './refusal.ts'
 
 /** The rows that a path leads to. */

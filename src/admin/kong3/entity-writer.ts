@@ -1,6 +1,7 @@
 // Writes rows of Kong 3's entities in a transaction: POST, PUT, PATCH and DELETE.
 
 import type { Json, JsonObject, Row } from '../../base/json.ts'
+import type { Filter, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
 import { invalidOption, schemaViolation } from '../../model/errors.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
@@ -8,8 +9,7 @@ import type { ModelContext, Write } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { Hashes } from '../../model/secrets/secret-hasher.ts'
 import { toStored } from '../../model/stored.ts'
-import type { Filter, StoreTransaction } from '../../store/store.ts'
-import { isUuid } from '../../tables/uuid.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 import { AdminError } from '../server/errors.ts'
 import { EntityReader, idOf, keyField, type Place, scopeOf } from './entity-reader.ts'
 import { refuse, requireValid, violation } from './refusal.ts'

@@ -1,8 +1,8 @@
 // Pages of rows: `size`, `offset` and `tags`, and the address of the next page.
 import type { Context } from 'koa'
 import type { Json, JsonObject } from '../../base/json.ts'
+import type { IdPage } from '../../datastore/rows/store.ts'
 import { invalidOption } from '../../model/errors.ts'
-import type { IdPage } from '../../store/store.ts'
 import { refuse } from './refusal.ts'
 
 const sizeDefault = 100

@@ -1,9 +1,9 @@
 // Reads rows for a token that can only read: without their secrets, and never by one.
 import type { Row } from '../../base/json.ts'
+import type { Filter } from '../../datastore/rows/store.ts'
 import type { Entity } from '../../model/schema.ts'
 import { isHiddenField, maskRow } from '../../model/secrets/masked-row.ts'
-import type { Filter } from '../../store/store.ts'
-import { isUuid } from '../../tables/uuid.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 import { notBySecret } from '../server/rights.ts'
 import { EntityReader, keyField, type Place, scopeOf } from './entity-reader.ts'
 

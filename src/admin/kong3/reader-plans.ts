@@ -2,8 +2,8 @@
 // a process of its own, which ends at a time limit.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
-import type { Ask, ConfigurationResult, createRun } from '../../declarative/configuration-service.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
+import type { Ask, ConfigurationResult, createRun } from '../declarative/configuration-service.ts'
 import { AdminError } from '../server/errors.ts'
 
 /** The largest files take half a minute. */

@@ -2,6 +2,7 @@
 
 import type { Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
+import { AlreadyExists, DoesNotExist, StillReferenced } from '../../datastore/rows/errors.ts'
 import {
   type ErrorResponse,
   foreignKeyViolation,
@@ -17,7 +18,6 @@ import { Fault, RecordFaults } from '../../model/fault.ts'
 import type { Prepared } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
-import { AlreadyExists, DoesNotExist, StillReferenced } from '../../store/errors.ts'
 import { AdminError } from '../server/errors.ts'
 
 export function refuse({ status, body }: ErrorResponse): never {

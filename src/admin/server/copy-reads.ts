@@ -3,7 +3,7 @@
 import type { RouterContext } from '@koa/router'
 import { codeOf } from '../../base/errors.ts'
 import type { Position } from '../../base/stamp.ts'
-import type { RowSearch, Store } from '../../store/store.ts'
+import type { RowSearch, Store } from '../../datastore/rows/store.ts'
 import { toErrorResponse, unexpected } from './errors.ts'
 import type { Route } from './route.ts'
 

@@ -1,7 +1,7 @@
 // Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have applied it.
 import type { RouterContext } from '@koa/router'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { WriteResult } from '../../store/store.ts'
+import type { WriteResult } from '../../datastore/rows/store.ts'
 
 export interface DeliveryOptions {
   readonly logger: Logger

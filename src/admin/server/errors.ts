@@ -2,7 +2,7 @@
 // is not listed is a 500 without details.
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { ValidationIssues } from '../../tables/errors.ts'
+import type { ValidationIssues } from '../../model/tables/errors.ts'
 
 export interface ErrorResponse {
   readonly status: number

@@ -2,8 +2,8 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { EventFilter } from '../../event-log/event-pages.ts'
-import { coerce } from '../../tables/coerce.ts'
-import { ValidationError } from '../../tables/errors.ts'
+import { coerce } from '../../model/tables/coerce.ts'
+import { ValidationError } from '../../model/tables/errors.ts'
 
 export interface EventQuery {
   /** Position before the first event; undefined if the request has none. */

@@ -1,7 +1,7 @@
 // Merges query string and body into one nested object.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { isStorable } from '../../base/text.ts'
-import { ValidationError } from '../../tables/errors.ts'
+import { ValidationError } from '../../model/tables/errors.ts'
 import { badRequest } from './errors.ts'
 import { type NameSegment, type Parameter, parseName } from './form.ts'
 

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
-import { commonFields, type Table, type TableFields } from '../../tables/define.ts'
-import { holdsSecret, maskTable } from '../../tables/masks.ts'
-import { isUuid } from '../../tables/uuid.ts'
+import { commonFields, type Table, type TableFields } from '../../model/tables/define.ts'
+import { holdsSecret, maskTable } from '../../model/tables/masks.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 
 /** Field tables of stored plugin configurations. */
 export interface ConfigurationFields {
@@ -97,7 +97,7 @@ export class Redaction {
 function imageOf({ entity, schema, position }: LoggedChange, row: Row | null | undefined): Row | null {
   if (!row || entity !== nodesTable || schema > 1) return row ?? null
   const { name, cluster_listening_address: address, status, life } = row
-  // The row image of a registration lacks its generation, which is the event's position (migrations/0003_nodes.ts).
+  // The row image of a registration lacks its generation, which is the event's position (migrations/core/0003_nodes.ts).
   return { name, address, status, life: life ?? position } as Row
 }
 

@@ -1,5 +1,5 @@
 // Formats the results of `cluster verify`.
-import type { VerifyReports } from '../../control/control.ts'
+import type { VerifyReports } from '../../node/control/control.ts'
 
 type Answer = VerifyReports[string]
 

@@ -2,13 +2,13 @@
 import { Flags } from '@oclif/core'
 import type { ZodType } from 'zod'
 import { systemClock } from '../../base/clock.ts'
-import { shellWord } from '../../dev/shell.ts'
 import {
   type ConfigurationReport,
   type ConfigurationRequest,
   configurationReport,
 } from '../../reports/configuration-change.ts'
 import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { shellWord } from '../dev/shell.ts'
 import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'

@@ -1,10 +1,15 @@
 // `config apply --watch`: compares the responses before and after a change, and undoes it if they have got worse.
 import { Errors, Flags } from '@oclif/core'
+import type { Rise } from '../../admin/history/judgement.ts'
+import {
+  readIntervalMs,
+  type Watched,
+  watchMsMax,
+  watchResponses,
+} from '../../admin/history/response-watch.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatDuration, parseDuration } from '../../base/duration.ts'
 import { describeError } from '../../base/errors.ts'
-import type { Rise } from '../../history/judgement.ts'
-import { readIntervalMs, type Watched, watchMsMax, watchResponses } from '../../history/response-watch.ts'
 import type { ResponseList } from '../../reports/cluster-activity.ts'
 import {
   type ConfigurationReport,

@@ -1,6 +1,6 @@
 // Prints what is wrong in files, for people, editors and CI systems.
 
-import { describeFault } from '../../declarative/errors.ts'
+import { describeFault } from '../../admin/declarative/errors.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 import type { Printer } from '../printer.ts'
 

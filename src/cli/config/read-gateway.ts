@@ -1,8 +1,8 @@
+import type { GatewayFiles } from '../../admin/declarative/declarative.ts'
+import type { NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
-import type { LoadedConfig } from '../../config/config.ts'
-import type { GatewayFiles } from '../../declarative/declarative.ts'
-import type { NamedFile } from '../../declarative/reading/input-files.ts'
+import type { LoadedConfig } from '../../settings/config.ts'
 
 /**
  * Reads files without a node. Imports the model and the plugins, which takes most of the time.
@@ -14,7 +14,7 @@ export async function readGateway(
   fillsAll: boolean,
 ): Promise<GatewayFiles> {
   const [file, { GatewayModel }, { loadPlugins, pluginTypes }] = await Promise.all([
-    import('../../declarative/declarative.ts'),
+    import('../../admin/declarative/declarative.ts'),
     import('../../model/model.ts'),
     import('../../node/host/plugins.ts'),
   ])

@@ -1,10 +1,10 @@
 // Reads the arguments of `troop undo`, and words the parts of its plan that the plan of a file lacks.
 import { Errors } from '@oclif/core'
 import { joinWithAnd, splitList } from '../../base/list.ts'
-import { shellWord } from '../../dev/shell.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
 import type { UndoReport, UndoRequest } from '../../reports/undo.ts'
 import { agoCell } from '../cells.ts'
+import { shellWord } from '../dev/shell.ts'
 import type { Paint } from '../printer.ts'
 
 /** A longer range is told by its ends and its authors. */

@@ -1,7 +1,8 @@
 // Base class of the commands behind `kong config db_…`. Start scripts call them before a node runs, so they cannot use the
 // Admin API as `troop config apply` does.
-import { type Config, loadConfig } from '../../config/config.ts'
+
 import { NodeClient } from '../../node/host/node-client.ts'
+import { type Config, loadConfig } from '../../settings/config.ts'
 import type { Schema } from '../schema.ts'
 import { TroopCommand } from '../troop-command.ts'
 

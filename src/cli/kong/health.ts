@@ -1,7 +1,7 @@
 // `kong health`: asks the node whether it serves.
 import { resolve } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
-import { isServing } from '../../control/readiness.ts'
+import { isServing } from '../../node/control/readiness.ts'
 import { workingDirAt } from '../../node/host/working-dir.ts'
 import { NotRunning, NotServing } from '../errors.ts'
 
@@ -23,6 +23,6 @@ export async function requireHealthy(): Promise<string> {
 async function* workingDirs(): AsyncGenerator<string> {
   const named = process.env.TROOP_WORKING_DIR || process.env.KONG_PREFIX
   if (named) yield resolve(named)
-  const { loadConfig } = await import('../../config/config.ts')
+  const { loadConfig } = await import('../../settings/config.ts')
   yield (await loadConfig()).config.working_dir
 }

@@ -3,13 +3,13 @@ import type { Surroundings } from './translation.ts'
 
 export const systemSurroundings: Surroundings = {
   async isDaemon() {
-    const { readKongSources } = await import('../../config/kong-env/sources.ts')
+    const { readKongSources } = await import('../../settings/kong-env/sources.ts')
     const { variables } = await readKongSources(process.env, process.cwd())
     const textOf = (name: string) => variables.find(({ variable }) => variable === name)?.text.trim()
     return (textOf('KONG_NGINX_MAIN_DAEMON') || textOf('KONG_NGINX_DAEMON')) !== 'off'
   },
   async isRunning() {
-    const { loadConfig } = await import('../../config/config.ts')
+    const { loadConfig } = await import('../../settings/config.ts')
     const { NodeClient } = await import('../../node/host/node-client.ts')
     return (await NodeClient.find((await loadConfig()).config.working_dir)) !== undefined
   },

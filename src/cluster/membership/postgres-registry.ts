@@ -1,8 +1,8 @@
-// Stores the registered nodes in Postgres (migrations/0003_nodes.ts).
+// Stores the registered nodes in Postgres (migrations/core/0003_nodes.ts).
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
-import type { Database } from '../../database/database.ts'
-import { DatastoreError } from '../../database/errors.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { DatastoreError } from '../../datastore/postgres/errors.ts'
 import type { Credentials, HeartbeatResult, NodeIdentity, RegisteredNode, Registry } from './registry.ts'
 
 /** Actor of registration events. */

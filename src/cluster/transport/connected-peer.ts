@@ -1,8 +1,8 @@
 // Represents a connected node. If both nodes dial at once, there are two connections for a moment; callers see one
 // peer.
 import type { Address } from '../../base/net/address.ts'
+import { RpcClosed } from '../../base/rpc/errors.ts'
 import type { Position } from '../../base/stamp.ts'
-import { RpcClosed } from '../../rpc/errors.ts'
 import type { PeerConnection } from './peer-connection.ts'
 import type { EndReason, Identity, Peer, PeerEnd } from './transport.ts'
 

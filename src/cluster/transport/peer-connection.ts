@@ -2,8 +2,8 @@
 import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
-import { RpcClosed, RpcProtocol } from '../../rpc/errors.ts'
-import { RpcConnection } from '../../rpc/rpc.ts'
+import { RpcClosed, RpcProtocol } from '../../base/rpc/errors.ts'
+import { RpcConnection } from '../../base/rpc/rpc.ts'
 import {
   type EndReason,
   farewell,

@@ -1,8 +1,8 @@
 // Seals attributes such as passwords: Postgres stores a hash instead of the text.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { SecretHasher } from '../../model/secrets/secret-hasher.ts'
-import type { Table } from '../../tables/define.ts'
-import { trimText } from '../../tables/trimming.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { trimText } from '../../model/tables/trimming.ts'
 
 /** Hashing occupies a thread of libuv's pool, which files and DNS lookups need, too. */
 export const sealsAtOnce = 1

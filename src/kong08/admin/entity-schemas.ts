@@ -2,9 +2,9 @@
 // `apis-change`, `apis-new-form` and `apis-change-form`.
 
 import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin/server/route.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
-import type { Table, TableFields } from '../../tables/define.ts'
-import type { Shape } from '../../tables/validate.ts'
+import type { Table, TableFields } from '../../model/tables/define.ts'
+import type { Shape } from '../../model/tables/validate.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import { plugin } from '../entities/plugin.ts'
 import { bodySchema, formSchema, type Purpose, rowSchema } from './field-schemas.ts'
 import { PluginShapes } from './plugin-shapes.ts'

@@ -1,6 +1,6 @@
 // Describes field tables for `/plugins/schema/{name}`.
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { TableField, TableFields } from '../../tables/define.ts'
+import type { TableField, TableFields } from '../../model/tables/define.ts'
 
 /**
  * Uses the terms of Kong 0.8: `type`, `required`, `default`, `enum`, `regex`, `immutable`, `func`, and `schema` for

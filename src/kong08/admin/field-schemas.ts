@@ -2,9 +2,9 @@
 
 import type { Schema } from '../../admin/server/route.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { FieldType, TableField, TableFields } from '../../tables/define.ts'
-import { uuidPattern } from '../../tables/uuid.ts'
-import type { Shape } from '../../tables/validate.ts'
+import type { FieldType, TableField, TableFields } from '../../model/tables/define.ts'
+import { uuidPattern } from '../../model/tables/uuid.ts'
+import type { Shape } from '../../model/tables/validate.ts'
 
 /** `create` needs a whole row, `change` some attributes. */
 export type Purpose = 'create' | 'change'

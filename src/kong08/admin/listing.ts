@@ -1,10 +1,10 @@
 // Query parameters of lists: page and filters.
 import type { Json, JsonObject } from '../../base/json.ts'
-import type { Filter } from '../../store/store.ts'
-import { coerce } from '../../tables/coerce.ts'
-import type { Table, TableField } from '../../tables/define.ts'
-import { ValidationError } from '../../tables/errors.ts'
-import { notUuid } from '../../tables/uuid.ts'
+import type { Filter } from '../../datastore/rows/store.ts'
+import { coerce } from '../../model/tables/coerce.ts'
+import type { Table, TableField } from '../../model/tables/define.ts'
+import { ValidationError } from '../../model/tables/errors.ts'
+import { notUuid } from '../../model/tables/uuid.ts'
 
 export interface ListingRequest {
   /** Rows per page; with 0, the response has only the total. */

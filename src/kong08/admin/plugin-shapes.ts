@@ -1,9 +1,9 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
 import { readersConfig } from '../../model/secrets/masked-table.ts'
-import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
-import { isForRoutes, refersToApis, type TableFields } from '../../tables/define.ts'
-import type { Shape } from '../../tables/validate.ts'
+import { isForRoutes, refersToApis, type TableFields } from '../../model/tables/define.ts'
+import type { Shape } from '../../model/tables/validate.ts'
+import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { plugin } from '../entities/plugin.ts'
 
 export class PluginShapes {

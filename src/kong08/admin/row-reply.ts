@@ -1,5 +1,5 @@
 import type { JsonObject, Row } from '../../base/json.ts'
-import type { Table } from '../../tables/define.ts'
+import type { Table } from '../../model/tables/define.ts'
 
 /** Returns the attributes in the order of the field table, without unset ones. */
 export function toReply(entity: Pick<Table, 'fields'>, row: Row): JsonObject {

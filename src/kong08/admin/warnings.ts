@@ -1,6 +1,6 @@
 // Finds the values of a written row that are valid, but will not do what their author means.
 import { isObject, type Row } from '../../base/json.ts'
-import type { TableFields } from '../../tables/define.ts'
+import type { TableFields } from '../../model/tables/define.ts'
 
 /** Returns lines such as `config.host: expected …`. */
 export function findWarnings(fields: TableFields, row: Row, prefix = ''): string[] {

@@ -1,6 +1,6 @@
 import type { Json, Row } from '../../base/json.ts'
-import { coreFields, defineEntity, type FieldVerdict } from '../../tables/define.ts'
-import { maskUrl } from '../../tables/masks.ts'
+import { coreFields, defineEntity, type FieldVerdict } from '../../model/tables/define.ts'
+import { maskUrl } from '../../model/tables/masks.ts'
 import { parseUpstreamUrl } from './upstream-url.ts'
 
 /** Matches requests by host or path, and names their upstream. */

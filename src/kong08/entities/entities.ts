@@ -1,7 +1,7 @@
 // Core entities; plugins add their own.
 
-import { consumer } from '../../tables/consumer.ts'
-import type { Table } from '../../tables/define.ts'
+import { consumer } from '../../model/tables/consumer.ts'
+import type { Table } from '../../model/tables/define.ts'
 import { api } from './api.ts'
 import { plugin } from './plugin.ts'
 

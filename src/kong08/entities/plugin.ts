@@ -1,4 +1,4 @@
-import { coreFields, defineEntity } from '../../tables/define.ts'
+import { coreFields, defineEntity } from '../../model/tables/define.ts'
 
 /**
  * A plugin configuration for one API or all, and one consumer or all. `config` is validated by the Admin API, which

@@ -1,4 +1,4 @@
-import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
+import { commonFields, consumerField, defineEntity } from '../../model/tables/define.ts'
 
 /** A group that a consumer is in. */
 export const acl = defineEntity({

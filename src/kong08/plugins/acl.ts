@@ -1,8 +1,9 @@
 // Allows or refuses consumers by their groups.
-import { andThen, Refusal } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { checkGroups, explainGroups, namesOf } from '../../plugins/acl/groups.ts'
-import { lookupBy } from '../../tables/define.ts'
+
+import { lookupBy } from '../../model/tables/define.ts'
+import { andThen, Refusal } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { checkGroups, explainGroups, namesOf } from '../../plugins/shipped/acl/groups.ts'
 import { acl as group } from './acl-group.ts'
 import { consumerTable } from './consumer-table.ts'
 

@@ -1,5 +1,5 @@
-import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
-import { hashPassword } from '../../tables/password-hash.ts'
+import { commonFields, consumerField, defineEntity } from '../../model/tables/define.ts'
+import { hashPassword } from '../../model/tables/password-hash.ts'
 
 /** User name and password of a consumer. */
 export const basicauthCredential = defineEntity({

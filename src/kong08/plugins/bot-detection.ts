@@ -1,9 +1,9 @@
 // bot-detection as in Kong 0.9: ordinary client libraries may pass.
 import type { Json, JsonObject } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
-import { agentRule, checkAgent, isKnownBot } from '../../plugins/bot-detection/agents.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { faultOfPreparation } from '../../plugins/kit/preparation.ts'
+import { agentRule, checkAgent, isKnownBot } from '../../plugins/shipped/bot-detection/agents.ts'
 import { compileAgentPattern } from './agent-pattern.ts'
 
 export const botDetection = defineShippedPlugin({

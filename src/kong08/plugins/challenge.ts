@@ -1,6 +1,6 @@
 // The challenges of 401 replies. A 401 without one is invalid (RFC 9110, 15.5.2), and some clients, Java's HttpClient
 // among them, throw an exception instead of returning it.
-import { Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugins/api/plugin.ts'
 
 /** @param challenge  value of `WWW-Authenticate` */
 export function unauthorized(body: string | object, challenge: string): Refusal {

@@ -1,5 +1,5 @@
 import type { Migration } from 'kysely/migration'
-import { sqlMigration } from '../../plugin-kit/sql-migration.ts'
+import { sqlMigration } from '../../plugins/kit/sql-migration.ts'
 
 /**
  * Returns the first migration of a logged entity that belongs to consumers.

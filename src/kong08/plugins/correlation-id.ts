@@ -1,7 +1,7 @@
 // correlation-id as in Kong 0.8: it runs last, so refused requests have no ID.
 
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { passIds } from '../../plugins/correlation-id/correlation-id.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { passIds } from '../../plugins/shipped/correlation-id/correlation-id.ts'
 import { checkHeaderName } from './shared-fields.ts'
 
 export const correlationId = defineShippedPlugin({

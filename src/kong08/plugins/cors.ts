@@ -3,13 +3,18 @@
 import { parseOrigin } from '../../base/http/url.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { PluginRequest } from '../../plugin-api/request.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { headerValue } from '../../plugin-kit/auth/identity.ts'
-import { isFieldName, isFieldValue } from '../../plugin-kit/header-field.ts'
-import { exposeHeaders, preflightHeaders } from '../../plugins/cors/cors.ts'
-import { chooseOrigin, hasWildcard, type OriginChoice, warnOfOrigin } from '../../plugins/cors/origins.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import type { PluginRequest } from '../../plugins/api/request.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { headerValue } from '../../plugins/kit/auth/identity.ts'
+import { isFieldName, isFieldValue } from '../../plugins/kit/header-field.ts'
+import { exposeHeaders, preflightHeaders } from '../../plugins/shipped/cors/cors.ts'
+import {
+  chooseOrigin,
+  hasWildcard,
+  type OriginChoice,
+  warnOfOrigin,
+} from '../../plugins/shipped/cors/origins.ts'
 
 const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const
 

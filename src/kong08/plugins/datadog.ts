@@ -1,9 +1,9 @@
 // datadog as in Kong 0.8, with tags besides.
 import type { Json } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
 import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 
 export const datadog = defineShippedPlugin({

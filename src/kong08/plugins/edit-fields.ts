@@ -1,10 +1,10 @@
 // The configuration of both transformers of Kong 0.8: a table per action, with a list per kind of value.
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import { headerValue } from '../../plugin-kit/auth/identity.ts'
-import { type Edits, editsOf, faultOfHeader, mapValues, pairOf } from '../../plugin-kit/editing/edits.ts'
-import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
-import { maskValues } from '../../tables/masks.ts'
+import type { FieldVerdict, TableField, TableFields } from '../../model/tables/define.ts'
+import { maskValues } from '../../model/tables/masks.ts'
+import { headerValue } from '../../plugins/kit/auth/identity.ts'
+import { type Edits, editsOf, faultOfHeader, mapValues, pairOf } from '../../plugins/kit/editing/edits.ts'
 
 /** @param kinds  subjects of the edits, such as `headers`, by name */
 export function editFields(kinds: Readonly<Record<string, string>>): TableFields {

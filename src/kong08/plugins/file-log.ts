@@ -1,8 +1,8 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { faultOfPath } from '../../plugins/file-log/file-log.ts'
-import { writeRecords } from '../../plugins/file-log/record-lines.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { faultOfPath } from '../../plugins/shipped/file-log/file-log.ts'
+import { writeRecords } from '../../plugins/shipped/file-log/record-lines.ts'
 
 export const fileLog = defineShippedPlugin({
   name: 'file-log',

@@ -1,4 +1,4 @@
-import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
+import { commonFields, consumerField, defineEntity } from '../../model/tables/define.ts'
 
 /** Name and secret with which a consumer signs requests. */
 export const hmacauthCredential = defineEntity({

@@ -1,9 +1,9 @@
 // Authenticates a consumer by the HMAC signature of a recent request.
 
-import { andThen, Refusal } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { identifyOwner } from '../../plugin-kit/auth/identity.ts'
-import { SignatureVerifier, unverifiable } from '../../plugins/hmac-auth/signature-verifier.ts'
+import { andThen, Refusal } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { identifyOwner } from '../../plugins/kit/auth/identity.ts'
+import { SignatureVerifier, unverifiable } from '../../plugins/shipped/hmac-auth/signature-verifier.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
 import { consumerTable } from './consumer-table.ts'
 import { hmacauthCredential } from './hmac-auth-credential.ts'

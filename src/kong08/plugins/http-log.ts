@@ -1,11 +1,11 @@
 // http-log as in Kong 0.8: one record per request, which is not repeated if the receiver refuses it.
 import type { Json } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { HttpSender } from '../../plugin-kit/logging/http-sender.ts'
-import { receiverTls } from '../../plugin-kit/logging/receiver-tls.ts'
-import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
-import { mask } from '../../tables/masks.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import { mask } from '../../model/tables/masks.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { HttpSender } from '../../plugins/kit/logging/http-sender.ts'
+import { receiverTls } from '../../plugins/kit/logging/receiver-tls.ts'
+import { connectionTimes, sendRecords } from '../../plugins/kit/logging/record-queues.ts'
 import { connectionFields } from './receiver-fields.ts'
 
 export const httpLog = defineShippedPlugin({

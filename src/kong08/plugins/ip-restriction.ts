@@ -2,11 +2,11 @@
 
 import type { Json, JsonObject } from '../../base/json.ts'
 import { faultOfRange } from '../../base/net/address-list.ts'
-import { Refusal } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { faultOfPreparation } from '../../plugin-kit/preparation.ts'
-import { addressRule } from '../../plugins/ip-restriction/ip-restriction.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import { Refusal } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { faultOfPreparation } from '../../plugins/kit/preparation.ts'
+import { addressRule } from '../../plugins/shipped/ip-restriction/ip-restriction.ts'
 
 export const ipRestriction = defineShippedPlugin({
   name: 'ip-restriction',

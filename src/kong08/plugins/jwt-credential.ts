@@ -1,8 +1,8 @@
 import type { Json, Row } from '../../base/json.ts'
-import { pemOf, readPublicKey } from '../../plugin-kit/auth/public-key.ts'
-import { algorithmNames, isAlgorithm, publicKeyKind } from '../../plugin-kit/auth/token-algorithms.ts'
-import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
-import { mask } from '../../tables/masks.ts'
+import { commonFields, consumerField, defineEntity } from '../../model/tables/define.ts'
+import { mask } from '../../model/tables/masks.ts'
+import { pemOf, readPublicKey } from '../../plugins/kit/auth/public-key.ts'
+import { algorithmNames, isAlgorithm, publicKeyKind } from '../../plugins/kit/auth/token-algorithms.ts'
 
 export const kong08Algorithms = algorithmNames.filter((name) => /^(?:HS|RS|ES)/.test(name))
 

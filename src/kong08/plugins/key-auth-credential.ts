@@ -1,4 +1,4 @@
-import { commonFields, consumerField, defineEntity } from '../../tables/define.ts'
+import { commonFields, consumerField, defineEntity } from '../../model/tables/define.ts'
 import { trimToken } from './shared-fields.ts'
 
 /** API key of a consumer. */

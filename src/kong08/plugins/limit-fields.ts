@@ -1,11 +1,11 @@
 // The fields of Kong 0.8's counting plugins: limits per period, and whose requests share them.
 import { periods } from '../../base/calendar.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { Counters } from '../../plugin-api/host.ts'
-import type { PluginRequest } from '../../plugin-api/request.ts'
-import { addressOr, type Subject, subjects } from '../../plugin-kit/limits/limit-key.ts'
-import { findContradiction, limitsOf } from '../../plugin-kit/limits/limits.ts'
-import type { TableFields } from '../../tables/define.ts'
+import type { TableFields } from '../../model/tables/define.ts'
+import type { Counters } from '../../plugins/api/host.ts'
+import type { PluginRequest } from '../../plugins/api/request.ts'
+import { addressOr, type Subject, subjects } from '../../plugins/kit/limits/limit-key.ts'
+import { findContradiction, limitsOf } from '../../plugins/kit/limits/limits.ts'
 
 export const limitFields: TableFields = Object.fromEntries(
   periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),

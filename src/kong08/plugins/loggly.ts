@@ -1,11 +1,11 @@
 // loggly as in Kong 0.8.
 import type { Json } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
-import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
-import { faultOfKey, structuredData } from '../../plugins/loggly/loggly.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { syslogMessages } from '../../plugins/kit/logging/syslog-message.ts'
+import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
+import { faultOfKey, structuredData } from '../../plugins/shipped/loggly/loggly.ts'
 import { hostField, portField, severityFields, timeoutField } from './receiver-fields.ts'
 
 export const loggly = defineShippedPlugin({

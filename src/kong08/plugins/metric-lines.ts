@@ -1,7 +1,7 @@
 // The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as gauges.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
-import type { Packing } from '../../plugin-kit/logging/udp-sender.ts'
-import type { TableFields } from '../../tables/define.ts'
+import type { TableFields } from '../../model/tables/define.ts'
+import type { Packing } from '../../plugins/kit/logging/udp-sender.ts'
 import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
 /** Returns undefined if the record lacks the value. */

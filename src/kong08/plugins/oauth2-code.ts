@@ -1,4 +1,4 @@
-import { commonFields, defineEntity } from '../../tables/define.ts'
+import { commonFields, defineEntity } from '../../model/tables/define.ts'
 
 /** An authorization code, valid once for one client and API. Codes are not cached: exchanging one deletes its row. */
 export const oauth2AuthorizationCode = defineEntity({

@@ -1,6 +1,6 @@
 import type { Json } from '../../base/json.ts'
 import { redirectUri } from '../../model/checks/formats.ts'
-import { commonFields, consumerField, defineEntity, type FieldVerdict } from '../../tables/define.ts'
+import { commonFields, consumerField, defineEntity, type FieldVerdict } from '../../model/tables/define.ts'
 
 /** A client application of a consumer. */
 export const oauth2Credential = defineEntity({

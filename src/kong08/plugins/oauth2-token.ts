@@ -1,4 +1,4 @@
-import { commonFields, defineEntity } from '../../tables/define.ts'
+import { commonFields, defineEntity } from '../../model/tables/define.ts'
 import { trimToken } from './shared-fields.ts'
 
 /** An access token, usually with a refresh token. */

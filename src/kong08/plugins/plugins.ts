@@ -1,6 +1,6 @@
 // The plugins that APIs can have, as Kong 0.8 has them.
 
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import { acl } from './acl.ts'
 import { basicAuth } from './basic-auth.ts'
 import { botDetection } from './bot-detection.ts'

@@ -1,10 +1,10 @@
 // rate-limiting as in Kong 0.8: each API has its own counters, for all nodes unless configured.
 
-import { Refusal } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { limitsOf } from '../../plugin-kit/limits/limits.ts'
-import { limitHeaders, limitRequests } from '../../plugins/rate-limiting/limiter.ts'
-import { metrics } from '../../plugins/rate-limiting/metrics.ts'
+import { Refusal } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { limitsOf } from '../../plugins/kit/limits/limits.ts'
+import { limitHeaders, limitRequests } from '../../plugins/shipped/rate-limiting/limiter.ts'
+import { metrics } from '../../plugins/shipped/rate-limiting/metrics.ts'
 import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
 
 export const rateLimiting = defineShippedPlugin({

@@ -2,9 +2,13 @@
 
 import type { Json } from '../../base/json.ts'
 import { isPort, parseHost } from '../../base/net/address.ts'
-import { defaultKeepaliveMs, defaultTimeoutMs, receiverHost } from '../../plugin-kit/logging/record-queues.ts'
-import { defaultSeverity, severities } from '../../plugin-kit/logging/syslog-message.ts'
-import type { FieldVerdict, TableField, TableFields } from '../../tables/define.ts'
+import type { FieldVerdict, TableField, TableFields } from '../../model/tables/define.ts'
+import {
+  defaultKeepaliveMs,
+  defaultTimeoutMs,
+  receiverHost,
+} from '../../plugins/kit/logging/record-queues.ts'
+import { defaultSeverity, severities } from '../../plugins/kit/logging/syslog-message.ts'
 
 export const hostField = {
   type: 'string',

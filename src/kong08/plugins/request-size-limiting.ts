@@ -1,6 +1,6 @@
 // request-size-limiting as in Kong 0.8: the limit is in MiB alone.
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { limitBody, sizeRefusal } from '../../plugins/request-size-limiting/request-size-limiting.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { limitBody, sizeRefusal } from '../../plugins/shipped/request-size-limiting/request-size-limiting.ts'
 
 const bytesPerMebibyte = 1024 * 1024
 

@@ -1,7 +1,7 @@
 // request-transformer as in Kong 0.8: without templates, names and methods stay.
-import { andThen } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { editBody, editHeaders, editQuery } from '../../plugins/request-transformer/request-edits.ts'
+import { andThen } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { editBody, editHeaders, editQuery } from '../../plugins/shipped/request-transformer/request-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'
 
 export const requestTransformer = defineShippedPlugin({

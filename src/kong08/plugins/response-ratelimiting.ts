@@ -1,9 +1,9 @@
 // response-ratelimiting as in Kong 0.8: counts for all nodes unless configured, and refuses if it cannot count.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { isFieldName } from '../../plugin-kit/header-field.ts'
-import { metrics } from '../../plugins/response-ratelimiting/metrics.ts'
-import { limitUsage, setLimitHeaders } from '../../plugins/response-ratelimiting/usage-limiter.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { isFieldName } from '../../plugins/kit/header-field.ts'
+import { metrics } from '../../plugins/shipped/response-ratelimiting/metrics.ts'
+import { limitUsage, setLimitHeaders } from '../../plugins/shipped/response-ratelimiting/usage-limiter.ts'
 import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
 import { checkHeaderName } from './shared-fields.ts'
 

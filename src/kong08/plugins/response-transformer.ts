@@ -1,6 +1,6 @@
 // response-transformer as in Kong 0.8: names stay, and new JSON values are texts.
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { transformResponses } from '../../plugins/response-transformer/response-edits.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { transformResponses } from '../../plugins/shipped/response-transformer/response-edits.ts'
 import { editFields, editsBy } from './edit-fields.ts'
 
 export const responseTransformer = defineShippedPlugin({

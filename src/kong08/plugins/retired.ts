@@ -1,9 +1,9 @@
 // A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and logs a
 // warning.
 
-import type { Plugin } from '../../plugin-api/plugin.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import type { TableFields } from '../../tables/define.ts'
+import type { TableFields } from '../../model/tables/define.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 
 export interface Retired {
   readonly name: string

@@ -1,8 +1,8 @@
 // Fields, and checks of fields, that several plugins of Kong 0.8 have.
 
 import type { Json } from '../../base/json.ts'
-import { isFieldName } from '../../plugin-kit/header-field.ts'
-import type { FieldVerdict, TableField } from '../../tables/define.ts'
+import type { FieldVerdict, TableField } from '../../model/tables/define.ts'
+import { isFieldName } from '../../plugins/kit/header-field.ts'
 
 export const hideCredentialsField = {
   type: 'boolean',

@@ -5,10 +5,10 @@ import { codeOf } from '../../base/errors.ts'
 import { forwardedScheme } from '../../base/http/forwarded-proto.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
-import type { PluginAnswer } from '../../plugin-api/request.ts'
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import type { FieldVerdict, TableField } from '../../tables/define.ts'
+import type { FieldVerdict, TableField } from '../../model/tables/define.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
+import type { PluginAnswer } from '../../plugins/api/request.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 
 /** Kong 0.8 shows these computed values, so its exported configurations contain them. */
 const computedBefore: TableField = {

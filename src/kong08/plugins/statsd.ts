@@ -1,8 +1,8 @@
 // statsd as in Kong 0.8.
 
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
 import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 
 export const statsd = defineShippedPlugin({

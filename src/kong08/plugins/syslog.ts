@@ -1,8 +1,8 @@
 // syslog as in Kong 0.8, with the address of a server besides.
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { syslogMessages } from '../../plugin-kit/logging/syslog-message.ts'
-import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { syslogMessages } from '../../plugins/kit/logging/syslog-message.ts'
+import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
 import { hostField, portField, severityFields, timeoutField } from './receiver-fields.ts'
 
 /** Node can't write to the datagram socket /dev/log, so the default is the UDP port (RFC 5426). */

@@ -1,7 +1,7 @@
 // tcp-log as in Kong 0.8: lines end in CRLF.
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { connectionTimes, sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { TcpSender } from '../../plugin-kit/logging/tcp-sender.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { connectionTimes, sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { TcpSender } from '../../plugins/kit/logging/tcp-sender.ts'
 import { connectionFields, hostField, portField } from './receiver-fields.ts'
 
 export const tcpLog = defineShippedPlugin({

@@ -1,7 +1,7 @@
 // udp-log as in Kong 0.8.
-import { defineShippedPlugin } from '../../plugin-api/shipped.ts'
-import { sendRecords } from '../../plugin-kit/logging/record-queues.ts'
-import { UdpSender, udpOptions } from '../../plugin-kit/logging/udp-sender.ts'
+import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
+import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
+import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
 import { hostField, portField, timeoutField } from './receiver-fields.ts'
 
 export const udpLog = defineShippedPlugin({

@@ -1,5 +1,5 @@
 import type { Json } from '../../base/json.ts'
-import type { FieldVerdict } from '../../tables/define.ts'
+import type { FieldVerdict } from '../../model/tables/define.ts'
 
 /** The `check` of a list of words: splits each element at blanks, so that `read write` is two scopes (RFC 6749, 3.3). */
 export function splitAtBlanks(value: Json): FieldVerdict {

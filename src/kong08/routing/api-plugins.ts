@@ -1,9 +1,9 @@
 // Selects the plugins of an API, and those of a consumer on it.
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { andThen } from '../../plugin-api/plugin.ts'
+import { lookupBy } from '../../model/tables/define.ts'
+import { andThen } from '../../plugins/api/plugin.ts'
 import { type Chain, emptyChain, type PluginChains } from '../../proxy/pipeline/plugin-chains.ts'
-import { lookupBy } from '../../tables/define.ts'
 import { plugin as pluginEntity } from '../entities/plugin.ts'
 
 const ofApi = lookupBy(pluginEntity, 'api_id')

@@ -1,5 +1,5 @@
 // Matches requests to APIs, with the plugins, headers, pages and log records of Kong 0.8.
-import { andThen } from '../../plugin-api/plugin.ts'
+import { andThen } from '../../plugins/api/plugin.ts'
 import { PathAmbiguous, refusalPage } from '../../proxy/http/errors.ts'
 import { makeHeaderField } from '../../proxy/http/header-field.ts'
 import { encodeResponse } from '../../proxy/http/response-encoding.ts'

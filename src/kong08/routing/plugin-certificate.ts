@@ -1,7 +1,7 @@
 // The certificate that a plugin of an API chooses for a TLS client.
 import { codeOf } from '../../base/errors.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
+import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
 import { PluginFailed } from '../../proxy/http/errors.ts'
 import type { Chain, PluginStep } from '../../proxy/pipeline/plugin-chains.ts'
 

@@ -4,12 +4,12 @@ import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } fr
 import { describeError } from '../../base/errors.ts'
 import type { Json } from '../../base/json.ts'
 import { faultOfRange } from '../../base/net/address-list.ts'
-import { mask } from '../../tables/masks.ts'
-import { isMeantAsReference } from '../../tables/reference-text.ts'
 import { Fault } from '../fault.ts'
 import { PathRegex } from '../regex/path-regex.ts'
 import { faultOfLinearRegex } from '../regex/regex.ts'
 import type { Format } from '../schema.ts'
+import { mask } from '../tables/masks.ts'
+import { isMeantAsReference } from '../tables/reference-text.ts'
 import { type Host, parseHost } from './host.ts'
 
 /** RFC 3986, 2.3, and letters of any script: names stand in paths of the Admin API. */

@@ -1,8 +1,8 @@
 // Finds values that are valid, but will not do what their author means. A write stores them, and says so.
 
 import { isObject, type Json, type Row } from '../../base/json.ts'
-import { isMeantAsReference } from '../../tables/reference-text.ts'
 import type { Field, Fields } from '../schema.ts'
+import { isMeantAsReference } from '../tables/reference-text.ts'
 import { isVaultReference } from './formats.ts'
 
 export interface Warning {

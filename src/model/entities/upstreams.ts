@@ -1,5 +1,4 @@
 import type { Json, JsonObject } from '../../base/json.ts'
-import { maskAll } from '../../tables/masks.ts'
 import { cookieName, hostWithOptionalPort, upstreamName } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import {
@@ -22,6 +21,7 @@ import {
 } from '../fields.ts'
 import { LuaPattern } from '../regex/lua-pattern.ts'
 import type { Constraints, Entity, Field, Fields } from '../schema.ts'
+import { maskAll } from '../tables/masks.ts'
 
 const sources = ['none', 'consumer', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture']
 const sourceOf = text({ default: 'none', one_of: sources })

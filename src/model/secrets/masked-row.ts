@@ -2,10 +2,10 @@
 // and an unset field stays null.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../base/json.ts'
-import { mask, maskAll, maskStraySecrets, maskWithNames } from '../../tables/masks.ts'
 import { RecordFaults } from '../fault.ts'
 import { chooseShape } from '../model.ts'
 import type { Entity, Field, Fields } from '../schema.ts'
+import { mask, maskAll, maskStraySecrets, maskWithNames } from '../tables/masks.ts'
 import { namingColumns, plainEntityFields, plainFields } from './plain-fields.ts'
 
 /** Rows that expire have one of these, which are no fields. */

@@ -1,10 +1,10 @@
 // Finds stored secrets that let nobody in, because a reference to a vault stands in their place and has no value. Writes
 // refuse most of them, but older versions did not, and only a node knows its variables.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
-import { isMeantAsReference, takesNoReference } from '../../tables/reference-text.ts'
 import { checkConstraints } from '../checks/constraints.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import { sharedSecret } from '../fields.ts'
+import { isMeantAsReference, takesNoReference } from '../tables/reference-text.ts'
 import type { VaultValue } from './vault-values.ts'
 
 export interface UnusableSecret {

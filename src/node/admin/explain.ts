@@ -1,12 +1,12 @@
 // Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
 import type { Row } from '../../base/json.ts'
+import { DoesNotExist } from '../../datastore/rows/errors.ts'
+import type { Store } from '../../datastore/rows/store.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import { consumer as apiConsumer } from '../../model/tables/consumer.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 import type { Asker, RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
-import { DoesNotExist } from '../../store/errors.ts'
-import type { Store } from '../../store/store.ts'
-import { consumer as apiConsumer } from '../../tables/consumer.ts'
-import type { Table } from '../../tables/define.ts'
-import { isUuid } from '../../tables/uuid.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */

@@ -1,6 +1,6 @@
 // The agent's part of `troop status` and of `/health`.
 import type { Health } from '../../admin/server/routes/information.ts'
-import type { NodeStatus } from '../../control/control.ts'
+import type { NodeStatus } from '../control/control.ts'
 import type { Agent } from './agent.ts'
 
 export function agentStatus(

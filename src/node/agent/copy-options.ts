@@ -1,7 +1,7 @@
 // The options of an agent for its local copy, from the node's settings and its working directory.
 import { memoize } from '../../base/memoize.ts'
-import type { Config } from '../../config/config.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import type { Config } from '../../settings/config.ts'
 import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
 import type { CopyFolder } from '../host/copy-folder.ts'
 import type { Datastore } from '../host/datastore.ts'

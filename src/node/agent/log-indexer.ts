@@ -2,8 +2,8 @@
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Database } from '../../database/database.ts'
-import { buildLogIndexes } from '../../database/log-indexes.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { buildLogIndexes } from '../../datastore/postgres/log-indexes.ts'
 
 export interface LogIndexerDeps {
   readonly database: Database

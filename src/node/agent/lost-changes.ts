@@ -7,9 +7,9 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
+import type { Comparison, Difference } from '../../catalog/local-copy/copy-comparer.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type EventPages, type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
-import type { Comparison, Difference } from '../../local-copy/copy-comparer.ts'
 
 /** The end of the history that this node has applied. */
 export interface AppliedTail {

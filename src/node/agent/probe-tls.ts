@@ -1,4 +1,4 @@
-import type { HealthMonitorOptions } from '../../balancing/health-monitor.ts'
+import type { HealthMonitorOptions } from '../../proxy/balancing/health-monitor.ts'
 import {
   UpstreamTlsContext,
   type UpstreamTlsContextOptions,

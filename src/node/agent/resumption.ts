@@ -4,19 +4,19 @@ import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
-import type { SavedLife } from '../../cluster/delivery/receipts.ts'
-import { OtherHistory } from '../../event-log/errors.ts'
-import type { LogEvent } from '../../event-log/event.ts'
-import { CopyUnusable } from '../../local-copy/errors.ts'
-import type { LocalCopy } from '../../local-copy/local-copy.ts'
+import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
+import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import {
   type Applicant,
   findObstacle,
   noReceipt,
   type Receipt,
   type ReceiptStorage,
-} from '../../local-copy/receipt.ts'
-import { type ReceiptContents, ReceiptKeeper } from '../../local-copy/receipt-keeper.ts'
+} from '../../catalog/local-copy/receipt.ts'
+import { type ReceiptContents, ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
+import type { SavedLife } from '../../cluster/delivery/receipts.ts'
+import { OtherHistory } from '../../event-log/errors.ts'
+import type { LogEvent } from '../../event-log/event.ts'
 
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage

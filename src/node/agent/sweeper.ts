@@ -3,9 +3,9 @@ import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
-import type { Database } from '../../database/database.ts'
-import { isExpired } from '../../store/expiry.ts'
-import type { Table } from '../../tables/define.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { isExpired } from '../../datastore/rows/expiry.ts'
+import type { Table } from '../../model/tables/define.ts'
 
 export interface SweeperDeps {
   readonly database: Database

@@ -1,10 +1,10 @@
 // Verdicts about targets that somebody sets by hand: they hold on all nodes, and nodes that start later take them over.
 import { z } from 'zod'
 import type { WriteDelivery } from '../../admin/server/delivery.ts'
-import type { HealthMonitor } from '../../balancing/health-monitor.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 
 /** Wire format: fields may only be added. */
 const targetMark = z.object({

@@ -1,11 +1,12 @@
 // Tells the health monitor about upstreams and their targets. It gets each change before the workers do, so that these find the
 // addresses of a new upstream with their first request to it.
-import type { HealthMonitor } from '../../balancing/health-monitor.ts'
+
 import type { Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { ChangeListener, ChangeMessage } from '../../catalog/change-broadcaster.ts'
 import type { Patch } from '../../catalog/projected-tables.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import { GroupedRows } from '../../proxy/routing/plans/grouped-rows.ts'
 import { type VaultOptions, Vaults } from '../../proxy/routing/plans/vaults.ts'
 import { tableLimits } from '../../proxy/routing/router/table-limits.ts'

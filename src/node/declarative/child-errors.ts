@@ -2,8 +2,8 @@
 // start needs the class to tell a busy datastore from one that rejects the files.
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { CallFailure } from '../../base/threads/thread-rpc.ts'
-import { isBusy, NoFreeConnection, ServerFull } from '../../database/errors.ts'
-import { asRefusalOfWrites } from '../../database/gate.ts'
+import { isBusy, NoFreeConnection, ServerFull } from '../../datastore/postgres/errors.ts'
+import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
 
 /** These codes exist only between the two processes. */
 const full = 'server-full'

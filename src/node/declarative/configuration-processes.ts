@@ -1,14 +1,14 @@
 // Starts a process for a request about a large configuration, which takes seconds of computing. The node serves meanwhile,
 // and the memory is gone with the process. A thread would share the node's flags, so V8 would use all cores for its garbage.
 import { type ChildProcess, fork } from 'node:child_process'
+import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
-import type { DatabaseOptions } from '../../database/database.ts'
-import { OutcomeUnknown } from '../../database/errors.ts'
-import type { ConfigurationService, RunApart } from '../../declarative/configuration-service.ts'
+import type { DatabaseOptions } from '../../datastore/postgres/database.ts'
+import { OutcomeUnknown } from '../../datastore/postgres/errors.ts'
 import type { Retention } from '../../event-log/log-pruner.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
-import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
+import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import { decodeError } from './child-errors.ts'
 

@@ -1,15 +1,16 @@
 // Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files change.
 import { createHash } from 'node:crypto'
+import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
+import { charactersOf, createRun, type RunApart } from '../../admin/declarative/configuration-service.ts'
+import { describeFault } from '../../admin/declarative/errors.ts'
+import { contentsOf, inlineFiles, type NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import type { LogView } from '../../admin/server/log-view.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
-import { ServerFull } from '../../database/errors.ts'
-import { asOutage } from '../../database/outage.ts'
-import { fileActor, readAppliedFile } from '../../declarative/applied-file.ts'
-import { charactersOf, createRun, type RunApart } from '../../declarative/configuration-service.ts'
-import { describeFault } from '../../declarative/errors.ts'
-import { contentsOf, inlineFiles, type NamedFile } from '../../declarative/reading/input-files.ts'
+import { ServerFull } from '../../datastore/postgres/errors.ts'
+import { asOutage } from '../../datastore/postgres/outage.ts'
+import type { Store, WriteResult } from '../../datastore/rows/store.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { GatewayModel } from '../../model/model.ts'
 import {
@@ -17,7 +18,6 @@ import {
   configurationRequest,
   type ReportedError,
 } from '../../reports/configuration-change.ts'
-import type { Store, WriteResult } from '../../store/store.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { FilesRefused } from '../host/errors.ts'
 import { FileWatch } from './file-watch.ts'

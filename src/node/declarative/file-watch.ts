@@ -1,9 +1,9 @@
 // Reads files again whenever they have changed, once they are complete.
 import { stat } from 'node:fs/promises'
+import { type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { findWriter } from '../../base/os/process.ts'
-import { type NamedFile, readFiles } from '../../declarative/reading/input-files.ts'
 import { FilesRefused } from '../host/errors.ts'
 
 /**

@@ -4,10 +4,15 @@ import { access, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { describeEnd, validityOf } from '../../base/net/certificate.ts'
-import type { Config } from '../../config/config.ts'
-import type { ConfigIssue } from '../../config/errors.ts'
-import { type CertificateOwner, certificateOwners, type PairPart, settingOf } from '../../config/key-pairs.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
+import type { Config } from '../../settings/config.ts'
+import type { ConfigIssue } from '../../settings/errors.ts'
+import {
+  type CertificateOwner,
+  certificateOwners,
+  type PairPart,
+  settingOf,
+} from '../../settings/key-pairs.ts'
 import type { SystemServices } from './datastore.ts'
 import { CertificateUnusable, type NamedFile } from './errors.ts'
 import { makeSelfSigned } from './self-signed.ts'

@@ -6,14 +6,13 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
-import type { Config } from '../../config/config.ts'
-import { recordAgreement } from '../../database/agreement.ts'
-import type { Database, DatabaseOptions } from '../../database/database.ts'
-import { addressesOf, primaryOf } from '../../database/destination.ts'
-import { defaultEmbeddedDir, EmbeddedPostgres } from '../../database/embedded/embedded.ts'
-import { isBusy, MigrationBlocked } from '../../database/errors.ts'
-import { asRefusalOfWrites } from '../../database/gate.ts'
-import { inspect } from '../../database/inspection.ts'
+import { recordAgreement } from '../../datastore/postgres/agreement.ts'
+import type { Database, DatabaseOptions } from '../../datastore/postgres/database.ts'
+import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
+import { defaultEmbeddedDir, EmbeddedPostgres } from '../../datastore/postgres/embedded/embedded.ts'
+import { isBusy, MigrationBlocked } from '../../datastore/postgres/errors.ts'
+import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
+import { inspect } from '../../datastore/postgres/inspection.ts'
 import {
   hasPendingMigrations,
   inspectBeforeMigrating,
@@ -22,10 +21,11 @@ import {
   migrateUp,
   ownModules,
   requirePostgres15,
-} from '../../database/migrate.ts'
-import { createSchema } from '../../database/schema.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
-import { gatewayPlugins } from '../../plugins/plugins.ts'
+} from '../../datastore/postgres/migrate.ts'
+import { createSchema } from '../../datastore/postgres/schema.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
+import type { Config } from '../../settings/config.ts'
 
 export interface SystemServices {
   readonly clock: Clock

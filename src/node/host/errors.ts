@@ -1,7 +1,7 @@
 // Errors of starting and stopping a node, and of its threads.
 
+import { describeFault, FileFault } from '../../admin/declarative/errors.ts'
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
-import { describeFault, FileFault } from '../../declarative/errors.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 
 /** The working directory is invalid, full, or not accessible. */

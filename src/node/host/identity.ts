@@ -6,7 +6,7 @@ import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { advertisedAddress } from '../../cluster/membership/advertised.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
-import type { Config } from '../../config/config.ts'
+import type { Config } from '../../settings/config.ts'
 import { loadOrCreateName, replaceName, workingDirAt } from './working-dir.ts'
 
 /**

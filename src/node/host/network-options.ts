@@ -1,11 +1,11 @@
 // The settings for name resolution, connections to services, gzip and the TLS of listeners, as the options of the parts that use them.
 
 import type { Clock } from '../../base/clock.ts'
-import type { Config, PublicConfig } from '../../config/config.ts'
 import type { GzipOptions } from '../../proxy/compression/gzip-rule.ts'
 import type { TlsPolicy } from '../../proxy/inbound/tls-server.ts'
 import { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import type { Config, PublicConfig } from '../../settings/config.ts'
 
 export function createResolver(config: PublicConfig, clock: Clock, counters?: ProxyCounters): HostResolver {
   const { 'dns.servers': servers, 'dns.hosts_file': hostsFile } = config

@@ -8,8 +8,8 @@ import { type ContainerLock, isAbandoned } from '../../base/os/container-lock.ts
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
-import { type ControlAccess, readCopyId, writeControlAccess } from '../../control/token.ts'
-import type { Seal } from '../../local-copy/receipt-file.ts'
+import type { Seal } from '../../catalog/local-copy/receipt-file.ts'
+import { type ControlAccess, readCopyId, writeControlAccess } from '../control/token.ts'
 import { acquirePidFile, lockWorkingDir, removeStalePidFile, type WorkingDir } from './working-dir.ts'
 
 /** Commands miss the node for at most this long. A check costs a few system calls. */

@@ -6,9 +6,9 @@ import { appendFlags } from '../../base/logs/blocking-file.ts'
 import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
 import { type LogFile, type Logger, openLog, silentLogger } from '../../base/logs/logger.ts'
 import { resolveOutputName, StandardStream } from '../../base/logs/standard-stream.ts'
-import type { Config } from '../../config/config.ts'
-import { LogWriter } from '../../plugin-kit/logging/log-writer.ts'
+import { LogWriter } from '../../plugins/kit/logging/log-writer.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
+import type { Config } from '../../settings/config.ts'
 
 type LogSettings = Pick<
   Config,

@@ -1,9 +1,10 @@
 // Tells whether a node's files could fill an empty datastore. If they cannot, the node must hold on to its local copy.
+
+import { inlineFiles, type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
+import { parsePlainYaml } from '../../admin/declarative/yaml/plain-yaml.ts'
 import { loadYaml } from '../../base/packages.ts'
 import { decodeText } from '../../base/text.ts'
-import type { Config } from '../../config/config.ts'
-import { inlineFiles, type NamedFile, readFiles } from '../../declarative/reading/input-files.ts'
-import { parsePlainYaml } from '../../declarative/yaml/plain-yaml.ts'
+import type { Config } from '../../settings/config.ts'
 
 /** A larger file is taken to have entities, because parsing it would block the agent. */
 const parsedBytesMax = 64 * 1024

@@ -3,24 +3,24 @@ import { dirname } from 'node:path'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import type { Store } from '../../datastore/rows/store.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
-import { loadLuaPlugin } from '../../lua/lua.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   loadPlugins as load,
   type PluginVersions,
   pluginFolders,
   type Shipped,
   versionsOf,
-} from '../../plugin-api/plugin-loader.ts'
-import { pluginTypeOf } from '../../plugin-api/plugin-type.ts'
-import { gatewayPlugins, storedEntities } from '../../plugins/plugins.ts'
-import type { Store } from '../../store/store.ts'
-import type { Table } from '../../tables/define.ts'
+} from '../../plugins/api/plugin-loader.ts'
+import { pluginTypeOf } from '../../plugins/api/plugin-type.ts'
+import { loadLuaPlugin } from '../../plugins/lua/lua.ts'
+import { gatewayPlugins, storedEntities } from '../../plugins/shipped/plugins.ts'
 import { PluginMissing } from './errors.ts'
 
 /**

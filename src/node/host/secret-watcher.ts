@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { type Config, rotatedConfig } from '../../config/config.ts'
-import type { ConfigIssue } from '../../config/errors.ts'
-import { listSecretFiles } from '../../config/secret-files.ts'
+import { type Config, rotatedConfig } from '../../settings/config.ts'
+import type { ConfigIssue } from '../../settings/errors.ts'
+import { listSecretFiles } from '../../settings/secret-files.ts'
 
 /** The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses. */
 const intervalMs = 1000

@@ -2,7 +2,7 @@
 // certificates, so this encodes the necessary fields of RFC 5280 in DER.
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { bits, element, integer, oid, sequence } from '../../base/net/der.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
 
 export interface SelfSignedOptions {
   /** Milliseconds since 1970. */

@@ -1,11 +1,12 @@
 // Applies and exports files in a process that has a datastore but no node. Running nodes get the changes from the log.
+
+import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
 import { separateCopy } from '../../cluster/membership/copied-datastore.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
-import type { Database } from '../../database/database.ts'
-import { GatewayConfiguration } from '../../declarative/configuration.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import { GatewayModel } from '../../model/model.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
-import { PostgresStore } from '../../store/postgres-store.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { SystemServices } from './datastore.ts'
 import { entitiesOf, pluginTypes } from './plugins.ts'
 

@@ -2,8 +2,8 @@
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { PluginCounters } from '../../plugin-api/plugin-counters.ts'
-import { culpritOf } from '../../plugin-api/plugin-scope.ts'
+import type { PluginCounters } from '../../plugins/api/plugin-counters.ts'
+import { culpritOf } from '../../plugins/api/plugin-scope.ts'
 
 export interface UnhandledErrorsDeps {
   readonly clock: Clock

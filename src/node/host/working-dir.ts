@@ -17,7 +17,7 @@ export interface WorkingDir {
   readonly logFile: string
   /** Other output: of plugins, warnings of Node, the cause of a crash. */
   readonly outputFile: string
-  /** Address and token for commands, and the id of the local copy, see control/token.ts. */
+  /** Address and token for commands, and the id of the local copy, see node/control/token.ts. */
   readonly controlFile: string
   /** Keeps the node's name across restarts. */
   readonly nameFile: string

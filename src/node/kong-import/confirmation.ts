@@ -1,7 +1,7 @@
 // Finds out from heartbeats whether nodes have a change that a process outside the cluster has written.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
-import type { Committed, Database } from '../../database/database.ts'
+import type { Committed, Database } from '../../datastore/postgres/database.ts'
 
 const pollMs = 250
 

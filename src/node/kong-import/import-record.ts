@@ -1,7 +1,7 @@
 // The record of the last import, by which a start tells whether either side has changed since.
 import { type RawBuilder, sql } from 'kysely'
-import { type AnyDatabase, one } from '../../database/migration-session.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import { type AnyDatabase, one } from '../../datastore/postgres/migration-session.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import { entitiesOf } from '../host/plugins.ts'
 
 /** Stored as the note `imported`, so members are only ever added. */

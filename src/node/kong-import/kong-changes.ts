@@ -1,9 +1,9 @@
 // Finds out whether Kong's tables have changed since a gateway in the same database imported them.
 import { sql } from 'kysely'
-import { type Schemas, schemasQuery } from '../../database/placement.ts'
+import { type Schemas, schemasQuery } from '../../datastore/postgres/placement.ts'
 import { GatewayModel } from '../../model/model.ts'
 import { tableOf } from '../../model/stored.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { pluginTypes } from '../host/plugins.ts'
 import { digestQuery, emptyDigest, type ImportRecord, recordQuery, tablesOfDigest } from './import-record.ts'

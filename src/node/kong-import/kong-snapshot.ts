@@ -2,8 +2,8 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
-import { Database, type DatabaseOptions, type ReadBatch } from '../../database/database.ts'
-import { type Schemas, schemasQuery } from '../../database/placement.ts'
+import { Database, type DatabaseOptions, type ReadBatch } from '../../datastore/postgres/database.ts'
+import { type Schemas, schemasQuery } from '../../datastore/postgres/placement.ts'
 import type { References } from '../../model/references.ts'
 import { KongNotFound, KongUnreadable } from './errors.ts'
 

@@ -2,11 +2,11 @@
 // have. Every start loads this file, so it loads the import only on demand. The migrations must have run.
 import { sql } from 'kysely'
 import { codeOf, describeError } from '../../base/errors.ts'
-import { appliedNames, type Config } from '../../config/config.ts'
-import { isAgreed } from '../../database/agreement.ts'
-import type { Database } from '../../database/database.ts'
-import { one } from '../../database/migration-session.ts'
-import { hasNote, hasRoutes, readExpectations, waitForOtherCluster } from '../../database/notes.ts'
+import { isAgreed } from '../../datastore/postgres/agreement.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { one } from '../../datastore/postgres/migration-session.ts'
+import { hasNote, hasRoutes, readExpectations, waitForOtherCluster } from '../../datastore/postgres/notes.ts'
+import { appliedNames, type Config } from '../../settings/config.ts'
 import { addRecord, type ImportRecord, readRecord } from './import-record.ts'
 import type { Transfer } from './transfer.ts'
 

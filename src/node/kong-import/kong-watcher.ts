@@ -1,11 +1,11 @@
 // Keeps the warning about Kong's tables up to date while a node runs, since a Kong may still write to them.
 import { sql } from 'kysely'
-import type { Config } from '../../config/config.ts'
-import type { Database } from '../../database/database.ts'
-import { one } from '../../database/migration-session.ts'
-import { hasRoutes } from '../../database/notes.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { one } from '../../datastore/postgres/migration-session.ts'
+import { hasRoutes } from '../../datastore/postgres/notes.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
+import type { Config } from '../../settings/config.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { findDifference, heedsKong } from './kong-tables.ts'
 

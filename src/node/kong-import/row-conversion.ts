@@ -94,7 +94,7 @@ function withoutLeftovers({ fields, shorthand_fields }: Field, record: JsonObjec
   })
 }
 
-/** Kong's `ttl` is a point in time. Logged tables store it in milliseconds, and others as Kong does (store/expiry.ts). */
+/** Kong's `ttl` is a point in time. Logged tables store it in milliseconds, and others as Kong does (datastore/rows/expiry.ts). */
 function expiryOf({ expires, isLogged }: Entity, { ttl }: Row): Row {
   if (!expires || typeof ttl !== 'string') return {}
   return { expires_at: isLogged === false ? ttl : Date.parse(ttl) }

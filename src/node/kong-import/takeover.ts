@@ -1,8 +1,8 @@
 // The import that a start beside Kong's tables runs by itself.
 import { describeError } from '../../base/errors.ts'
-import type { Database } from '../../database/database.ts'
-import { noteExpectation } from '../../database/notes.ts'
-import { asOutage } from '../../database/outage.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { noteExpectation } from '../../datastore/postgres/notes.ts'
+import { asOutage } from '../../datastore/postgres/outage.ts'
 import { GatewayNotEmpty, ImportRefused, KongNotFound, KongUnreadable } from './errors.ts'
 import type { ImportRecord } from './import-record.ts'
 import type { Finding } from './kong-reader.ts'

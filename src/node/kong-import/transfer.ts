@@ -3,18 +3,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
-import type { Committed, Database } from '../../database/database.ts'
-import { WaitInterrupted } from '../../database/errors.ts'
-import { one } from '../../database/migration-session.ts'
-import { setConfig } from '../../database/session-settings.ts'
-import type { Tables } from '../../database/tables.ts'
+import type { Committed, Database } from '../../datastore/postgres/database.ts'
+import { WaitInterrupted } from '../../datastore/postgres/errors.ts'
+import { one } from '../../datastore/postgres/migration-session.ts'
+import { setConfig } from '../../datastore/postgres/session-settings.ts'
+import type { Tables } from '../../datastore/postgres/tables.ts'
+import { toRefusal, toViolation } from '../../datastore/rows/constraints.ts'
+import { AlreadyExists, DoesNotExist } from '../../datastore/rows/errors.ts'
+import { insertRows } from '../../datastore/rows/row-changes.ts'
 import { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { tableOf } from '../../model/stored.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
-import { toRefusal, toViolation } from '../../store/constraints.ts'
-import { AlreadyExists, DoesNotExist } from '../../store/errors.ts'
-import { insertRows } from '../../store/row-changes.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { pluginTypes } from '../host/plugins.ts'
 import { GatewayNotEmpty, ImportRefused } from './errors.ts'
@@ -44,7 +44,7 @@ const pollMs = 250
 
 const settings = {
   'troop.bulk': 'on',
-  // See `fillsTables` in store/postgres-store.ts.
+  // See `fillsTables` in datastore/rows/postgres-store.ts.
   enable_seqscan: 'off',
   jit: 'off',
   // The transaction is idle while Kong's server is read. A paused process must not keep the lock for longer.

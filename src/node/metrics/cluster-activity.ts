@@ -1,15 +1,16 @@
 // Asks all nodes about their activity, and merges the replies for the Admin API.
-import type { ActivityView, ChangePage } from '../../admin/server/routes/activity.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
-import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
-import type { Member } from '../../cluster/membership/member.ts'
+
 import {
   searchedColumns,
   type Transaction,
   type TransactionPage,
   type TransactionRequest,
-} from '../../history/transaction-search.ts'
+} from '../../admin/history/transaction-search.ts'
+import type { ActivityView, ChangePage } from '../../admin/server/routes/activity.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { Member } from '../../cluster/membership/member.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
 import {
   type Counts,

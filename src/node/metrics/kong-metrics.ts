@@ -1,8 +1,8 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
 
-import type { Health } from '../../balancing/monitored-upstream.ts'
 import { kongVersion } from '../../base/os/version.ts'
-import { gatewayPlugins } from '../../plugins/plugins.ts'
+import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
+import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
 import type { Counter } from '../../proxy/stats/proxy-counters.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'

@@ -1,7 +1,7 @@
 // All metrics of a node. docs/reference/metrics.md is generated from this table. Names and labels are only ever added:
 // alert rules depend on them.
 
-import type { CacheCounters } from '../../cache/cache.ts'
+import type { CacheCounters } from '../../catalog/cache/cache.ts'
 import { upstreamFailureReasons, upstreamFailures } from '../../proxy/http/errors.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectKind, SubjectLatency } from '../../proxy/stats/subject-counters.ts'

@@ -1,10 +1,10 @@
 // This node's answers when another one asks about its traffic, refused requests, changes and targets.
 import { z } from 'zod'
-import type { HealthMonitor } from '../../balancing/health-monitor.ts'
-import type { AddressReport } from '../../balancing/monitored-upstream.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
+import type { AddressReport } from '../../proxy/balancing/monitored-upstream.ts'
 import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
 import { countsOf, figuresOf } from '../../proxy/stats/traffic-counts.ts'
 import { hasManyErrors, type RefusedRequest, serviceError } from '../../reports/cluster-activity.ts'

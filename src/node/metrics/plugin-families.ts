@@ -1,8 +1,8 @@
 // The metrics that plugins declare. Their values are in the node's table of series.
 import { Histogram } from '../../base/histogram.ts'
-import { declaredMetrics } from '../../plugin-api/declared-parts.ts'
-import type { SeriesMetric } from '../../plugin-api/host.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import { declaredMetrics } from '../../plugins/api/declared-parts.ts'
+import type { SeriesMetric } from '../../plugins/api/host.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Family } from './metrics-snapshot.ts'
 
 export function pluginFamilies(plugins: readonly Plugin[]): readonly Family[] {

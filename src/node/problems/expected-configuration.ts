@@ -3,9 +3,9 @@
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Database } from '../../database/database.ts'
-import { DatastoreUnusable } from '../../database/errors.ts'
-import { forgetOtherCluster, readExpectations } from '../../database/notes.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { DatastoreUnusable } from '../../datastore/postgres/errors.ts'
+import { forgetOtherCluster, readExpectations } from '../../datastore/postgres/notes.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 
 const consent = '"troop migrations up" agrees to an empty gateway'

@@ -1,10 +1,10 @@
 // What a node with given settings and plugins checks, and what load balancers hear of the result.
 import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
-import type { Config } from '../../config/config.ts'
-import { type CertificateOwner, settingOf } from '../../config/key-pairs.ts'
-import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
+import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
+import type { Config } from '../../settings/config.ts'
+import { type CertificateOwner, settingOf } from '../../settings/key-pairs.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { endOf, type Finding, rowChecks } from './row-checks.ts'
 

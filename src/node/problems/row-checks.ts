@@ -2,13 +2,16 @@
 
 import type { Json, Row } from '../../base/json.ts'
 import { type Validity, validityOf } from '../../base/net/certificate.ts'
+import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { findPatternFault } from '../../model/regex/route-patterns.ts'
 import { isPlaceholder, placeholderStarts } from '../../model/secrets/placeholder-secrets.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { findStreamFault } from '../../model/stream-plugins.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { referenceStart } from '../../model/tables/reference-text.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   completeConfig,
   fillConfig,
@@ -18,9 +21,6 @@ import {
 import type { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { Route } from '../../proxy/routing/router/route.ts'
 import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
-import type { Suspects } from '../../store/suspect-rows.ts'
-import type { Table } from '../../tables/define.ts'
-import { referenceStart } from '../../tables/reference-text.ts'
 import { entitiesOf, routePlugins } from '../host/plugins.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */

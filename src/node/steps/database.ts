@@ -1,10 +1,10 @@
 // Loads the plugins, starts the embedded Postgres if the node has one, and opens the pools of connections.
 import { withTimeout } from '../../base/clock.ts'
 import { TroopError } from '../../base/errors.ts'
-import type { Config } from '../../config/config.ts'
-import { Database } from '../../database/database.ts'
-import { neededMigrations } from '../../database/migrate.ts'
-import { noteExpectation } from '../../database/notes.ts'
+import { Database } from '../../datastore/postgres/database.ts'
+import { neededMigrations } from '../../datastore/postgres/migrate.ts'
+import { noteExpectation } from '../../datastore/postgres/notes.ts'
+import type { Config } from '../../settings/config.ts'
 import {
   type Datastore,
   migrationModules,

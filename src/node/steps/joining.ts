@@ -1,7 +1,8 @@
 // Starts the agent (agent/startup.ts): migrations, registration and the load of all whole tables. Without Postgres the node
 // serves from its local copy, or waits.
-import { waitForOtherCluster } from '../../database/notes.ts'
-import { ChangeLog } from '../../history/change-log.ts'
+
+import { ChangeLog } from '../../admin/history/change-log.ts'
+import { waitForOtherCluster } from '../../datastore/postgres/notes.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { PluginHosts } from '../admin/plugin-hosts.ts'
 import { WaitingRoom } from '../admin/waiting-room.ts'

@@ -1,8 +1,9 @@
 // The settings, certificates and plugins of a node, which a reload replaces, and the values that follow from them.
-import { appliedNames, type Config, withoutSecrets } from '../../config/config.ts'
-import { readTemplateFiles } from '../../config/template-files.ts'
+
 import type { Retention } from '../../event-log/log-pruner.ts'
-import type { KeyPair, Plugin } from '../../plugin-api/plugin.ts'
+import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
+import { appliedNames, type Config, withoutSecrets } from '../../settings/config.ts'
+import { readTemplateFiles } from '../../settings/template-files.ts'
 import { adminListeners } from '../admin/admin-apis.ts'
 import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
 import type { SystemServices } from '../host/datastore.ts'

@@ -1,8 +1,8 @@
 // Starts to watch the stored rows for problems, which `troop status` and the page list.
 import { withTimeout } from '../../base/clock.ts'
+import { readSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { readSuspects } from '../../store/suspect-rows.ts'
 import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
 import { loginProblems, problemSources } from '../problems/problem-sources.ts'

@@ -1,7 +1,7 @@
 // Opens the ports of the proxy. From here on the node takes traffic.
 import { nameListeners } from '../../base/net/listener.ts'
-import { listenerSettings } from '../../config/listeners.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
+import { listenerSettings } from '../../settings/listeners.ts'
 import { pageUrl } from '../admin/admin-apis.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import { NodeActivity } from '../metrics/node-activity.ts'

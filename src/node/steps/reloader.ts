@@ -1,16 +1,16 @@
 // Reads the settings, certificates and plugins again, and hands them to the parts of a node that serves.
 import { isDeepStrictEqual } from 'node:util'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   type Config,
   changedSettings,
   loadConfig,
   reloadedConfig,
   rotatedConfig,
-} from '../../config/config.ts'
-import type { SettingName } from '../../config/settings.ts'
-import { templateSettings } from '../../config/template-files.ts'
-import type { Reloaded } from '../../control/control.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+} from '../../settings/config.ts'
+import type { SettingName } from '../../settings/settings.ts'
+import { templateSettings } from '../../settings/template-files.ts'
+import type { Reloaded } from '../control/control.ts'
 import { migrateDatastore, passwordsOf } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'
 import { entitiesOf, findMissingPlugins, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'

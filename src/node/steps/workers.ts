@@ -1,8 +1,8 @@
 // Launches the threads that proxy. They open their ports only when the configuration is complete (proxy.ts).
 import { answerLimits } from '../../cluster/answer-limits.ts'
-import { listenerSettings, listenersOf } from '../../config/listeners.ts'
-import { PostgresCounters } from '../counters/postgres-counters.ts'
-import { UsedUpLimits } from '../counters/used-up-limits.ts'
+import { PostgresCounters } from '../../limits/counters/postgres-counters.ts'
+import { UsedUpLimits } from '../../limits/counters/used-up-limits.ts'
+import { listenerSettings, listenersOf } from '../../settings/listeners.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { listenersOnOnePort } from '../host/ports.ts'
 import { type RowWriter, rowWriter } from '../workers/row-writer.ts'

@@ -2,11 +2,11 @@
 
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
-import type { Writer } from '../../plugin-api/host.ts'
-import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
-import { CountersAway } from '../../plugin-kit/limits/errors.ts'
+import type { PlaceOrder } from '../../limits/concurrency/place-client.ts'
+import type { Writer } from '../../plugins/api/host.ts'
+import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
+import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 import { WriteFailed } from '../host/errors.ts'
-import type { PlaceOrder } from '../places/place-client.ts'
 import { byEntity, type RowWriter } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 

@@ -1,10 +1,10 @@
 // Sends a worker's lines to the agent, which writes them.
 import type { WriteLines } from '../../base/logs/line-buffer.ts'
 import { countLines } from '../../base/logs/line-sink.ts'
-import type { PluginHost } from '../../plugin-api/host.ts'
-import { FailureLog } from '../../plugin-kit/failure-log.ts'
-import { waitingBytesMax } from '../../plugin-kit/logging/log-writer.ts'
-import { droppedSentence } from '../../plugin-kit/logging/record-queue.ts'
+import type { PluginHost } from '../../plugins/api/host.ts'
+import { FailureLog } from '../../plugins/kit/failure-log.ts'
+import { waitingBytesMax } from '../../plugins/kit/logging/log-writer.ts'
+import { droppedSentence } from '../../plugins/kit/logging/record-queue.ts'
 import type { AgentClient } from './agent-client.ts'
 
 /** The agent confirms lines only after so many bytes, since each reply wakes the worker. */

@@ -1,9 +1,9 @@
 // Writes rows on behalf of plugins.
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Where, Writer } from '../../plugin-api/host.ts'
-import type { Store, WriteResult } from '../../store/store.ts'
-import type { Table } from '../../tables/define.ts'
+import type { Store, WriteResult } from '../../datastore/rows/store.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { Where, Writer } from '../../plugins/api/host.ts'
 
 /** `Writer` with entity names. */
 export interface RowWriter {

@@ -2,7 +2,7 @@
 // worker that dies loses no more than that.
 import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
-import type { SeriesMetric, SeriesWriter } from '../../plugin-api/host.ts'
+import type { SeriesMetric, SeriesWriter } from '../../plugins/api/host.ts'
 
 /** Some 20 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
 const seriesMax = 10_000

@@ -32,7 +32,7 @@ export function stackOf(profile: string): readonly string[] {
   return frames
 }
 
-/** Removes the version that plugin-api/module-hooks.ts adds. */
+/** Removes the version that plugins/api/module-hooks.ts adds. */
 function fileOf(url: string): string {
   return url.split('?', 1)[0] as string
 }

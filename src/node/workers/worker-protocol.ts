@@ -1,14 +1,14 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 
-import type { BalancingEnd } from '../../balancing/balancing.ts'
 import type { ErrorTemplateOptions } from '../../base/http/error-templates.ts'
 import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
-import type { PublicConfig } from '../../config/config.ts'
-import type { OutgoingProxyOptions } from '../../plugin-api/host.ts'
-import type { KeyPair } from '../../plugin-api/plugin.ts'
-import type { PluginVersions } from '../../plugin-api/plugin-loader.ts'
+import type { PlaceReply } from '../../limits/concurrency/place-client.ts'
+import type { OutgoingProxyOptions } from '../../plugins/api/host.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
+import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
+import type { BalancingEnd } from '../../proxy/balancing/balancing.ts'
 import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import type { SubjectKind } from '../../proxy/stats/subject-counters.ts'
@@ -16,7 +16,7 @@ import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
 import type { RefusedRequest, Variants } from '../../reports/cluster-activity.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
-import type { PlaceReply } from '../places/place-client.ts'
+import type { PublicConfig } from '../../settings/config.ts'
 import type { SeriesGrowth } from './series-table.ts'
 
 /** How a worker handles requests; `reload` replaces it. */
@@ -43,9 +43,9 @@ export interface WorkerStats {
   readonly proxy: SharedArrayBuffer
   /** See proxy/stats/subject-counters.ts. */
   readonly subjects: Readonly<Record<SubjectKind, SharedArrayBuffer>>
-  /** Counters of its own cache (L1), see cache/cache.ts. */
+  /** Counters of its own cache (L1), see catalog/cache/cache.ts. */
   readonly cache: SharedArrayBuffer
-  /** See plugin-api/plugin-counters.ts. */
+  /** See plugins/api/plugin-counters.ts. */
   readonly plugins: SharedArrayBuffer
   /** Histogram with the bounds of node/workers/loop-delay.ts. */
   readonly loopDelay: SharedArrayBuffer

@@ -11,7 +11,8 @@ import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../catalog/worker-link.ts'
-import type { CountBatch } from '../../plugin-kit/limits/batch.ts'
+import type { NodePlaces } from '../../limits/concurrency/node-places.ts'
+import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
 import {
   type PluginActivity,
   PluginActivityTracker,
@@ -22,7 +23,6 @@ import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import type { NodePlaces } from '../places/node-places.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import type { RowWriter } from './row-writer.ts'

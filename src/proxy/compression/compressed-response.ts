@@ -7,8 +7,8 @@
 // So no byte ever waits for a later byte of the service.
 import type { Transform } from 'node:stream'
 import { nextTurn } from '../../base/event-loop.ts'
-import { appendChunk } from '../../plugin-api/body-hold.ts'
-import type { Coding } from '../../plugin-api/shipped.ts'
+import { appendChunk } from '../../plugins/api/body-hold.ts'
+import type { Coding } from '../../plugins/api/shipped.ts'
 import { describeCompressed, withoutDigests } from '../http/content-fields.ts'
 import type { Headers } from '../http/headers.ts'
 import type { Compressors } from './compressors.ts'

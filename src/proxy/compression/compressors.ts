@@ -9,7 +9,7 @@ import {
   gzipSync,
   zstdCompressSync,
 } from 'node:zlib'
-import type { Coding } from '../../plugin-api/shipped.ts'
+import type { Coding } from '../../plugins/api/shipped.ts'
 
 /** An open compressor takes about a megabyte, and has at most one job in the thread pool, which files and lookups also use. */
 export const openCompressorsMax = 64

@@ -1,6 +1,6 @@
 // The rule of the settings `proxy.gzip…`, which mean the same as nginx's directives.
-import type { PluginHeaders } from '../../plugin-api/request.ts'
-import type { CompressionRule } from '../../plugin-api/shipped.ts'
+import type { PluginHeaders } from '../../plugins/api/request.ts'
+import type { CompressionRule } from '../../plugins/api/shipped.ts'
 
 export interface GzipOptions {
   /** Beside `text/html`. */

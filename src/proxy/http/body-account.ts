@@ -1,6 +1,6 @@
 // The bodies of one request within its worker's budget. The request closes its account when it ends, so no holder of a body has to
 // think of every ending.
-import { BodyBudgetSpent, type BodyHold, smallBodyBytes } from '../../plugin-api/body-hold.ts'
+import { BodyBudgetSpent, type BodyHold, smallBodyBytes } from '../../plugins/api/body-hold.ts'
 import type { Balance, BodyBudget, Urgency } from './body-budget.ts'
 import type { Waiter } from './body-queue.ts'
 

@@ -1,7 +1,7 @@
 // The bodies that wait for room in a worker's budget. A burst of quick uploads keeps the queue of its route moving, and is served.
 // Behind stalled uploads the queue stands still, and its bodies are refused soon.
 import type { Clock, Timer } from '../../base/clock.ts'
-import { smallBodyBytes } from '../../plugin-api/body-hold.ts'
+import { smallBodyBytes } from '../../plugins/api/body-hold.ts'
 
 /** A body is refused when no body of its route has got room for this long. Longer delays the 503 of a stalled route. */
 export const standstillMs = 5000

@@ -1,7 +1,7 @@
 // A request's body, buffered for a plugin that needs it as a whole. Bytes read this way still go upstream.
 
 import { Readable } from 'node:stream'
-import { appendChunk, type BodyHold, smallBodyBytes } from '../../plugin-api/body-hold.ts'
+import { appendChunk, type BodyHold, smallBodyBytes } from '../../plugins/api/body-hold.ts'
 import type { BodyHolder } from './request.ts'
 
 /** Default of `proxy.held_body_max`. */

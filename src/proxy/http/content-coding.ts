@@ -3,7 +3,7 @@
 import type { Duplex } from 'node:stream'
 import { createBrotliDecompress, createGunzip, createInflate, createZstdDecompress } from 'node:zlib'
 import { describeError } from '../../base/errors.ts'
-import { BodyBudgetSpent, type BodyHold, collectChunks } from '../../plugin-api/body-hold.ts'
+import { BodyBudgetSpent, type BodyHold, collectChunks } from '../../plugins/api/body-hold.ts'
 import { UpstreamFailed } from './errors.ts'
 
 const decoders = {

@@ -4,8 +4,8 @@
 import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
-import { BodyBudgetSpent } from '../../plugin-api/body-hold.ts'
-import { Refusal } from '../../plugin-api/plugin.ts'
+import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
+import { Refusal } from '../../plugins/api/plugin.ts'
 import type { GatewayResponse } from './request.ts'
 
 /**

@@ -1,8 +1,8 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
 
 import type { Readable } from 'node:stream'
-import type { BodyHold } from '../../plugin-api/body-hold.ts'
-import type { PluginAnswer, PluginRequest } from '../../plugin-api/request.ts'
+import type { BodyHold } from '../../plugins/api/body-hold.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugins/api/request.ts'
 import type { Headers } from './headers.ts'
 
 /** A request as received. Never changed. */

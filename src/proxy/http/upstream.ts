@@ -1,4 +1,4 @@
-import type { TargetAddress } from '../../balancing/target-address.ts'
+import type { TargetAddress } from '../balancing/target-address.ts'
 import type { UpstreamFailed } from './errors.ts'
 
 export interface UpstreamUrl {

@@ -12,7 +12,7 @@ import {
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { memoize } from '../../base/memoize.ts'
-import { andThen, type KeyPair } from '../../plugin-api/plugin.ts'
+import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
 
 /** A key pair in the form that handshakes need. */

@@ -2,7 +2,7 @@
 // their reuse are its own business.
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { HashedRequest } from '../../balancing/hash-value.ts'
+import type { HashedRequest } from '../balancing/hash-value.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import type { BodyHolder, RequestStream } from '../http/request.ts'

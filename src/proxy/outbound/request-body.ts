@@ -1,7 +1,7 @@
 // The body of a request on its way to the upstream. Its beginning is kept as long as it may have to be sent again.
 
 import assert from 'node:assert/strict'
-import { appendChunk, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugin-api/body-hold.ts'
+import { appendChunk, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
 import type { BodyHolder, RequestStream } from '../http/request.ts'
 
 /** Gets a body from its beginning. */

@@ -1,7 +1,8 @@
 // How the target that a balancer has chosen looks to connections.
-import type { TargetAddress } from '../../balancing/target-address.ts'
-import type { BalancerSettings } from '../../balancing/upstream-state.ts'
+
 import { formatAddress, parseAddress } from '../../base/net/address.ts'
+import type { TargetAddress } from '../balancing/target-address.ts'
+import type { BalancerSettings } from '../balancing/upstream-state.ts'
 import { type HeaderField, makeHeaderField } from '../http/header-field.ts'
 import type { ServiceConnection, Upstream } from '../http/upstream.ts'
 

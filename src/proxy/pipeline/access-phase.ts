@@ -1,8 +1,8 @@
 // Runs the phases `rewrite` and `access` of the plugins that apply to a request.
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { type AccessTools, andThen } from '../../plugin-api/plugin.ts'
-import type { ShippedPhases } from '../../plugin-api/shipped.ts'
+import { type AccessTools, andThen } from '../../plugins/api/plugin.ts'
+import type { ShippedPhases } from '../../plugins/api/shipped.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Match } from './match.ts'
 import { onceFor } from './once.ts'

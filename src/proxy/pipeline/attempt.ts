@@ -98,7 +98,7 @@ export class Attempt {
 
   /**
    * True if the request no longer leads to the upstream that was to balance it. A removed upstream serves for only 100 ms
-   * (balancing/health-monitor.ts), and a worker cannot see whether that time is running.
+   * (proxy/balancing/health-monitor.ts), and a worker cannot see whether that time is running.
    */
   #hasLostUpstream(): boolean {
     if (!this.#matched?.isBalanced) return false

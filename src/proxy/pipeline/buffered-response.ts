@@ -1,4 +1,4 @@
-import { appendChunk, type BodyHold } from '../../plugin-api/body-hold.ts'
+import { appendChunk, type BodyHold } from '../../plugins/api/body-hold.ts'
 import { UpstreamFailed } from '../http/errors.ts'
 
 /** The receiver of a buffered response. */

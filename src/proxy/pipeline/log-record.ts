@@ -2,7 +2,7 @@
 import type { TLSSocket } from 'node:tls'
 import { parseQuery } from '../../base/http/query.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { RequestTimes } from '../../plugin-api/request.ts'
+import type { RequestTimes } from '../../plugins/api/request.ts'
 import { statusOf } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'

@@ -1,7 +1,7 @@
 // The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages. The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import type { GroupFinder, KeyPair, Refusal } from '../../plugin-api/plugin.ts'
+import type { GroupFinder, KeyPair, Refusal } from '../../plugins/api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import type { RefusalPage } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'

@@ -1,8 +1,8 @@
 // The response that plugins see and change.
-import type { BodyHold } from '../../plugin-api/body-hold.ts'
-import type { BodyPipe } from '../../plugin-api/request.ts'
-import type { BodyChange, PluginResponse } from '../../plugin-api/response.ts'
-import type { CompressionRule, NodeResponse } from '../../plugin-api/shipped.ts'
+import type { BodyHold } from '../../plugins/api/body-hold.ts'
+import type { BodyPipe } from '../../plugins/api/request.ts'
+import type { BodyChange, PluginResponse } from '../../plugins/api/response.ts'
+import type { CompressionRule, NodeResponse } from '../../plugins/api/shipped.ts'
 import { decodeWhole, hasMagicOf, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
 import { readContentFields, removeContentFields } from '../http/content-fields.ts'
 import type { HeaderField } from '../http/header-field.ts'

@@ -1,7 +1,7 @@
 // A body that plugins change chunk by chunk. It is read no faster than the receiver takes it, and never buffered as a
 // whole.
 import { pipeline, Readable } from 'node:stream'
-import type { BodyLimit, BodyPipe } from '../../plugin-api/request.ts'
+import type { BodyLimit, BodyPipe } from '../../plugins/api/request.ts'
 import { createDecoder, isEncoded } from '../http/content-coding.ts'
 import { BodyRefused, UpstreamFailed } from '../http/errors.ts'
 

@@ -2,9 +2,9 @@
 // A record costs three numbers and, once per request, some text: a fraction of a microsecond.
 
 import type { Row } from '../../base/json.ts'
-import type { Phases } from '../../plugin-api/plugin.ts'
-import type { PluginRequest } from '../../plugin-api/request.ts'
-import type { ShippedPhases } from '../../plugin-api/shipped.ts'
+import type { Phases } from '../../plugins/api/plugin.ts'
+import type { PluginRequest } from '../../plugins/api/request.ts'
+import type { ShippedPhases } from '../../plugins/api/shipped.ts'
 
 const phases = ['open', 'certificate', 'access', 'headers', 'log', 'stop', 'preread', 'rewrite'] as const
 export type Phase = (typeof phases)[number]

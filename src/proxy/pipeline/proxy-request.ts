@@ -2,9 +2,9 @@
 
 import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
-import { BodyBudgetSpent, type BodyHold, uncountedHold } from '../../plugin-api/body-hold.ts'
-import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugin-api/request.ts'
-import type { NodeRequest } from '../../plugin-api/shipped.ts'
+import { BodyBudgetSpent, type BodyHold, uncountedHold } from '../../plugins/api/body-hold.ts'
+import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugins/api/request.ts'
+import type { NodeRequest } from '../../plugins/api/shipped.ts'
 import { BufferedBody, heldBytesMaxDefault, streamOf } from '../http/buffered-body.ts'
 import { removeContentFields } from '../http/content-fields.ts'
 import { BodyRefused, bodyTooLarge } from '../http/errors.ts'

@@ -6,8 +6,8 @@ import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { View } from '../../catalog/catalog.ts'
-import { BodyBudgetSpent } from '../../plugin-api/body-hold.ts'
-import { andThen, Refusal } from '../../plugin-api/plugin.ts'
+import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
+import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
   changedTooOften,

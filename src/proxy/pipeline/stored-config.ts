@@ -3,9 +3,9 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
 import { findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
-import type { VaultValues } from '../../plugin-api/host.ts'
-import type { ShippedPlugin } from '../../plugin-api/shipped.ts'
-import { trimTable } from '../../tables/trimming.ts'
+import { trimTable } from '../../model/tables/trimming.ts'
+import type { VaultValues } from '../../plugins/api/host.ts'
+import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 
 export interface ConfigFault {
   readonly reason: string

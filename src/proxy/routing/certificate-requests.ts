@@ -3,7 +3,7 @@
 import { isIP } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'
-import type { Plugin } from '../../plugin-api/plugin.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'
 import { isForRequests, type Route } from './router/route.ts'

@@ -3,7 +3,7 @@
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
-import type { GroupFinder } from '../../plugin-api/plugin.ts'
+import type { GroupFinder } from '../../plugins/api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { clientHeaders, notForUpstream } from '../http/header-forwarding.ts'

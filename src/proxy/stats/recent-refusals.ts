@@ -3,7 +3,7 @@
 import { TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
-import { Refusal } from '../../plugin-api/plugin.ts'
+import { Refusal } from '../../plugins/api/plugin.ts'
 import { type RefusedRequest, shed } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import { UpstreamFailed } from '../http/errors.ts'

@@ -1,7 +1,7 @@
 // Adds APIs, one by one and each in one of three ways.
-import type { Database } from '../../../src/database/database.ts'
+import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
-import { PostgresStore } from '../../../src/store/postgres-store.ts'
 import { openDatabase } from '../../support/log.ts'
 import type { RawRequest, RawResponse } from '../../support/raw-http.ts'
 import type { Fleet } from './fleet.ts'

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { isMainThread, parentPort, threadId, Worker, workerData } from 'node:worker_threads'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
-import { LocalCounters, localCountersBuffer } from '../../../src/node/counters/local-counters.ts'
+import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
 import { markdownTable } from '../../support/measure.ts'
 
 interface Task {

@@ -1,8 +1,8 @@
 // The promise of a write on real nodes: every node has it or is named, also when Postgres or a node goes away.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { readCopyId } from '../../../src/control/token.ts'
-import { readReceipt } from '../../../src/local-copy/receipt-file.ts'
+import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
+import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { until } from '../../support/log.ts'
 import type { NodeProcess } from '../../support/node-process.ts'

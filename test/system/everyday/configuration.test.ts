@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { parse } from 'yaml'
-import { localUser } from '../../../src/control/local-user.ts'
+import { localUser } from '../../../src/node/control/local-user.ts'
 import { asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
 
 describe('commands for the configuration of a cluster', () => {

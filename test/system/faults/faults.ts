@@ -72,7 +72,7 @@ const ofProcesses: readonly Fault[] = [
     name: 'a worker thread crashes, three times',
     options: {
       plugin: `
-        import { definePlugin } from ${JSON.stringify(join(root, 'src/plugin-api/plugin.ts'))}
+        import { definePlugin } from ${JSON.stringify(join(root, 'src/plugins/api/plugin.ts'))}
         export const plugin = definePlugin({
           name: 'fragile',
           phases: { access() { setTimeout(() => process.exit(1)) } },

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { codeOf, TroopError } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
-import { commonFields, defineEntity } from '../../../src/tables/define.ts'
+import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import {
   api,

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { filteredLookups } from '../../../src/catalog/key-filter.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
-import { commonFields, defineEntity } from '../../../src/tables/define.ts'
+import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { RecordingProjection } from '../../support/projection.ts'
 import {

@@ -6,8 +6,8 @@ import { codeOf, TroopError } from '../../../src/base/errors.ts'
 import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../../src/catalog/worker-link.ts'
+import type { Lookup, Table } from '../../../src/model/tables/define.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
-import type { Lookup, Table } from '../../../src/tables/define.ts'
 import { RecordingProjection } from '../../support/projection.ts'
 import {
   api,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { Changes } from '../../../src/catalog/change-broadcaster.ts'
-import type { Table } from '../../../src/tables/define.ts'
+import type { Table } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { api, byKey, create, credential, makeWorld, plugin, remove, rowOf, settle } from './world.ts'
 

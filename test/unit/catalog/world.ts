@@ -10,13 +10,13 @@ import { byCreation, idOf } from '../../../src/catalog/apply.ts'
 import type { CatalogCopy } from '../../../src/catalog/catalog-copy.ts'
 import { cacheKey, keyOfRow } from '../../../src/catalog/keys.ts'
 import { isProjected } from '../../../src/catalog/projected-tables.ts'
+import { NoReplica } from '../../../src/datastore/rows/errors.ts'
+import type { KeyPage, ReadSource, StampedReader, TakeRows } from '../../../src/datastore/rows/store.ts'
 import type { LogEvent, Operation } from '../../../src/event-log/event.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
-import { NoReplica } from '../../../src/store/errors.ts'
-import type { KeyPage, ReadSource, StampedReader, TakeRows } from '../../../src/store/store.ts'
-import { consumer } from '../../../src/tables/consumer.ts'
-import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/tables/define.ts'
+import { consumer } from '../../../src/model/tables/consumer.ts'
+import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/model/tables/define.ts'
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
-import { DatastoreAway } from '../../../src/database/errors.ts'
+import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
 import { LogPruner, type Retention } from '../../../src/event-log/log-pruner.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { faultOfLimits } from '../../../src/kong08/plugins/limit-fields.ts'
-import { limitsOf } from '../../../src/plugin-kit/limits/limits.ts'
+import { limitsOf } from '../../../src/plugins/kit/limits/limits.ts'
 
 describe('faultOfLimits and limitsOf', () => {
   it('accept one limit, and longer periods that allow as much or more [contract 366]', () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { nextUrl, parseListing } from '../../../src/kong08/admin/listing.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
-import { ValidationError } from '../../../src/tables/errors.ts'
+import { ValidationError } from '../../../src/model/tables/errors.ts'
 
 const parse = (parameters: JsonObject) => parseListing(plugin, parameters)
 

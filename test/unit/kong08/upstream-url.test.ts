@@ -2,7 +2,7 @@ import http from 'node:http'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { parseUpstreamUrl } from '../../../src/kong08/entities/upstream-url.ts'
-import { coerce } from '../../../src/tables/coerce.ts'
+import { coerce } from '../../../src/model/tables/coerce.ts'
 import { itHolds } from '../../support/property.ts'
 
 describe('parseUpstreamUrl', () => {

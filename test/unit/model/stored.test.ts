@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { routes } from '../../../src/model/entities/routes.ts'
 import { fromStored, toStored } from '../../../src/model/stored.ts'
-import { keyauthCredentials } from '../../../src/plugins/key-auth/keyauth-credentials.ts'
-import { storedEntities } from '../../../src/plugins/plugins.ts'
+import { keyauthCredentials } from '../../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
+import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 
 describe('stored rows of the gateway model', () => {
   it('have the id of a row that they refer to', () => {

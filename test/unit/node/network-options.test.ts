@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import type { PublicConfig } from '../../../src/config/config.ts'
 import { poolLimitsOf } from '../../../src/node/host/network-options.ts'
+import type { PublicConfig } from '../../../src/settings/config.ts'
 
 describe('the limits of connections to a service', () => {
   const limitsOf = (config: Partial<PublicConfig>) => poolLimitsOf(config as PublicConfig)

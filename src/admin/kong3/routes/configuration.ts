@@ -3,16 +3,16 @@
 import type { RouterContext } from '@koa/router'
 import { isObject, type Json } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
-import type { CopiedFile } from '../../../declarative/configuration.ts'
+import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
+import type { CopiedFile } from '../../declarative/configuration.ts'
 import {
   type Ask,
   type ConfigurationResult,
   charactersOf,
   createRun,
   type ServiceOptions,
-} from '../../../declarative/configuration-service.ts'
-import { describeFault } from '../../../declarative/errors.ts'
-import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
+} from '../../declarative/configuration-service.ts'
+import { describeFault } from '../../declarative/errors.ts'
 import { readBody } from '../../server/body.ts'
 import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'

@@ -6,7 +6,7 @@ import { consumerGroups, memberships } from '../../../model/entities/consumer-gr
 import { consumers } from '../../../model/entities/consumers.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
-import { isUuid } from '../../../tables/uuid.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
 import { entityTag, sendTagged } from '../../server/entity-tag.ts'
 import { send } from '../../server/reply.ts'
 import { jsonResponse, queryParameter, type Route } from '../../server/route.ts'

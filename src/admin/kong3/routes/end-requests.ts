@@ -3,9 +3,9 @@ import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
 import type { Logger } from '../../../base/logs/logger.ts'
 import { isStorable } from '../../../base/text.ts'
-import { SubjectUnknown } from '../../../history/errors.ts'
-import { findPresentOrDeleted, type HistorySources } from '../../../history/subject.ts'
 import { gatewayTables } from '../../../model/stored.ts'
+import { consumer as apiConsumer } from '../../../model/tables/consumer.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
 import {
   type EndedReport,
   endTimeoutsMs,
@@ -13,8 +13,8 @@ import {
   ownerKinds,
   type RequestOwner,
 } from '../../../reports/ended-requests.ts'
-import { consumer as apiConsumer } from '../../../tables/consumer.ts'
-import { isUuid } from '../../../tables/uuid.ts'
+import { SubjectUnknown } from '../../history/errors.ts'
+import { findPresentOrDeleted, type HistorySources } from '../../history/subject.ts'
 import { nameNodes } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'

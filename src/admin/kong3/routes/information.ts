@@ -2,8 +2,8 @@
 
 import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
+import type { Store } from '../../../datastore/rows/store.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import type { Store } from '../../../store/store.ts'
 import { type CopyReadOptions, withCopyReads } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'

@@ -1,9 +1,9 @@
 // The health of an upstream's targets as this node sees it, and verdicts by hand, which hold on all nodes.
 
 import type { JsonObject, Row } from '../../../base/json.ts'
+import type { Store } from '../../../datastore/rows/store.ts'
 import type { ModelContext } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
-import type { Store } from '../../../store/store.ts'
 import { nameNodes, type WriteDelivery } from '../../server/delivery.ts'
 import { send } from '../../server/reply.ts'
 import {

@@ -2,7 +2,8 @@
 
 import type { RouterContext } from '@koa/router'
 import type { Json, JsonObject } from '../../../base/json.ts'
-import type { Transaction, TransactionPage, TransactionRequest } from '../../../history/transaction-search.ts'
+import { ValidationError } from '../../../model/tables/errors.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
 import type {
   Change,
   MemberList,
@@ -16,8 +17,7 @@ import type {
   Unanswered,
   UpstreamList,
 } from '../../../reports/cluster-activity.ts'
-import { ValidationError } from '../../../tables/errors.ts'
-import { isUuid } from '../../../tables/uuid.ts'
+import type { Transaction, TransactionPage, TransactionRequest } from '../../history/transaction-search.ts'
 import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'
 import { parseWords } from '../parameters.ts'
 import type { Redaction } from '../redaction.ts'

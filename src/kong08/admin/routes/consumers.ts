@@ -1,9 +1,9 @@
 // /consumers, with their plugins and credentials.
 
 import type { Route } from '../../../admin/server/route.ts'
-import type { Plugin } from '../../../plugin-api/plugin.ts'
-import { consumer } from '../../../tables/consumer.ts'
-import { isForRoutes } from '../../../tables/define.ts'
+import { consumer } from '../../../model/tables/consumer.ts'
+import { isForRoutes } from '../../../model/tables/define.ts'
+import type { Plugin } from '../../../plugins/api/plugin.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'
 import { entityRoutes, type RouteTools } from './entity-routes.ts'

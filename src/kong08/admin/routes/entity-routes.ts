@@ -15,8 +15,8 @@ import {
   schemaRef,
   text,
 } from '../../../admin/server/route.ts'
-import type { Filter, Store } from '../../../store/store.ts'
-import type { Table } from '../../../tables/define.ts'
+import type { Filter, Store } from '../../../datastore/rows/store.ts'
+import type { Table } from '../../../model/tables/define.ts'
 import { type Collection, type Crud, whereId, whereNamed } from '../crud.ts'
 import { bodyOf, ownerColumn } from '../entity-schemas.ts'
 import { valueSchema } from '../field-schemas.ts'

@@ -3,9 +3,9 @@
 import { send } from '../../../admin/server/reply.ts'
 import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../../admin/server/route.ts'
 import type { Information } from '../../../admin/server/routes/information.ts'
-import type { Plugin } from '../../../plugin-api/plugin.ts'
-import type { Store } from '../../../store/store.ts'
-import type { Table } from '../../../tables/define.ts'
+import type { Store } from '../../../datastore/rows/store.ts'
+import type { Table } from '../../../model/tables/define.ts'
+import type { Plugin } from '../../../plugins/api/plugin.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { RouteTools } from './entity-routes.ts'
 

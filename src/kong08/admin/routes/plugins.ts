@@ -10,7 +10,7 @@ import {
   type Route,
   text,
 } from '../../../admin/server/route.ts'
-import type { Plugin } from '../../../plugin-api/plugin.ts'
+import type { Plugin } from '../../../plugins/api/plugin.ts'
 import { plugin } from '../../entities/plugin.ts'
 import { describeSchema } from '../field-document.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'

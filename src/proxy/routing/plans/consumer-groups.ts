@@ -2,9 +2,9 @@
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import { andThen, type GroupFinder } from '../../../plugin-api/plugin.ts'
-import { lookupBy } from '../../../tables/define.ts'
-import { isUuid } from '../../../tables/uuid.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import { andThen, type GroupFinder } from '../../../plugins/api/plugin.ts'
 
 const memberships = gatewayTables.consumer_group_consumers
 const ofConsumer = lookupBy(memberships, 'consumer')

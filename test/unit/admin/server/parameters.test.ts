@@ -4,7 +4,7 @@ import { AdminError } from '../../../../src/admin/server/errors.ts'
 import { parseForm } from '../../../../src/admin/server/form.ts'
 import { nest } from '../../../../src/admin/server/parameters.ts'
 import type { Json, JsonObject } from '../../../../src/base/json.ts'
-import { ValidationError } from '../../../../src/tables/errors.ts'
+import { ValidationError } from '../../../../src/model/tables/errors.ts'
 
 const form = (text: string) => nest(parseForm(text))
 const json = (body: JsonObject) => nest([], body)

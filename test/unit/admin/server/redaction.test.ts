@@ -7,13 +7,13 @@ import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
-import { definePlugin, type Plugin } from '../../../../src/plugin-api/plugin.ts'
 import {
   commonFields,
   defineEntity,
   type TableField,
   type TableFields,
-} from '../../../../src/tables/define.ts'
+} from '../../../../src/model/tables/define.ts'
+import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
 
 const id = '3c1a5c3e-2d5b-4a53-9d0e-1f7c7b6f0a11'
 const apiId = '0f7b1e5a-8a25-4c1f-9b16-4b2f0d3c9e22'

@@ -1,10 +1,10 @@
 import { PassThrough } from 'node:stream'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
+import { errorOf, refusal, undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
 import { ChangeWatch } from '../../../../src/cli/config/change-watch.ts'
 import { watchLines } from '../../../../src/cli/config/watch-report.ts'
 import { Printer } from '../../../../src/cli/printer.ts'
-import { errorOf, refusal, undoRefusal } from '../../../../src/declarative/configuration.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 
 describe('the watch of a change', () => {

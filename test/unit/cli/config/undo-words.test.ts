@@ -1,11 +1,11 @@
 import { expect } from 'chai'
+import { undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
 import {
   parseUndone,
   type UndoFilters,
   undoneLines,
   wordsOfUndone,
 } from '../../../../src/cli/config/undo-words.ts'
-import { undoRefusal } from '../../../../src/declarative/configuration.ts'
 
 const unset: UndoFilters = { since: undefined, until: undefined, by: undefined, tags: undefined }
 

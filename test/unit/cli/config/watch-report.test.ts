@@ -1,6 +1,6 @@
 import { expect } from 'chai'
+import { undoRefusal } from '../../../../src/admin/declarative/configuration.ts'
 import { type WatchReport, watchLines } from '../../../../src/cli/config/watch-report.ts'
-import { undoRefusal } from '../../../../src/declarative/configuration.ts'
 
 describe('the outcome of a watch in words', () => {
   const route = { id: '5b1c', name: 'orders', action: null }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { formatDuration } from '../../../../src/base/duration.ts'
 import { profileOf, profiles } from '../../../../src/cluster/membership/profile.ts'
-import { settings } from '../../../../src/config/settings.ts'
+import { settings } from '../../../../src/settings/settings.ts'
 
 describe('a profile', () => {
   it('accepts overrides, and ignores undefined ones', () => {

@@ -13,11 +13,11 @@ import {
 } from '../../../../src/model/secrets/masked-row.ts'
 import { plainEntityFields, plainFields } from '../../../../src/model/secrets/plain-fields.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
+import { mask, maskTable } from '../../../../src/model/tables/masks.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
-import type { Plugin } from '../../../../src/plugin-api/plugin.ts'
-import { gatewayPlugins } from '../../../../src/plugins/plugins.ts'
+import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { maskedConfig } from '../../../../src/proxy/masked-config.ts'
-import { mask, maskTable } from '../../../../src/tables/masks.ts'
 
 const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 const plugins = model.entities.get('plugins') as Entity

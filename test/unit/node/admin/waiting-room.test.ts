@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import type { Config } from '../../../../src/config/config.ts'
-import { DatastoreAway } from '../../../../src/database/errors.ts'
+import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { WaitingRoom } from '../../../../src/node/admin/waiting-room.ts'
+import type { Config } from '../../../../src/settings/config.ts'
 import { parts } from '../../../support/log.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 

@@ -7,7 +7,7 @@ import {
   DatastoreError,
   MigrationFailed,
   NoFreeConnection,
-} from '../../../../src/database/errors.ts'
+} from '../../../../src/datastore/postgres/errors.ts'
 import { Startup, type StartupDeps } from '../../../../src/node/agent/startup.ts'
 
 describe('Startup', () => {

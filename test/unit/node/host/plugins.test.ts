@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { logSharedNames, routePlugins } from '../../../../src/node/host/plugins.ts'
-import { definePlugin, type Plugin } from '../../../../src/plugin-api/plugin.ts'
-import { gatewayPlugins } from '../../../../src/plugins/plugins.ts'
+import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { captureLines } from '../../../../src/testing/captured-lines.ts'
 
 describe('custom plugin with the name of a shipped one', () => {

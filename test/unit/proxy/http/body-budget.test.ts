@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { defaultBodyBudget } from '../../../../src/config/body-budget.ts'
-import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugin-api/body-hold.ts'
+import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugins/api/body-hold.ts'
 import { BodyAccount, roomWaitMs } from '../../../../src/proxy/http/body-account.ts'
 import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
+import { defaultBodyBudget } from '../../../../src/settings/body-budget.ts'
 import { ManualClock } from '../../../support/manual-clock.ts'
 
 const mb = 2 ** 20

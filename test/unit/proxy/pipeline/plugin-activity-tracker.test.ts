@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
-import type { AccessTools, Phases } from '../../../../src/plugin-api/plugin.ts'
-import type { PluginRequest } from '../../../../src/plugin-api/request.ts'
-import type { PluginResponse } from '../../../../src/plugin-api/response.ts'
+import type { AccessTools, Phases } from '../../../../src/plugins/api/plugin.ts'
+import type { PluginRequest } from '../../../../src/plugins/api/request.ts'
+import type { PluginResponse } from '../../../../src/plugins/api/response.ts'
 import {
   type PluginActivity,
   PluginActivityTracker,

@@ -1,0 +1,38 @@
+// Reports entries that share an id or a unique value. The datastore would refuse them too, but could not name the line.
+import type { Json } from '../../../base/json.ts'
+import { type Entry, labelOf } from '../entry.ts'
+import { FileInvalid } from '../errors.ts'
+import { keyOf, uniqueKeys } from '../planning/matching.ts'
+import type { Report } from '../reading/report.ts'
+import { placeOf } from '../yaml/places.ts'
+
+export function findDuplicates(entries: readonly Entry[], report: Report): void {
+  const numbers = new Map<Entry, number>(entries.map((entry, number) => [entry, number]))
+  const entities = new Set(entries.map(({ entity }) => entity))
+  const groups = new Map([...entities].map((entity) => [entity, [['id'], ...uniqueKeys(entity)]]))
+  const seen = new Map<string, Entry>()
+  for (const entry of entries) {
+    const { entity, fields, references, source } = entry
+    const identify = (name: string): Json => {
+      const other = references.get(name)
+      if (!other) return fields[name] ?? null
+      return 'entity' in other ? (numbers.get(other) as number) : { ...other }
+    }
+    for (const group of groups.get(entity) ?? []) {
+      const values = keyOf(group.map(identify))
+      if (values === undefined) continue
+      const key = `${entity.name} ${group} ${values}`
+      const earlier = seen.get(key)
+      if (!earlier) seen.set(key, entry)
+      else {
+        const [field] = group.length === 1 ? group : []
+        const first = placeOf(earlier.source)
+        const place = { ...placeOf(source), entity: labelOf(entry), ...(field && { field }) }
+        const where = `line ${first.line}${first.file === place.file ? '' : ` of ${first.file}`}`
+        report.addFault(
+          new FileInvalid(field ? `used already in ${where}` : `declared already in ${where}`, place),
+        )
+      }
+    }
+  }
+}

@@ -1,0 +1,104 @@
+// Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or disable a
+// guard. In other fields, values.ts only warns of it.
+
+import { printPath } from '../../../model/checks/warnings.ts'
+import { RecordFaults } from '../../../model/fault.ts'
+import { chooseShape } from '../../../model/model.ts'
+import type { Field } from '../../../model/schema.ts'
+import { admits, isPlaceholder, looksLikePlaceholder } from '../../../model/secrets/placeholder-secrets.ts'
+import { type Entry, labelOf } from '../entry.ts'
+import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
+import type { Report } from '../reading/report.ts'
+import { type Member, membersOf, placeOf } from '../yaml/places.ts'
+import { isUnknownTag } from '../yaml/syntax.ts'
+
+/** A value inside an entry, with its path. */
+interface Value {
+  readonly path: readonly (string | number)[]
+  readonly member: Member
+  /** Whether the value is a secret field or lies inside one. */
+  readonly isSecret: boolean
+}
+
+/** A word after a dollar sign may be a real password with `$` for S, as in `$ECRET1` or `$uper_secret`. */
+const dollarWord = /^\$\w+$/
+/** Such a word counts as a variable if it has capitals joined by underscores, or a suffix such as KEY or TOKEN. */
+const variableName = /^\$[A-Z\d]*_[A-Z\d_]+$|(?:KEY|TOKEN|SECRET|PASS|PASSWORD|_key|_token|_password)$/
+
+/** A wrong value in these plugin fields admits callers that should be refused, or shares a cached response between them. */
+const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
+
+/** A wrong value in these fields keeps a route from matching, so a route without its plugins may take the requests. */
+const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis', 'expression']
+
+const fillIt = 'write $NAME and fill it from the environment with --env or the setting apply_env'
+
+export function checkStandIns(entries: readonly Entry[], report: Report): void {
+  const plugins = entries.filter(({ entity }) => entity.name === 'plugins')
+  const withPlugins = new Set<unknown>(plugins.flatMap(({ references }) => [...references.values()]))
+  for (const entry of entries) {
+    const hasPlugins = withPlugins.has(entry) || withPlugins.has(entry.references.get('service'))
+    for (const value of suspectValuesOf(entry)) {
+      const place = { ...placeOf(value.member), entity: labelOf(entry), field: printPath(value.path) }
+      const fault = isUnknownTag(value.member.tag)
+        ? tagFault(entry, value, hasPlugins, place)
+        : placeholderFault(entry, value.member, place)
+      if (fault) report.addFault(fault)
+    }
+  }
+}
+
+/** The messages do not quote the value, because it may be a real secret after all. */
+function placeholderFault(entry: Entry, { value, tag }: Member, place: FaultPlace): FileFault | undefined {
+  if (!admits(entry.entity, entry.fields)) return undefined
+  const text = String(value).trim()
+  if (tag === '!!str' || (dollarWord.test(text) && !variableName.test(text)))
+    return new ValueDoubtful('this looks like a placeholder, but is itself the secret', place)
+  const hint = `write the secret, or ${fillIt}; if this is the real secret, write !!str before it`
+  return new FileInvalid('this placeholder was not filled, and would itself be the secret', place, hint)
+}
+
+function tagFault(entry: Entry, value: Value, hasPlugins: boolean, place: FaultPlace): FileFault | undefined {
+  if (!value.isSecret && !guards(entry, value, hasPlugins)) return undefined
+  const effect = value.isSecret ? 'would itself be the secret' : 'could let requests past a plugin'
+  const message = `the tag ${value.member.tag} is unknown, and the text after it ${effect}`
+  return new FileInvalid(message, place, `write the value without the tag, or ${fillIt}`)
+}
+
+function guards({ entity }: Entry, { path: [first, second] }: Value, hasPlugins: boolean): boolean {
+  if (entity.name === 'routes') return hasPlugins && conditions.includes(first)
+  if (entity.name === 'plugins') return first === 'config' && guardingFields.includes(second)
+  return entity.name === 'acls' && first === 'group'
+}
+
+/** Returns the values that have an unknown tag, and the secrets that look like a placeholder. */
+function suspectValuesOf({ entity, fields, source }: Entry): Value[] {
+  const shape = chooseShape(entity, fields, undefined)
+  if (shape instanceof RecordFaults) return []
+  const found: Value[] = []
+  const visit = (field: Field | undefined, { path, member, isSecret }: Value): void => {
+    if (isSuspect(member, isSecret)) found.push({ path, member, isSecret })
+    for (const [name, inner] of membersOf(member.value)) {
+      const part = partOf(field, name)
+      const holdsSecret = isSecret || part?.encrypted === true
+      visit(part, { path: [...path, name], member: inner, isSecret: holdsSecret })
+    }
+  }
+  for (const [name, member] of membersOf(source.value)) {
+    const field = shape.fields[name]
+    const isSecret = field?.encrypted ?? entity.secrets?.includes(String(name)) ?? false
+    if (field) visit(field, { path: [name], member, isSecret })
+  }
+  return found
+}
+
+function partOf(field: Field | undefined, name: string | number): Field | undefined {
+  return field?.elements ?? field?.values ?? field?.fields?.[name]
+}
+
+function isSuspect({ value, tag, isFilled }: Member, isSecret: boolean): boolean {
+  if (isFilled) return false
+  if (isUnknownTag(tag)) return true
+  if (!isSecret || typeof value !== 'string') return false
+  return tag === '!!str' ? isPlaceholder(value) : looksLikePlaceholder(value)
+}

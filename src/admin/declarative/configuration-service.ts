@@ -1,0 +1,98 @@
+// Plans, applies and exports configuration files for the Admin API. The list of changes stays serialized as JSON, so a
+// result is cheap to copy from a child process.
+
+import type { JsonObject } from '../../base/json.ts'
+import type { WriteResult } from '../../datastore/rows/store.ts'
+import { tableOf } from '../../model/stored.ts'
+import type {
+  ConfigurationReport,
+  ConfigurationRequest,
+  Moment,
+  ReportedError,
+} from '../../reports/configuration-change.ts'
+import type { UndoRange, UndoRequest } from '../../reports/undo.ts'
+import type { FilesToApply } from './applied-file.ts'
+import {
+  type Applied,
+  type ConfigurationOptions,
+  type ConvertedFile,
+  type CopiedFile,
+  GatewayConfiguration,
+} from './configuration.ts'
+import { errorFields } from './error-fields.ts'
+
+export interface ConfigurationResult {
+  readonly report: Omit<ConfigurationReport, 'changes'>
+  readonly changes: Uint8Array
+  /** Undefined if nothing was written. */
+  readonly written: WriteResult | undefined
+}
+
+export interface ConfigurationService {
+  /** @param isMasked  whether to mask secrets, here and in the exports; see masked-files.ts */
+  plan(request: ConfigurationRequest, isMasked?: boolean): Promise<ConfigurationResult>
+  /** See `GatewayConfiguration.apply`. */
+  apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
+  /** See `GatewayConfiguration.undo`. */
+  undo(request: UndoRequest & UndoRange, actor?: string): Promise<ConfigurationResult>
+  export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
+  exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
+  exportApis(): Promise<ConvertedFile>
+  /** Arranges the errors of a file in the structure of that file, as Kong reports them. */
+  errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
+}
+
+export type Ask<T> = (service: ConfigurationService) => Promise<T>
+
+/**
+ * Runs one request in a child process, which exits afterwards.
+ * @param isForReader  true if the token can only read; such a request must not delay other requests
+ */
+export type RunApart = <T>(ask: Ask<T>, isForReader?: boolean) => Promise<T>
+
+/**
+ * A request above either limit would block the main thread for more than 50 ms. Below both limits, starting a process
+ * takes longer than the request itself.
+ */
+const charactersMax = 40_000
+const rowsMax = 2000
+
+export interface ServiceOptions extends ConfigurationOptions {
+  /** Without this function, every request runs in the calling thread. */
+  readonly runApart?: RunApart | undefined
+}
+
+/** Returns a function that runs requests in this thread, or in a process of their own if they are large. */
+export function createRun(options: ServiceOptions) {
+  const { store, model, runApart } = options
+  const tables = [...model.entities.values()].filter(({ isIssued }) => !isIssued).map(tableOf)
+  const service = serviceOf(new GatewayConfiguration(options))
+  const isLarge = async (characters: number) =>
+    characters > charactersMax || (await store.count(...tables)) > rowsMax
+  /** @param characters  the size of the request's files, from `charactersOf` */
+  return async <T>(characters: number, ask: Ask<T>, isForReader = false): Promise<T> =>
+    runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service)
+}
+
+/** Returns an upper bound for the size of files with their YAML aliases expanded. Each alias can double the text. */
+export function charactersOf(files: ConfigurationRequest['files']): number {
+  const aliasesIn = (text: string) =>
+    text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0
+  return files.reduce((sum, { text }) => sum + text.length * 2 ** aliasesIn(text), 0)
+}
+
+export function serviceOf(configuration: GatewayConfiguration): ConfigurationService {
+  return {
+    plan: async (...args) => resultOf({ report: await configuration.plan(...args) }),
+    apply: async (...args) => resultOf(await configuration.apply(...args)),
+    undo: async (...args) => resultOf(await configuration.undo(...args)),
+    export: (...args) => configuration.export(...args),
+    exportCopy: (...args) => configuration.exportCopy(...args),
+    exportApis: () => configuration.exportApis(),
+    errorFields: async (...args) => errorFields(configuration.kinds, ...args),
+  }
+}
+
+function resultOf({ report: { changes, ...report }, written }: Applied): ConfigurationResult {
+  return { report, changes: Buffer.from(JSON.stringify(changes)), written }
+}

@@ -1,0 +1,514 @@
+// Applies configuration files to the datastore in one transaction, and exports the stored configuration as a file.
+
+import assert from 'node:assert/strict'
+import { codeOf, TroopError } from '../../base/errors.ts'
+import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import type { Random } from '../../base/random.ts'
+import type { Position } from '../../base/stamp.ts'
+import { isStorable } from '../../base/text.ts'
+import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../../datastore/rows/errors.ts'
+import type { RowChange, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
+import type { ModelContext } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+import { configuredKinds, tableOf } from '../../model/stored.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type {
+  ConfigurationReport,
+  ConfigurationRequest,
+  Moment,
+  ReportedError,
+} from '../../reports/configuration-change.ts'
+import {
+  nameOfRange,
+  type Opening,
+  type UndoRange,
+  type UndoReport,
+  type UndoRequest,
+} from '../../reports/undo.ts'
+import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
+import { readGateway } from './declarative.ts'
+import { labelOf } from './entry.ts'
+import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
+import { exportGateway } from './export.ts'
+import { reportChange, reportMaskedChange } from './planning/change-report.ts'
+import { describeIssuedLosses } from './planning/issued-losses.ts'
+import { maskEntries, maskStored } from './planning/masked-files.ts'
+import type { StoredRows } from './planning/matching.ts'
+import { describeOmissions } from './planning/omissions.ts'
+import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './planning/plan.ts'
+import { hashSecrets } from './planning/secrets.ts'
+import { touchedRoutes } from './planning/touched-routes.ts'
+import type { Snapshot, UndoPlanning } from './planning/undo-plan.ts'
+import { insertOtherRows, type OtherRows } from './reading/other-rows.ts'
+import { importLimits } from './reading/values.ts'
+import { placeOf } from './yaml/places.ts'
+
+export interface ConfigurationOptions extends ModelContext {
+  readonly store: Store
+  readonly random: Random
+  readonly apis?: ApiSource
+  readonly undoPlanner?: UndoPlanning | undefined
+  readonly rewind?: Rewind
+  /** For `import`: the logged tables of both models and of plugins, with referenced tables first. */
+  readonly tables?: readonly Table[]
+  /** For `exportCopy`: reads the node's local copy. */
+  readonly readCopy?: () => Promise<Snapshot>
+}
+
+/** Returns the configuration as it was at an earlier moment. */
+export type Rewind = (present: Snapshot, moment: Moment) => Promise<Snapshot>
+
+/** The model of Kong 0.8, as a source for migrating its APIs to services and routes. */
+export interface ApiSource {
+  /** Converts the APIs to rows of this model, and returns the rows with the conversion's warnings. */
+  readonly convert: () => Promise<ConvertedRows>
+  /** Copies the tokens of applications to this model, and returns their number. */
+  readonly copyTokens: (rows: StoreTransaction) => Promise<number>
+}
+
+interface ConvertedRows {
+  readonly rows: StoredRows
+  readonly notes: readonly ReportedError[]
+}
+
+/** The timeout of each SQL statement. Committing 20,000 rows takes about 2.5 s of CPU time. */
+const statementLimitMs = 20_000
+
+/** An import may take far longer: it can have any number of rows, and no other writer is waiting. */
+const importLimitMs = 30 * 60_000
+
+export interface Applied<Report = ConfigurationReport> {
+  readonly report: Report
+  /** Undefined if nothing was written. */
+  readonly written?: WriteResult
+}
+
+export interface ConvertedFile {
+  readonly config: string
+  readonly notes: readonly ReportedError[]
+}
+
+export interface CopiedFile {
+  readonly config: string
+  /** The position of the local copy that was exported. */
+  readonly position: Position
+}
+
+type Stored = Map<string, Row[]>
+
+interface PlanScope extends Pick<Scope, 'created'> {
+  readonly isMasked?: boolean
+  readonly at?: Moment | undefined
+  readonly isImport?: boolean
+}
+
+interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
+  readonly position: Position
+  readonly warnings: ReportedError[]
+  readonly otherRows: OtherRows
+}
+
+interface ReportedPlan
+  extends Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes'> {
+  /** Default: `reportChange`. */
+  readonly describe?: typeof reportChange
+}
+
+interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
+  readonly actor: string
+  readonly isImport?: boolean
+}
+
+type Work = (rows: StoreTransaction, writeAll: () => Promise<void>) => Promise<void>
+
+export class GatewayConfiguration {
+  /** The names of the entities that a file can declare. */
+  readonly kinds: readonly string[]
+  readonly #options: ConfigurationOptions
+
+  constructor(options: ConfigurationOptions) {
+    this.kinds = configuredKinds(options.model.entities)
+    this.#options = options
+  }
+
+  async export(
+    tags: readonly string[],
+    format: 'kong' | 'deck',
+    isMasked = false,
+    at?: Moment,
+  ): Promise<string> {
+    const { stored } = await this.#read(isMasked, at)
+    return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
+  }
+
+  /** Like `export`, but reads the node's local copy instead of the datastore. */
+  async exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile> {
+    const { model, readCopy } = this.#options
+    assert(readCopy, 'this process has no local copy')
+    const { entities } = model
+    const { stored: rows, position } = await readCopy()
+    const stored = isMasked ? maskStored(entities, rows) : rows
+    return { config: exportGateway({ entities, stored, tags, format, isMasked }), position }
+  }
+
+  async exportApis(): Promise<ConvertedFile> {
+    const { rows: stored = new Map(), notes = [] } = (await this.#options.apis?.convert()) ?? {}
+    const { entities } = this.#options.model
+    // Consumers keep their ids: password hashes can depend on them, and services identify callers by them.
+    const options = { tags: [], format: 'kong', keepsConsumers: true } as const
+    return { config: exportGateway({ entities, stored, ...options }), notes }
+  }
+
+  async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
+    const made = await this.#plan(request, { isMasked, at: request.at })
+    if (Array.isArray(made)) return refusal(made)
+    return request.at === undefined ? this.#preview(made) : this.#report(made)
+  }
+
+  /** @param files  only for `start --apply`, which keeps a record of what it created */
+  async apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<Applied> {
+    const made = await this.#plan(request, { created: files?.before.created })
+    if (Array.isArray(made)) return { report: refusal(made) }
+    const { apis } = this.#options
+    const writes = writesOf(made)
+    let tokens = 0
+    const applied = await this.#commit(made, writes, { ...request, actor }, async (rows, writeAll) => {
+      if (files && (writes.length > 0 || files.before.digest !== files.digest))
+        await replaceAppliedFile(rows, files, made.created)
+      await writeAll()
+      if (request.api_tokens && apis) tokens = await apis.copyTokens(rows)
+    })
+    return applied.written && tokens > 0
+      ? { ...applied, report: { ...applied.report, outcome: 'saved' } }
+      : applied
+  }
+
+  /**
+   * Like `apply`, but with `importLimits`, and also inserts the rows under `_rows`, which the report counts as created.
+   * @param isForced  whether to import into a datastore that already has rows
+   */
+  async import(request: ConfigurationRequest, actor: string, isForced = false): Promise<Applied> {
+    const { store, tables = [] } = this.#options
+    const stored = isForced ? 0 : await store.count(...tables)
+    if (stored > 0) return { report: refusal([notEmpty(stored)]) }
+    const made = await this.#plan(request, { isImport: true })
+    if (Array.isArray(made)) return { report: refusal(made) }
+    const unknown = [...made.otherRows.keys()].filter((name) => !tables.some((table) => table.name === name))
+    if (unknown.length > 0) return { report: refusal([unknownTables(unknown)]) }
+    let inserted = 0
+    const authorship = { ...request, actor, isImport: true }
+    const applied = await this.#commit(made, writesOf(made), authorship, async (rows, writeAll) => {
+      await writeAll()
+      inserted = await insertOtherRows(rows, tables, made.otherRows)
+    })
+    const { report, written } = applied
+    return written && inserted > 0
+      ? { written, report: { ...report, outcome: 'saved', create: report.create + inserted } }
+      : applied
+  }
+
+  /** @param actor  undefined for a dry run, which plans the undo and writes nothing */
+  async undo(request: UndoRequest & UndoRange, actor?: string): Promise<Applied<UndoReport>> {
+    const { undoPlanner } = this.#options
+    assert(undoPlanner, 'an undo needs the log')
+    const snapshot = await this.#read(false)
+    const plan = await undoPlanner.plan(request, snapshot)
+    if (Array.isArray(plan)) return { report: undoRefusal(plan) }
+    const { undoes, openings } = plan
+    const made = { ...plan, position: snapshot.position, describe: reportMaskedChange }
+    if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
+    if (openings.length > 0 && !request.allow_opening)
+      return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
+    const message = request.message ?? `undo of ${nameOfRange(request)}`
+    const applied = await this.#commit(made, plan.changes, { ...request, actor, message })
+    return { ...applied, report: { ...applied.report, undoes, openings } }
+  }
+
+  /** @param work  the body of the transaction, for a caller that writes more than `writes` */
+  async #commit(
+    made: ReportedPlan,
+    writes: readonly Change[],
+    { actor, message, planned_at: since = made.position, isImport = false }: Authorship,
+    work: Work = (_, writeAll) => writeAll(),
+  ): Promise<Applied> {
+    const changes = writes.map(({ kind, before, after }): RowChange => {
+      return { entity: this.#tableOf(kind), before, after }
+    })
+    const writeAll = async (rows: StoreTransaction) => {
+      if (changes.length > 0) await rows.writeAll(changes, since)
+    }
+    // The report is built first: after the commit the nodes need the CPU, and other writes wait for the nodes.
+    const planned = this.#report(made)
+    try {
+      const options = {
+        timeoutMs: isImport ? importLimitMs : statementLimitMs,
+        fillsTables: isImport,
+        message,
+      }
+      const written = await this.#options.store.write(
+        actor,
+        (rows) => work(rows, () => writeAll(rows)),
+        options,
+      )
+      const outcome = changes.length > 0 ? 'saved' : 'unchanged'
+      // The written rows are dropped: they can include millions of tokens, and no caller needs them.
+      return {
+        report: { ...planned, outcome, ...written.stamp },
+        written: { ...written, rows: [] },
+      }
+    } catch (error) {
+      const reason = this.#explain(error, writes)
+      if (reason) return { report: refusal([reason]) }
+      if (codeOf(error) !== 'outcome-unknown') throw error
+      const unknown = errorOf({
+        code: 'outcome-unknown',
+        message: 'Postgres went away during the commit',
+        hint: 'apply it again: that writes only what is missing',
+      })
+      return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }
+    }
+  }
+
+  /** @returns  the plan, or the errors that prevent applying the files */
+  async #plan(
+    request: ConfigurationRequest,
+    { created, isMasked = false, at, isImport = false }: PlanScope,
+  ): Promise<MadePlan | ReportedError[]> {
+    const { clock, random } = this.#options
+    // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor for a token
+    // that can only read.
+    const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
+    const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
+    const { environment, env, skip_unknown: skipsUnknown } = request
+    const limits = isImport ? importLimits : undefined
+    const read = await readGateway(files, { model, environment, fillsAll: env, limits }).catch((error) => {
+      if (error instanceof FileInvalid) return error
+      throw error
+    })
+    if (read instanceof FileInvalid) return [errorOf(read.toJSON())]
+    const { entries, otherRows } = read
+    const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
+    const errors = read.errors.filter((error) => !isSkipped(error))
+    if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
+    // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes `_rows`.
+    const found = read.warnings.filter(
+      (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
+    )
+    const [first] = files
+    const isEmpty = entries.length === 0 && !(isImport && otherRows.size > 0)
+    if (isEmpty && isImport) return [noEntities(first?.name)]
+
+    const selections = new Set(entries.map(({ header }) => [...header.tags].sort().join()))
+    if (selections.size > 1) {
+      const message = 'files with different select_tags cannot be applied at once'
+      return [errorOf({ code: 'file-invalid', message, hint: 'apply one after the other' })]
+    }
+
+    const unstorable = entries.find(({ fields }) => !isStorableValue(fields))
+    if (unstorable) {
+      const message = 'a text holds a character that cannot be stored: NUL or half a surrogate pair'
+      return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
+    }
+
+    const { stored, position } = await this.#read(isMasked, at)
+    const selected = isEmpty ? read.selectedTags : entries.flatMap(({ header }) => header.tags)
+    const tags = [...new Set([...request.tags, ...selected])]
+    const scope = { prune: request.prune, tags, created }
+    const startMs = clock.monotonic()
+    const masked = isMasked ? maskEntries(entries) : 0
+    const compared = isMasked ? 0 : await hashSecrets(entries, stored, model.secrets)
+    const seconds = Math.round((clock.monotonic() - startMs) / 1000)
+    const plan = planChanges({ entities: model.entities, entries, stored, scope, nowMs: clock.now(), random })
+    // A file without entities is mostly an accident, but it is also the file with which Kong's users begin.
+    if (isEmpty && plan.changes.length + plan.conflicts.length > 0) {
+      const hint =
+        'an empty file is taken for an accident: to remove the last entities, delete them by the Admin API'
+      return [{ ...noEntities(first?.name), hint }]
+    }
+    const conflicts = plan.conflicts.map((conflict) => conflictFault(conflict, first?.name ?? ''))
+    if (conflicts.length > 0) return conflicts.map((fault) => errorOf(fault.toJSON()))
+    const slow = errorOf({
+      code: 'secrets-hashed',
+      message: `it takes ${seconds} s to compare or hash ${compared} passwords`,
+      hint: 'an exported file has their hashes, which takes less',
+    })
+    const warnings = [...describeOmissions(read.omissions, plan), ...found]
+    const told = warnings.map((fault) => errorOf(fault.toJSON()))
+    if (compared > 0 && seconds > 0) told.push(slow)
+    if (isEmpty && !created) told.push(noEntities(first?.name))
+    if (masked > 0) told.push(notCompared(masked))
+    return {
+      ...plan,
+      position,
+      otherRows,
+      warnings: told,
+      ...(request.list_routes && { routes: touchedRoutes(plan) }),
+    }
+  }
+
+  /** @param at  the past moment to read; undefined for the present */
+  async #read(isMasked: boolean, at?: Moment): Promise<Snapshot> {
+    const { model, rewind } = this.#options
+    const present = await this.#scan()
+    const { stored, position } = at === undefined ? present : await (rewind ?? refuseRewind)(present, at)
+    return { stored: isMasked ? maskStored(model.entities, stored) : stored, position }
+  }
+
+  async #scan(): Promise<Snapshot> {
+    const { kinds } = this
+    const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
+    const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
+    const tables = kinds.map((kind): Table => ({ ...this.#tableOf(kind), whole: true }))
+    const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
+      lists.get(name)?.push(...rows)
+    })
+    return { stored, position: stamp.position }
+  }
+
+  #tableOf(kind: string): Table {
+    return tableOf(this.#options.model.entities.get(kind) as Entity)
+  }
+
+  /** Reports a plan for review, with warnings of lost tokens. Finding these takes extra queries, so a write skips it. */
+  async #preview(plan: ReportedPlan): Promise<ConfigurationReport> {
+    const { store, model } = this.#options
+    const losses = await describeIssuedLosses(store, model.entities.values(), plan.changes)
+    const warnings = losses.map((message) => errorOf({ code: 'issued-rows-deleted', message }))
+    return this.#report({ ...plan, warnings: [...plan.warnings, ...warnings] })
+  }
+
+  #report(plan: ReportedPlan): ConfigurationReport {
+    const { entities } = this.#options.model
+    const { describe = reportChange } = plan
+    const count = (action: string) => plan.changes.filter((change) => change.action === action).length
+    return {
+      outcome: 'planned',
+      position: plan.position,
+      applied: null,
+      nodes: null,
+      lagging: [],
+      create: count('create'),
+      update: count('update'),
+      delete: count('delete'),
+      keep: plan.kept,
+      changes: plan.changes.flatMap((change) => {
+        const entity = entities.get(change.kind)
+        return entity ? [describe(change, entity, plan.nameOf)] : []
+      }),
+      errors: [],
+      warnings: plan.warnings,
+      ...(plan.routes && { routes: plan.routes }),
+    }
+  }
+
+  /** Explains a transaction that failed because the rows changed after planning. Returns undefined for other errors. */
+  #explain(error: unknown, writes: readonly Change[]): ReportedError | undefined {
+    const hint = 'run the command again for a new plan'
+    const code = 'rows-changed'
+    if (error instanceof RowsChanged) {
+      const { event } = error
+      if (!event) return errorOf({ code, message: 'the plan is too old to be compared', hint })
+      const kind = String(event.entity).replace('gateway_', '')
+      const entity = this.#options.model.entities.get(kind)
+      const fields = (event.new ?? event.old ?? {}) as JsonObject
+      const label = entity ? labelOf({ entity, fields, references: new Map() }) : kind
+      const verb = { create: 'created', delete: 'deleted' }[String(event.operation)] ?? 'changed'
+      const at = new Date(Number(event.at)).toISOString()
+      const message = `the plan is out of date: ${event.actor ?? 'someone'} ${verb} ${label} at ${at}`
+      return errorOf({ code, message, hint, entity: label })
+    }
+    if (error instanceof StillReferenced)
+      return errorOf({ code, message: `the plan is out of date: ${error.message}`, hint })
+    if (!(error instanceof AlreadyExists || error instanceof DoesNotExist)) return undefined
+    const values = error instanceof AlreadyExists ? error.values : { [error.attribute]: error.value }
+    const { table } = (error.cause as { cause?: { table?: string } }).cause ?? {}
+    const entry = writes.find(
+      ({ kind, after }) =>
+        this.#tableOf(kind).name === table &&
+        Object.entries(values).every(([name, value]) => (after?.[name] ?? null) === value),
+    )?.entry
+    const [field, ...others] = Object.keys(values)
+    const message = `the plan is out of date: ${error.message}`
+    const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
+    return errorOf({ ...conflictFault(conflict, '').toJSON(), code, hint })
+  }
+}
+
+function refuseRewind(): never {
+  throw new TroopError('past-unknown', 'this gateway keeps no log', { expose: true })
+}
+
+function isStorableValue(value: Json): boolean {
+  if (typeof value === 'string') return isStorable(value)
+  if (typeof value !== 'object' || value === null) return true
+  if (!isObject(value)) return (value as readonly Json[]).every(isStorableValue)
+  for (const name in value) if (!isStorable(name) || !isStorableValue(value[name] as Json)) return false
+  return true
+}
+
+function noEntities(file: string | undefined): ReportedError {
+  const message = 'there are no entities in what was read, so nothing was deleted either'
+  return errorOf({ code: 'file-invalid', message, file: file ?? null })
+}
+
+function notEmpty(rows: number): ReportedError {
+  return errorOf({
+    code: 'datastore-not-empty',
+    message: `the database has ${rows} ${rows === 1 ? 'entity' : 'entities'} already`,
+    hint: 'an old file can bring back revoked keys: "troop config apply" shows its changes first, and --force imports it all the same',
+  })
+}
+
+function unknownTables(names: readonly string[]): ReportedError {
+  return errorOf({
+    code: 'not-supported',
+    message: `_rows has rows of ${names.join(', ')}, but no loaded plugin has such a table`,
+    hint: 'add the plugin to custom_plugins, or delete its rows from the file',
+  })
+}
+
+function notCompared(count: number): ReportedError {
+  return errorOf({
+    code: 'secrets-not-compared',
+    message: `the secrets of ${count} ${count === 1 ? 'entity' : 'entities'} were not compared, as this token can only read`,
+    hint: 'an apply also writes the secrets that differ',
+  })
+}
+
+export function refusal(errors: readonly ReportedError[]): ConfigurationReport {
+  const counts = { create: 0, update: 0, delete: 0, keep: 0 }
+  const nodes = { position: null, applied: null, nodes: null, lagging: [] }
+  return { outcome: 'refused', ...nodes, ...counts, changes: [], errors: [...errors], warnings: [] }
+}
+
+export function undoRefusal(errors: readonly ReportedError[]): UndoReport {
+  return { ...refusal(errors), undoes: [], openings: [] }
+}
+
+function notAllowed([first, ...others]: readonly Opening[]): ReportedError {
+  const more = others.length > 0 ? `, and ${others.length} more` : ''
+  return errorOf({
+    code: 'undo-opens',
+    message: `the undo can let requests pass that are refused now: ${first?.message}${more}`,
+    hint: 'look at the openings, then send it with allow_opening',
+  })
+}
+
+export function errorOf(
+  given: Partial<ReportedError> & Pick<ReportedError, 'code' | 'message'>,
+): ReportedError {
+  return { hint: null, file: null, line: null, entity: null, field: null, ...given }
+}
+
+/**
+ * Turns a conflict into a fault at the line of its entry.
+ * @param file  the file to name if the conflict has no entry
+ */
+function conflictFault({ entry, field, message }: Conflict, file: string): FileFault {
+  if (!entry) return new FileInvalid(message, { file })
+  return new FileInvalid(message, {
+    ...placeOf(entry.source),
+    entity: labelOf(entry),
+    ...(field && { field }),
+  })
+}

@@ -1,0 +1,132 @@
+// Reads and validates configuration files in the dialects of Kong and decK, without access to a datastore.
+
+import { nextTurn } from '../../base/event-loop.ts'
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import { configuredKinds } from '../../model/stored.ts'
+import { checkClosedStreams } from './checks/closed-streams.ts'
+import { findDuplicates } from './checks/duplicates.ts'
+import { checkEqualRoutes } from './checks/equal-routes.ts'
+import { checkPathPatterns } from './checks/path-patterns.ts'
+import { checkStandIns } from './checks/stand-ins.ts'
+import { checkUpstreamHosts } from './checks/upstream-hosts.ts'
+import type { Entry, Omission } from './entry.ts'
+import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
+import { refuseOmissions } from './planning/omissions.ts'
+import { Completion } from './reading/completion.ts'
+import { EntryCollector, otherKinds } from './reading/entries.ts'
+import { headerFields, readHeader } from './reading/header.ts'
+import { withoutRepeatedLinks } from './reading/links.ts'
+import { type OtherRows, readOtherRows } from './reading/other-rows.ts'
+import { type Environment, Placeholders } from './reading/placeholders.ts'
+import { Report } from './reading/report.ts'
+import { type FileLimits, type InputFile, nodeLimits, readValues } from './reading/values.ts'
+import { type Member, membersOf, merge } from './yaml/places.ts'
+
+/** Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays responsive. */
+const entriesAtOnce = 200
+
+export interface ReadOptions {
+  readonly model: GatewayModel
+  readonly environment: Environment
+  /** Whether `$X` and `${X}` are filled from the environment, besides decK's `${{ env "DECK_X" }}`. */
+  readonly fillsAll?: boolean
+  /** Default: `nodeLimits`. */
+  readonly limits?: FileLimits | undefined
+}
+
+export interface GatewayFiles {
+  /** The `select_tags` of all files, including files without entities. */
+  readonly selectedTags: readonly string[]
+  /** The entries are complete only if `errors` is empty. */
+  readonly entries: readonly Entry[]
+  readonly errors: readonly FileFault[]
+  /** Includes references to entities outside the files, which only the datastore can resolve. */
+  readonly warnings: readonly FileFault[]
+  /** Every use of an unsupported plugin, vault or list. The `not-supported` errors only summarize these uses. */
+  readonly omissions: readonly Omission[]
+  readonly otherRows: OtherRows
+}
+
+/** Reads the files as one configuration, so an entity can refer to an entity in another file. */
+export async function readGateway(
+  files: readonly InputFile[],
+  { model, environment, fillsAll = false, limits = nodeLimits }: ReadOptions,
+): Promise<GatewayFiles> {
+  const report = new Report()
+  const placeholders = new Placeholders(environment, fillsAll)
+  const allKinds = [...configuredKinds(model.entities), ...otherKinds]
+  const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report, limits))
+
+  const collector = new EntryCollector(model, report, limits)
+  const shared = roots.reduce<JsonObject>((all, { value }) => merge(all, value as JsonObject, true), {})
+  const selectedTags: string[] = []
+  for (const root of roots) {
+    const value = merge(root.value as JsonObject, shared, true)
+    const header = readHeader({ ...root, value }, allKinds, report)
+    selectedTags.push(...header.tags)
+    for (const [name, list] of membersOf(root.value))
+      if (allKinds.includes(name as string)) collector.add(name as string, list, header)
+  }
+
+  const { entries: collected, omissions } = collector
+  const completion = new Completion(model, report, collected)
+  for (const [number, entry] of collected.entries()) {
+    if (number % entriesAtOnce === entriesAtOnce - 1) await nextTurn()
+    await completion.complete(entry)
+  }
+  const entries = withoutRepeatedLinks(collected)
+  findDuplicates(entries, report)
+  checkUpstreamHosts(entries, report)
+  checkPathPatterns(entries, report)
+  checkEqualRoutes(entries, report)
+  checkClosedStreams(entries, model, report)
+  checkStandIns(entries, report)
+  for (const fault of refuseOmissions(omissions)) report.addFault(fault)
+  const otherRows = readOtherRows(roots, report)
+  const { faults } = report
+  return {
+    selectedTags,
+    otherRows,
+    entries,
+    omissions,
+    errors: faults.filter((fault) => !(fault instanceof FileWarning)),
+    warnings: faults.filter((fault) => fault instanceof FileWarning),
+  }
+}
+
+/** Returns the top-level map of a file. Reports a fault and returns an empty list if the file is unusable. */
+function readRoot(
+  file: InputFile,
+  kinds: readonly string[],
+  placeholders: Placeholders,
+  report: Report,
+  limits: FileLimits,
+): Member[] {
+  try {
+    const root = readValues(file, placeholders, report, limits)
+    const purpose = otherPurpose(root.value, kinds)
+    if (purpose === undefined) return [root]
+    const hint = purpose === settings ? `to check these: troop check -c ${file.name}` : undefined
+    throw new FileInvalid(`${file.name} ${purpose}`, { file: file.name }, hint)
+  } catch (error) {
+    if (!(error instanceof FileInvalid)) throw error
+    report.addFault(error)
+    return []
+  }
+}
+
+const settings = 'holds the settings of a node, not services and routes'
+const settingNames =
+  /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
+
+/** Describes a file that is no gateway configuration, or returns undefined. Other files are often named kong.yml, too. */
+function otherPurpose(root: Json, kinds: readonly string[]): string | undefined {
+  if (root === null) return 'is empty'
+  if (!isObject(root)) return 'must have names at its top, such as "services:"'
+  const names = Object.keys(root)
+  if (names.some((name) => name in headerFields || kinds.includes(name))) return undefined
+  if (names.includes('apiVersion')) return 'holds manifests for Kubernetes, not services and routes'
+  if (names.some((name) => settingNames.test(name))) return settings
+  return `has ${names.slice(0, 3).join(', ')} at its top, and no services, routes or the like`
+}

@@ -1,0 +1,155 @@
+// Arranges the errors of a file as Kong reports them: grouped by entity, or nested like the file, with null for each
+// list element that has no error.
+
+import { isObject, type Json, type JsonObject, setMember } from '../../base/json.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
+import { FileInvalid } from './errors.ts'
+import { Placeholders } from './reading/placeholders.ts'
+import { Report } from './reading/report.ts'
+import { readValues } from './reading/values.ts'
+import { membersOf, placeOf } from './yaml/places.ts'
+
+type Path = readonly (string | number)[]
+type Fields = { [name: string | number]: Fields | string | null }
+
+/** A place in the file, with the innermost entity around it. */
+interface Position {
+  readonly path: Path
+  readonly entity?: { readonly path: Path; readonly value: JsonObject } | undefined
+}
+
+type Located = Position & { readonly error: ReportedError }
+
+/**
+ * Bounds the depth of an error's path. No real field is this deep, but an unknown field's name can have any number of
+ * dots.
+ */
+const stepsMax = 50
+
+/** The names of the lists that hold entities. */
+type Kinds = readonly string[]
+
+/**
+ * Returns the members of Kong's response that hold the errors.
+ * @param isFlat  whether errors of entities go to `flattened_errors` instead of `fields`
+ */
+export function errorFields(
+  kinds: Kinds,
+  text: string,
+  errors: readonly ReportedError[],
+  isFlat: boolean,
+): JsonObject {
+  const root = rootOf(text)
+  const located = locate(kinds, root, errors)
+  if (!isFlat) return { fields: nest(root, located) }
+  const byEntity = Map.groupBy(located, ({ entity }) => entity)
+  const flattened = [...byEntity].flatMap(([entity, own]) => (entity ? [flatten(kinds, entity, own)] : []))
+  return { fields: nest(root, byEntity.get(undefined) ?? []), flattened_errors: flattened }
+}
+
+function rootOf(text: string): Json {
+  try {
+    return readValues({ name: '', bytes: Buffer.from(text) }, new Placeholders({}, false), new Report()).value
+  } catch (error) {
+    if (error instanceof FileInvalid) return null
+    throw error
+  }
+}
+
+/** Finds the path of each error by line and column. The line alone is not enough, since programs send JSON on one line. */
+function locate(kinds: Kinds, root: Json, errors: readonly ReportedError[]): Located[] {
+  const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
+  const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
+  const visit = (container: Json, outer: Position): void => {
+    for (const [name, member] of membersOf(container)) {
+      const position = positionIn(kinds, outer, name, member.value)
+      const key = keyOf(placeOf(member))
+      // Aliases share the place of their anchor, which may lie outside any entity. A use inside an entity wins.
+      if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
+      visit(member.value, position)
+    }
+  }
+  visit(root, { path: [] })
+  return errors.flatMap((error) => {
+    const position = positions.get(keyOf(error))
+    return position ? [{ ...position, error }] : []
+  })
+}
+
+function positionIn(
+  kinds: Kinds,
+  { path: outer, entity }: Position,
+  name: string | number,
+  value: Json,
+): Position {
+  const path = [...outer, name]
+  const isListed = outer.length === (entity?.path.length ?? 0) + 1 && kinds.includes(String(outer.at(-1)))
+  return { path, entity: isListed && typeof name === 'number' && isObject(value) ? { path, value } : entity }
+}
+
+function nest(root: Json, located: readonly Located[]): JsonObject {
+  const fields: Fields = {}
+  for (const { path, entity, error } of located) {
+    const names = error.field?.match(/[^.[\]]+/g)?.slice(0, stepsMax)
+    const steps = names ? stepsTo(names, entity?.value ?? root) : ['@entity', 0]
+    const start = entity?.path ?? (names ? [] : path)
+    put(fields, [...start, ...steps], messageOf(error))
+  }
+  return fields as JsonObject
+}
+
+/**
+ * Turns a field's name into a path. Digits count as an index only if the file has that element: `put` pads a list up to
+ * the index, so a huge number would exhaust memory.
+ */
+function stepsTo([name, ...others]: readonly string[], value: Json): Path {
+  if (name === undefined) return []
+  const members = membersOf(value)
+  const step = members.has(Number(name)) ? Number(name) : name
+  return [step, ...stepsTo(others, members.get(step)?.value ?? null)]
+}
+
+function flatten(
+  kinds: Kinds,
+  { path, value }: NonNullable<Position['entity']>,
+  located: readonly Located[],
+): JsonObject {
+  const holdsEntities = (name: string, list: Json) =>
+    kinds.includes(name) && Array.isArray(list) && list.some(isObject)
+  const { name, id, tags } = value
+  return {
+    entity_type: String(path.at(-2)).replace(/s$/, ''),
+    ...(typeof name === 'string' && { entity_name: name }),
+    ...(typeof id === 'string' && { entity_id: id }),
+    ...(Array.isArray(tags) && { entity_tags: tags }),
+    entity: Object.fromEntries(Object.entries(value).filter((member) => !holdsEntities(...member))),
+    errors: located.map(({ error }) => ({
+      ...(error.field ? { type: 'field', field: error.field } : { type: 'entity' }),
+      message: messageOf(error),
+    })),
+  }
+}
+
+/**
+ * Prefixes a `not-supported` error with the names. One error covers all missing plugins, so its place cannot identify
+ * them.
+ */
+function messageOf({ code, entity, message }: ReportedError): string {
+  return code === 'not-supported' ? `${entity}: ${message}` : message
+}
+
+/** Stores a message unless the path already has one. Keys come from the file, so they can be `__proto__` or `length`. */
+function put(fields: Fields, [step = '', ...others]: Path, message: string): void {
+  if (Array.isArray(fields)) {
+    if (typeof step !== 'number') return
+    while (fields.length < step) fields.push(null)
+  }
+  const before = Object.hasOwn(fields, step) ? fields[step] : null
+  const set = (value: Json) => setMember(fields as Record<string, Json>, String(step), value)
+  if (others.length === 0) {
+    if (!before) set(message)
+    return
+  }
+  if (!before || typeof before === 'string') set(typeof others[0] === 'number' ? [] : {})
+  put(fields[step] as Fields, others, message)
+}

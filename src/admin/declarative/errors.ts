@@ -1,0 +1,115 @@
+// The faults of a configuration file, each with its place. The class decides whether a fault is fatal, skippable or a
+// warning.
+
+import { TroopError } from '../../base/errors.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
+
+export interface FaultPlace {
+  readonly file: string
+  /** Absent if the fault concerns the whole file. The message must then name the file. */
+  readonly line?: number
+  readonly column?: number
+  /** The entity's label, such as `route orders-write`. */
+  readonly entity?: string
+  /** For example `paths[1]`. */
+  readonly field?: string
+}
+
+export abstract class FileFault extends TroopError {
+  readonly place: FaultPlace
+
+  constructor(code: string, message: string, place: FaultPlace, hint?: string) {
+    super(code, message, { hint })
+    this.place = place
+  }
+
+  toJSON(): ReportedError {
+    const { code, message, hint = null } = this
+    const { file, line = null, column, entity = null, field = null } = this.place
+    return { code, message, hint, file, line, ...(column !== undefined && { column }), entity, field }
+  }
+
+  override toString(): string {
+    return describeFault(this.toJSON())
+  }
+}
+
+/** Formats a fault as `kong.yml:14: service orders, port: expected an integer`. Escapes keep it on one line. */
+export function describeFault({ file, line, entity, field, message }: ReportedError): string {
+  const subject = [entity, field].filter(Boolean).join(', ')
+  const text =
+    line === null ? message : [`${file}:${line}`, ...(subject ? [subject] : []), message].join(': ')
+  return text.replace(/\p{Cc}/gu, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+export class FileInvalid extends FileFault {
+  constructor(message: string, place: FaultPlace, hint?: string) {
+    super('file-invalid', message, place, hint)
+  }
+}
+
+/** The file uses a plugin, vault or list that this gateway lacks. `--skip-unknown` applies the rest of the file. */
+export class NotSupported extends FileFault {
+  constructor(message: string, place: FaultPlace, hint?: string) {
+    super('not-supported', message, place, hint)
+  }
+}
+
+/** A likely mistake that may be intended, so it does not prevent applying the file. */
+export abstract class FileWarning extends FileFault {}
+
+/** The target of a reference is not in the files. This is only a warning, because the datastore may have it. */
+export class NotInFile extends FileWarning {
+  constructor(message: string, place: FaultPlace, hint?: string) {
+    super('not-in-file', message, place, hint)
+  }
+}
+
+/** A service's host resembles the name of an upstream. If it is a typo, requests would look the host up in DNS. */
+export class HostSuspicious extends FileWarning {
+  constructor(host: string, place: FaultPlace, upstream: string) {
+    super('host-suspicious', `${host} is no upstream of these files`, place, `did you mean ${upstream}?`)
+  }
+}
+
+/** A path looks like a pattern but is matched literally, so the route would not match the intended requests. */
+export class PathLiteral extends FileWarning {
+  constructor(path: string, place: FaultPlace, meant: string) {
+    const remedy = meant.startsWith('~')
+      ? 'a regular expression begins with ~'
+      : 'it matches all that begins with it'
+    super('path-literal', `${path} is compared letter by letter`, place, `write ${meant}: ${remedy}`)
+  }
+}
+
+/** A value is valid, but probably does not have the intended effect. */
+export class ValueDoubtful extends FileWarning {
+  constructor(message: string, place: FaultPlace) {
+    super('value-doubtful', message, place)
+  }
+}
+
+/** A variable such as `$X` was not filled. Its name would be stored as the value, even as a password. */
+export class NotFilled extends FileWarning {
+  constructor(variable: string, place: FaultPlace) {
+    super('not-filled', `${variable} stays as it is`, place, '--env fills it from the environment')
+  }
+}
+
+/** Only an import writes the rows under `_rows`. */
+export class RowsLeftOut extends FileWarning {
+  constructor(counts: string, place: FaultPlace) {
+    super(
+      'rows-left-out',
+      `_rows is left out: ${counts}`,
+      place,
+      '"troop config import" writes these entities, too',
+    )
+  }
+}
+
+export class FileMissing extends TroopError {
+  constructor(message: string, hint?: string) {
+    super('file-missing', message, { hint })
+  }
+}

@@ -1,0 +1,78 @@
+// Compares values according to their field types: sets are unordered, and an absent field equals null.
+import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import { fillRow } from '../../../model/row.ts'
+import type { Entity, Field, Fields } from '../../../model/schema.ts'
+
+/** Returns the columns in which two rows differ, ignoring `updated_at`. */
+export function differingFields(entity: Entity, before: Row, after: Row): readonly string[] {
+  const fields = fieldsOf(entity, after)
+  return Object.keys(after).filter(
+    (name) => name !== 'updated_at' && !isSameValue(fields[name], before[name], after[name]),
+  )
+}
+
+export function isSameValue(field: Field | undefined, one: Json = null, other: Json = null): boolean {
+  if (one === other) return true
+  if (isObject(one) && isObject(other)) {
+    const isSameAt = (name: string) =>
+      isSameValue(field?.values ?? field?.fields?.[name], ownValue(one, name), ownValue(other, name))
+    for (const name in one) if (!isSameAt(name)) return false
+    for (const name in other) if (!Object.hasOwn(one, name) && !isSameAt(name)) return false
+    return true
+  }
+  if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false
+  if (one.every((element, at) => isSameValue(field?.elements, element, other[at]))) return true
+  return field?.type === 'set' && canonicalText(field, one) === canonicalText(field, other)
+}
+
+function ownValue(object: JsonObject, name: string): Json | undefined {
+  return Object.hasOwn(object, name) ? object[name] : null
+}
+
+/** Returns the fields of the row's variant, such as a particular plugin, or else the entity's own fields. */
+export function fieldsOf({ fields, variants }: Entity, row: Row): Fields {
+  const shape = variants?.shapeOf(row[variants.by] ?? null)
+  return shape === undefined || shape instanceof Fault ? fields : shape.fields
+}
+
+/** Serializes a value so that equal values give equal strings, regardless of the order in sets and objects. */
+export function canonicalText(field: Field | undefined, value: Json | undefined): string {
+  if (Array.isArray(value)) {
+    const texts = value.map((element) => canonicalText(field?.elements, element))
+    return `[${(field?.type === 'set' ? texts.sort() : texts).join()}]`
+  }
+  if (!isObject(value)) return JSON.stringify(value ?? null)
+  const members = Object.keys(value)
+    .filter((name) => value[name] !== null)
+    .sort()
+    .map(
+      (name) =>
+        `${JSON.stringify(name)}:${canonicalText(field?.values ?? field?.fields?.[name], value[name])}`,
+    )
+  return `{${members.join()}}`
+}
+
+const usualValues = new WeakMap<Field, Json>()
+
+/** Returns the default of a field. The result is cached, because an import asks for it many thousand times. */
+function usualValue(field: Field): Json | undefined {
+  if (!usualValues.has(field)) usualValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
+  return usualValues.get(field)
+}
+
+/** Omits the fields that have their default value. */
+export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
+  return mapObject(row, (value, name) => {
+    const field = fields[name]
+    if (isSameValue(field, value, field && usualValue(field))) return undefined
+    return withoutInnerDefaults(field, value)
+  })
+}
+
+/** Descends into records, including records in lists: decK refuses a route whose `sources` have `port: null`. */
+function withoutInnerDefaults(field: Field | undefined, value: Json): Json {
+  if (Array.isArray(value)) return value.map((element) => withoutInnerDefaults(field?.elements, element))
+  const isRecord = field?.type === 'record' && field.fields && isObject(value)
+  return isRecord ? withoutDefaults(field.fields, value) : value
+}

@@ -1,0 +1,43 @@
+// Labels stored rows for messages, as `labelOf` labels entries.
+import type { Json, Row } from '../../../base/json.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { foreignFields, type Labelled, labelOf } from '../entry.ts'
+
+export class RowLabels {
+  readonly #entities: ReadonlyMap<string, Entity>
+  readonly #rowsOf: (kind: string) => readonly Row[]
+  readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
+
+  /** @param rowsOf  called once per kind; later changes to its rows are not seen */
+  constructor(entities: ReadonlyMap<string, Entity>, rowsOf: (kind: string) => readonly Row[]) {
+    this.#entities = entities
+    this.#rowsOf = rowsOf
+  }
+
+  of(kind: string, row: Row): string {
+    return labelOf(this.#entry(kind, row))
+  }
+
+  nameOf(kind: string, id: string): string | undefined {
+    const { key = 'name', secrets } = this.#entities.get(kind) as Entity
+    if (secrets?.includes(key)) return undefined
+    return (this.#index(kind).get(id)?.[key] ?? undefined) as string | undefined
+  }
+
+  #entry(kind: string, row: Row): Labelled {
+    const entity = this.#entities.get(kind) as Entity
+    const references = foreignFields(entity).flatMap(([field, reference]) => {
+      const other = row[field] && this.#index(reference).get(row[field])
+      return other ? [[field, this.#entry(reference, other)] as const] : []
+    })
+    return { entity, fields: row, references: new Map(references) }
+  }
+
+  #index(kind: string): ReadonlyMap<Json | undefined, Row> {
+    const known = this.#indexes.get(kind)
+    if (known) return known
+    const index = new Map(this.#rowsOf(kind).map((row) => [row.id, row] as const))
+    this.#indexes.set(kind, index)
+    return index
+  }
+}

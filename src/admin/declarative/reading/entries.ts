@@ -1,0 +1,149 @@
+// Flattens the top-level and nested lists of files into one list of entries, which has the same form for every dialect.
+
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { misspelt } from '../../../base/text.ts'
+import { Fault } from '../../../model/fault.ts'
+import type { GatewayModel } from '../../../model/model.ts'
+import type { Entity } from '../../../model/schema.ts'
+import type { Entry, Omission } from '../entry.ts'
+import { type Member, mapOf, membersOf, merge } from '../yaml/places.ts'
+import type { Header } from './header.ts'
+import { type LinkList, linkListsOf } from './links.ts'
+import type { Report } from './report.ts'
+import { type FileLimits, importHint } from './values.ts'
+
+/** Lists of Kong and decK that a file cannot declare here: the model lacks the entity, or only plugins create its rows. */
+export const otherKinds: readonly string[] = [
+  'oauth2_tokens',
+  'oauth2_authorization_codes',
+  'sessions',
+  'mtls_auth_credentials',
+  'filter_chains',
+  'groups',
+  'partials',
+  'licenses',
+  'rbac_roles',
+  'workspaces',
+]
+
+/**
+ * Keys that are not fields: `_comment` and `_ignore` are notes, `#withDefaults` reads `_config`, and `run_on` is Kong
+ * 1's.
+ */
+const remarks = ['_comment', '_ignore', '_config', 'run_on']
+
+export class EntryCollector {
+  readonly entries: Entry[] = []
+  readonly omissions: Omission[] = []
+  readonly #report: Report
+  readonly #entitiesMax: number
+  readonly #entities: ReadonlyMap<string, Entity>
+  /** By kind: the kinds that can be nested in it, each with its field that refers to the parent. */
+  readonly #children: ReadonlyMap<string, ReadonlyMap<string, string>>
+  readonly #linkLists: ReadonlyMap<string, LinkList>
+
+  constructor(model: GatewayModel, report: Report, { entitiesMax }: FileLimits) {
+    this.#report = report
+    this.#entitiesMax = entitiesMax
+    this.#entities = new Map([...model.entities].filter(([, { isIssued }]) => !isIssued))
+    this.#children = childrenOf(this.#entities)
+    this.#linkLists = linkListsOf(this.#entities.values())
+  }
+
+  add(kind: string, list: Member, header: Header, parent?: readonly [field: string, parent: Entry]): void {
+    const entity = this.#entities.get(kind)
+    if (!entity) this.omissions.push({ group: 'lists', name: kind, source: list, parent: parent?.[1] })
+    else if (list.value !== null && !Array.isArray(list.value))
+      this.#report.add(list, `${kind} must be a list`, 'begin each entity with -')
+    if (!entity || !Array.isArray(list.value)) return
+    for (const item of membersOf(list.value).values()) {
+      if (isObject(item.value)) this.#addEntry(entity, item, header, parent)
+      else this.#report.add(item, `each of the ${kind} must have fields, such as "${entity.key ?? 'id'}: …"`)
+    }
+  }
+
+  #addEntry(
+    entity: Entity,
+    item: Member,
+    header: Header,
+    parent?: readonly [field: string, parent: Entry],
+  ): void {
+    // The first entity over the limit reports the error. Later entities are skipped, so the error appears only once.
+    if (this.entries.length > this.#entitiesMax) return
+    if (this.entries.length === this.#entitiesMax)
+      this.#report.add(item, `more than ${this.#entitiesMax} entities`, importHint)
+    const source = { ...item, value: this.#withDefaults(entity.name, item.value as JsonObject, header) }
+    const { name } = source.value
+    const isNamed = entity.variants?.by === 'name' && typeof name === 'string'
+    if (isNamed && entity.variants?.shapeOf(name) instanceof Fault) {
+      const meant = misspelt(name, entity.variants.names ?? [])
+      const member = membersOf(source.value).get('name') ?? source
+      const group = entity.name as 'plugins' | 'vaults'
+      // `--skip-unknown` must not skip a misspelt plugin, or a typo could remove a route's authentication.
+      if (meant) this.#report.add(member, `no plugin is called ${name}`, `did you mean ${meant}?`)
+      else this.omissions.push({ group, name, source, parent: parent?.[1] })
+      return
+    }
+    const entry: Entry = { entity, fields: {}, references: new Map(parent && [parent]), source, header }
+    this.entries.push(entry)
+    const fields: [string, Json][] = []
+    for (const [name, member] of membersOf(source.value)) {
+      const field = this.#children.get(entity.name)?.get(name as string)
+      const links = this.#linkLists.get(`${entity.name} ${name}`)
+      if (field !== undefined) this.add(name as string, member, header, [field, entry])
+      else if (links) this.#addLinks(links, member, entry)
+      else if (otherKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
+        this.omissions.push({ group: 'lists', name: name as string, source: member, parent: entry })
+      else if (!remarks.includes(name as string)) fields.push([name as string, member.value])
+    }
+    entry.fields = Object.fromEntries(fields)
+  }
+
+  /** An item only names the other end. decK repeats that entity's fields there, so these are allowed and not read. */
+  #addLinks({ entity, own, other }: LinkList, list: Member, parent: Entry): void {
+    const {
+      name: kind,
+      key,
+      fields,
+    } = this.#entities.get(entity.fields[other]?.reference as string) as Entity
+    if (list.value !== null && !Array.isArray(list.value)) {
+      this.#report.add(list, `the ${kind} must be a list`, `begin each with "- ${key}:"`)
+      return
+    }
+    for (const item of membersOf(list.value).values()) {
+      if (isObject(item.value) && (item.value.id ?? item.value[key ?? 'id']) == null) {
+        this.#report.add(item, `each of these ${kind} needs its ${key} or id`)
+        continue
+      }
+      for (const [name, member] of membersOf(item.value))
+        if (!Object.hasOwn(fields, name) && !remarks.includes(name as string))
+          this.#report.add(
+            member,
+            `${name} cannot stand here`,
+            `this list only names ${kind}, by ${key} or id`,
+          )
+      this.#addEntry(entity, { ...item, value: mapOf(new Map([[other, item]])) }, parent.header, [
+        own,
+        parent,
+      ])
+    }
+  }
+
+  /** Merges in decK's shared fields: `_plugin_configs` by name, then `_info.defaults` by kind. Own fields win. */
+  #withDefaults(kind: string, own: JsonObject, { defaults, pluginConfigs }: Header): JsonObject {
+    const name = membersOf(own).get('_config')
+    const config = name && membersOf(pluginConfigs).get(name.value as string)
+    if (name && !config) this.#report.add(name, `_plugin_configs does not have ${name.value}`)
+    const shared = config && mapOf(new Map([['config', config]]))
+    const usual = defaults[kind.replace(/s$/, '')]
+    return [shared, usual].filter(isObject).reduce((all, base) => merge(all, base, true), own)
+  }
+}
+
+function childrenOf(entities: ReadonlyMap<string, Entity>): Map<string, Map<string, string>> {
+  const children = new Map([...entities.keys()].map((kind) => [kind, new Map<string, string>()]))
+  for (const { name, fields } of entities.values())
+    for (const [field, { reference }] of Object.entries(fields))
+      if (reference !== undefined) children.get(reference)?.set(name, field)
+  return children
+}

@@ -1,0 +1,67 @@
+// Reads the header of a file: the top-level keys that are not lists of entities, such as `_format_version`.
+import { isObject, type JsonObject } from '../../../base/json.ts'
+import { checkRecord } from '../../../model/checks/check.ts'
+import { tag } from '../../../model/checks/formats.ts'
+import { Fault } from '../../../model/fault.ts'
+import { flag, record, required, set, text } from '../../../model/fields.ts'
+import { fillRow } from '../../../model/row.ts'
+import type { Field, Fields } from '../../../model/schema.ts'
+import type { Member } from '../yaml/places.ts'
+import type { Report } from './report.ts'
+import { keepTexts } from './texts.ts'
+
+export interface Header {
+  readonly version: string
+  /** The file's `select_tags`, which are added to each of its entities. */
+  readonly tags: readonly string[]
+  /** Whether the file already has hashes for the secrets that are stored hashed (`_transform: false`). */
+  readonly isHashed?: boolean
+  readonly defaults: JsonObject
+  readonly pluginConfigs: JsonObject
+}
+
+const map: Field = { type: 'map' }
+
+const exportedByReader =
+  'this file was exported with a token that can only read, so it has ****** in place of its secrets'
+
+export const headerFields: Fields = {
+  _format_version: text({ ...required, one_of: ['1.1', '2.1', '3.0'] }),
+  _transform: flag(true),
+  _secrets_masked: { type: 'boolean', eq: null, fault: new Fault('plugin', exportedByReader) },
+  _comment: text(),
+  _ignore: { type: 'array' },
+  _info: record({
+    select_tags: set(text({ format: tag })),
+    defaults: record({ service: map, route: map, upstream: map, target: map }),
+    default_lookup_tags: map,
+  }),
+  _plugin_configs: map,
+  _workspace: text({ eq: 'default', fault: new Fault('plugin', 'this gateway has no other than default') }),
+  _konnect: map,
+  // other-rows.ts reads this section.
+  _rows: map,
+  // Kong exports its cluster id here. The list is accepted and ignored.
+  parameters: { type: 'array' },
+}
+
+/**
+ * @param root   the file's top-level map, merged with the maps of the other files
+ * @param kinds  the names of the entity lists, which are not part of the header
+ */
+export function readHeader(root: Member, kinds: readonly string[], report: Report): Header {
+  const own = root.value as JsonObject
+  const given = Object.fromEntries(Object.entries(own).filter(([name]) => !kinds.includes(name)))
+  const row = fillRow(headerFields, keepTexts(headerFields, given, own), () => null)
+  const faults = checkRecord({ fields: headerFields }, row, { isUpdate: false })
+  if (faults) report.addFaults(faults, headerFields, root, undefined, kinds)
+  const { select_tags: tags } = row._info as JsonObject
+  const info = given._info as JsonObject | undefined
+  return {
+    version: String(row._format_version),
+    tags: Array.isArray(tags) ? tags : [],
+    isHashed: row._transform === false,
+    defaults: isObject(info?.defaults) ? info.defaults : {},
+    pluginConfigs: isObject(given._plugin_configs) ? given._plugin_configs : {},
+  }
+}

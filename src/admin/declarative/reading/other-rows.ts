@@ -1,0 +1,107 @@
+// Reads and writes `_rows`, the section of a backup with the rows that files cannot otherwise express: Kong 0.8's APIs
+// with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres stored it. Nothing
+// validates these rows, so only an import writes them, and never the Admin API.
+import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
+import type { StoreTransaction } from '../../../datastore/rows/store.ts'
+import type { Table, TableField } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import { RowsLeftOut } from '../errors.ts'
+import { type Member, membersOf, placeOf } from '../yaml/places.ts'
+import type { Report } from './report.ts'
+
+/** Rows by table name. A table without rows is absent. */
+export type OtherRows = ReadonlyMap<string, readonly Row[]>
+
+const rowsAtOnce = 2000
+
+export function sectionOf(rows: OtherRows): JsonObject {
+  // Dollar signs are escaped, so that no value is mistaken for a placeholder when the file is read.
+  const lineOf = (row: Row) => JSON.stringify(row).replaceAll('$', '\\u0024')
+  const tables = [...rows].map(([table, list]) => [table, list.map(lineOf)])
+  return tables.length > 0 ? { _rows: Object.fromEntries(tables) } : {}
+}
+
+/** For example `2 of apis, 40 of gateway_sessions`. */
+export function countOtherRows(rows: OtherRows): string {
+  return [...rows].map(([table, { length }]) => `${length} of ${table}`).join(', ')
+}
+
+/** Collects the `_rows` of all files, and adds a `RowsLeftOut` warning for each file that has any. */
+export function readOtherRows(roots: readonly Member[], report: Report): OtherRows {
+  const all = new Map<string, readonly Row[]>()
+  for (const root of roots) {
+    const section = membersOf(root.value).get('_rows')
+    if (!section || !isObject(section.value)) continue
+    const lists = [...membersOf(section.value)].map(
+      ([table, list]) => [String(table), readList(list, report)] as const,
+    )
+    const own = new Map(lists.filter(([, rows]) => rows.length > 0))
+    if (own.size > 0) report.addFault(new RowsLeftOut(countOtherRows(own), placeOf(section)))
+    for (const [table, rows] of own) all.set(table, [...(all.get(table) ?? []), ...rows])
+  }
+  return all
+}
+
+function readList(list: Member, report: Report): readonly Row[] {
+  if (!Array.isArray(list.value)) {
+    if (list.value !== null) report.add(list, 'expected a list of rows')
+    return []
+  }
+  return [...membersOf(list.value).values()].flatMap((line) => {
+    const row = parseRow(line.value)
+    if (!row) report.add(line, 'expected a row with an id, as a text of JSON')
+    return row ? [row] : []
+  })
+}
+
+function parseRow(line: Json): Row | undefined {
+  try {
+    const row: Json = JSON.parse(line as string)
+    return isObject(row) && isUuid(row.id) ? row : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Inserts the rows whose ids the datastore lacks, and returns their number.
+ * @param tables  with referenced tables first, or a foreign key would fail
+ */
+export async function insertOtherRows(
+  transaction: StoreTransaction,
+  tables: readonly Table[],
+  rows: OtherRows,
+): Promise<number> {
+  let inserted = 0
+  for (const table of tables.filter(({ name }) => rows.has(name))) {
+    const stored = await readIds(transaction, table)
+    const missing = rows.get(table.name)?.filter(({ id }) => !stored.has(id)) ?? []
+    for (let from = 0; from < missing.length; from += rowsAtOnce) {
+      const batch = missing.slice(from, from + rowsAtOnce)
+      await transaction.insertMany(withColumnsOf(table, batch), batch)
+    }
+    inserted += missing.length
+  }
+  return inserted
+}
+
+async function readIds(transaction: StoreTransaction, table: Table): Promise<ReadonlySet<unknown>> {
+  const ids = new Set<unknown>()
+  for (let after: string | null | undefined = null; after !== undefined; ) {
+    const rows = await transaction.listById(table, { after, size: rowsAtOnce })
+    for (const { id } of rows) ids.add(id)
+    after = rows[rowsAtOnce - 1]?.id as string | undefined
+  }
+  return ids
+}
+
+/**
+ * Adds the columns that the rows have and the entity does not declare. Postgres converts the values, so any type will
+ * do.
+ */
+function withColumnsOf(table: Table, rows: readonly Row[]): Table {
+  const undeclared: TableField = { type: 'string' }
+  const columns = new Set(rows.flatMap((row) => Object.keys(row)))
+  const fields = Object.fromEntries([...columns].map((column) => [column, undeclared]))
+  return { ...table, fields: { ...fields, ...table.fields } }
+}

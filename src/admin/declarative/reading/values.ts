@@ -1,0 +1,225 @@
+// Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it loses the
+// places, and refuses harmless files that use a key or an anchor many times.
+
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { decodeText } from '../../../base/text.ts'
+import { FileInvalid, NotFilled, ValueDoubtful } from '../errors.ts'
+import { parseLibraryYaml, quoteStars } from '../yaml/library-yaml.ts'
+import { LineIndex } from '../yaml/line-index.ts'
+import { isSame, listOf, type Member, mapOf, merge, placeOf, type TextFile } from '../yaml/places.ts'
+import { parsePlainYaml } from '../yaml/plain-yaml.ts'
+import {
+  isUnknownTag,
+  type ListNode,
+  type MapNode,
+  type ScalarNode,
+  type SyntaxNode,
+  scalarAt,
+} from '../yaml/syntax.ts'
+import type { Placeholders } from './placeholders.ts'
+import type { Report } from './report.ts'
+import { parsePlain } from './texts.ts'
+
+export interface InputFile {
+  /** The name that messages use for the file. */
+  readonly name: string
+  readonly bytes: Uint8Array
+}
+
+export interface FileLimits {
+  readonly entitiesMax: number
+  readonly bytesMax: number
+  readonly valuesMax: number
+}
+
+/** The limits for files that a running node reads. */
+export const nodeLimits: FileLimits = {
+  // Reading this many entities blocks the thread for 3 s.
+  entitiesMax: 20_000,
+  // This size holds `entitiesMax` entities with all their fields.
+  bytesMax: 16 * 2 ** 20,
+  // Nested aliases let a small file expand to any number of values.
+  valuesMax: 4_000_000,
+}
+
+export const importHint = '"troop config import" writes a larger file to a new database'
+
+/** The limits for an import, which runs in its own process and must accept any number of entities. */
+export const importLimits: FileLimits = {
+  entitiesMax: Number.POSITIVE_INFINITY,
+  bytesMax: 256 * 2 ** 20,
+  valuesMax: 64_000_000,
+}
+
+/** Bounds the text that aliases expand to. A plan holds all of it in one string, which V8 limits to 512 MB. */
+const charactersMax = 256 * 2 ** 20
+
+/**
+ * @param report  receives the faults after which reading can continue
+ * @throws {FileInvalid} if the file cannot be decoded or parsed, or exceeds a limit
+ */
+export function readValues(
+  { name, bytes }: InputFile,
+  placeholders: Placeholders,
+  report: Report,
+  limits = nodeLimits,
+): Member {
+  if (bytes.length > limits.bytesMax)
+    throw new FileInvalid(
+      `${name} is larger than ${limits.bytesMax / 2 ** 20} MB`,
+      { file: name },
+      limits === nodeLimits ? importHint : undefined,
+    )
+  const text = decodeText(bytes)
+  if (text === undefined) throw new FileInvalid(`${name} is neither UTF-8 nor UTF-16`, { file: name })
+  const marked = placeholders.mark(text.replace(/\r\n?/g, '\n'))
+  const file: TextFile = { name, lines: new LineIndex(marked) }
+  const [root = scalarAt(0, '', true), second] = parse(marked, file, limits)
+  if (second) report.add({ file, offset: second.offset }, 'a second document begins here, and one is read')
+  return new ValueReader(file, placeholders, report, limits).read(root)
+}
+
+/** Returns the root of each document that is not empty. */
+function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): SyntaxNode[] {
+  // This estimate refuses a huge file before the costly parse. Not every map in a list is an entity, hence the factor.
+  const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
+  if (maps.length > 3 * entitiesMax)
+    throw new FileInvalid(
+      `${file.name} has more than ${entitiesMax} entities`,
+      { file: file.name },
+      importHint,
+    )
+  const plain = parsePlainYaml(text)
+  return plain ? [plain] : parseLibraryYaml(text, file)
+}
+
+/** The value of an anchor, with the size that each of its aliases adds to the file. */
+interface Anchored {
+  readonly member: Member
+  readonly values: number
+  readonly characters: number
+}
+
+class ValueReader {
+  readonly #file: TextFile
+  readonly #placeholders: Placeholders
+  readonly #report: Report
+  readonly #limits: FileLimits
+  readonly #anchors = new Map<string, Anchored>()
+  /** The size read so far. Both counters count an anchor again for each of its aliases. */
+  #values = 0
+  #characters = 0
+
+  constructor(file: TextFile, placeholders: Placeholders, report: Report, limits: FileLimits) {
+    this.#limits = limits
+    this.#file = file
+    this.#placeholders = placeholders
+    this.#report = report
+  }
+
+  /** @param offset  where faults are reported; for a value in a map, the offset of its key */
+  read(node: SyntaxNode, offset = node.offset): Member {
+    const file = this.#file
+    if (node.kind === 'alias') {
+      const anchor = this.#anchors.get(node.name)
+      const text = `*${node.name}`
+      if (!anchor) this.#refuse(offset, `${text} has no anchor before it`, quoteStars)
+      this.#count(anchor?.values ?? 1, anchor?.characters ?? 0, offset)
+      return { value: text, ...anchor?.member, file, offset }
+    }
+    const [values, characters] = [this.#values, this.#characters]
+    this.#count(1, node.kind === 'scalar' ? node.text.length : 0, offset)
+    const { anchor, tag } = node
+    if (isUnknownTag(tag)) this.#warn(offset, `the tag ${tag} is unknown, and has no effect`)
+    const member =
+      node.kind === 'scalar'
+        ? this.#readScalar(node, offset)
+        : { value: this.#readCollection(node), file, offset, tag }
+    if (anchor)
+      this.#anchors.set(anchor, {
+        member,
+        values: this.#values - values,
+        characters: this.#characters - characters,
+      })
+    return member
+  }
+
+  #readCollection(node: ListNode | MapNode): Json {
+    return node.kind === 'map' ? this.#readMap(node) : listOf(node.items.map((item) => this.read(item)))
+  }
+
+  #readMap({ pairs }: MapNode): JsonObject {
+    const members = new Map<string, Member>()
+    const merged: JsonObject[] = []
+    for (const [key, value] of pairs) {
+      const { offset } = key
+      const member = this.read(value, offset)
+      if (key.kind !== 'scalar')
+        this.#refuse(offset, 'a key must be a text', 'put a value that begins with { in quotes')
+      else if (key.text === '<<' && key.isPlain) merged.push(...this.#mapsToMerge(member))
+      else this.#addMember(members, this.#fill(key), member)
+    }
+    // YAML's merge key: the map's own values win, then the values of earlier merged maps.
+    return merged.reduce((own, base) => merge(own, base), mapOf(members))
+  }
+
+  #mapsToMerge({ value, offset }: Member): JsonObject[] {
+    const all = [value].flat()
+    if (!all.every(isObject))
+      this.#warn(offset, '<< merges only maps, as in "<<: *name", and ignores other values')
+    return all.filter(isObject)
+  }
+
+  /** Refuses a repeated key, because one value would be lost. If both values are the same, it only warns. */
+  #addMember(members: Map<string, Member>, name: string, member: Member): void {
+    const earlier = members.get(name)
+    members.set(name, member)
+    this.#count(0, name.length, member.offset)
+    if (!earlier) return
+    const message = `${name} is already in line ${placeOf(earlier).line}`
+    if (isSame(earlier, member)) this.#warn(member.offset, `${message}, with the same value`)
+    else this.#refuse(member.offset, message, 'join the two')
+  }
+
+  #readScalar(node: ScalarNode, offset: number): Member {
+    const file = this.#file
+    const { isPlain, tag } = node
+    const text = this.#fill(node)
+    const value = isPlain ? parsePlain(text) : text
+    if (tag !== '!!str' && /^\$(?:[A-Z_]\w*|\{[A-Z_]\w*\})$/.test(node.text))
+      this.#report.addFault(new NotFilled(text, placeOf({ file, offset: node.offset })))
+    const written = typeof value === 'string' ? undefined : text
+    return { value, file, offset, written, isFilled: text !== node.text, isPlain, tag }
+  }
+
+  #fill({ text: marked, offset }: ScalarNode): string {
+    const text = this.#placeholders.fill(marked, (...reason) => this.#refuse(offset, ...reason))
+    // Postgres cannot store NUL or a lone surrogate.
+    if (text.includes('\0') || !text.isWellFormed())
+      this.#refuse(offset, 'the text has a character that cannot be stored: NUL or half a surrogate pair')
+    return text
+  }
+
+  #count(values: number, characters: number, offset: number): void {
+    const { bytesMax, valuesMax } = this.#limits
+    const wasSmall = this.#characters <= bytesMax
+    this.#values += values
+    this.#characters += characters
+    if (this.#values > valuesMax) this.#fail(offset, `more than ${valuesMax} values, aliases included`)
+    if (this.#characters > charactersMax) this.#fail(offset, 'more than 256 MB of text, aliases included')
+    if (wasSmall && this.#characters > bytesMax)
+      this.#warn(offset, 'more than 16 MB of text, aliases included, which every node has to keep in memory')
+  }
+
+  #fail(offset: number, message: string): never {
+    throw new FileInvalid(message, placeOf({ file: this.#file, offset }))
+  }
+
+  #warn(offset: number, message: string): void {
+    this.#report.addFault(new ValueDoubtful(message, placeOf({ file: this.#file, offset })))
+  }
+
+  #refuse(offset: number, message: string, hint?: string): void {
+    this.#report.add({ file: this.#file, offset }, message, hint)
+  }
+}

@@ -1,0 +1,183 @@
+// Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and vaults.
+import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { Change } from '../declarative/planning/plan.ts'
+import type { Guards } from './guards.ts'
+import { roleOf } from './plugin-roles.ts'
+
+export interface CallerOptions {
+  readonly stored: StoredRows
+  readonly final: StoredRows
+  readonly now: Guards
+  readonly afterwards: Guards
+  readonly nowMs: number
+}
+
+type Id = Json | undefined
+
+/** Each public method tells the effect of a change as the end of a sentence, or returns undefined if it lets nobody in. */
+export class CallerOpenings {
+  readonly #options: CallerOptions
+  /** The name of a guard that can read any row. */
+  readonly #unknown: string | undefined
+  /** The name of a guard that needs no credential to find a consumer. */
+  readonly #finder: string | undefined
+  /** The name of a guard by each text in its settings, in lower case. */
+  readonly #namers: ReadonlyMap<string, string>
+  readonly #denied: ReadonlySet<Id>
+  /** The consumers that have a guard of their own, or are in a denied group. */
+  readonly #restricted: ReadonlySet<Id>
+  /** Whether some callers pass where others do not, by an allowed group or by their own settings of a guard. */
+  readonly #favoursSomeone: boolean
+  /** The consumers that the settings of guards name, such as `anonymous`. */
+  readonly #standIns: readonly Row[]
+  readonly #favoursStandIn: boolean
+  /** The name of a guard that depends on a consumer group, by the id of the group. */
+  readonly #planGuards: ReadonlyMap<Id, string>
+
+  constructor(options: CallerOptions) {
+    const { stored, final, now, afterwards } = options
+    const nameWith = (role: string) => afterwards.all.find((guard) => roleOf(guard) === role)?.name as string
+    const identifying = afterwards.all.filter((guard) => roleOf(guard) !== 'refuses')
+    this.#options = options
+    this.#unknown = nameWith('unknown')
+    this.#finder = nameWith('finds-consumers') ?? this.#unknown
+    this.#namers = new Map(
+      identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name as string])),
+    )
+    this.#standIns = final.get('consumers')?.filter((consumer) => this.#namerOf(consumer)) ?? []
+
+    this.#planGuards = new Map([...planGuardsOf(stored, now), ...planGuardsOf(final, afterwards)])
+    // A plan can favour its members or restrict them.
+    const planned =
+      stored
+        .get('consumer_group_consumers')
+        ?.filter(({ consumer_group }) => this.#planGuards.has(consumer_group)) ?? []
+    const allowed = groupsListed(now, 'allow')
+    const membersOf = (groups: ReadonlySet<Id>) =>
+      stored.get('acls')?.filter(({ group }) => groups.has(group)) ?? []
+    const own = now.all.filter(({ consumer }) => consumer)
+    const general = new Set(now.all.filter(({ consumer }) => !consumer).map(({ name }) => name))
+    const favoured = ownersOf([
+      ...planned,
+      ...membersOf(allowed),
+      ...own.filter(({ name }) => general.has(name)),
+    ])
+    this.#denied = groupsListed(now, 'deny')
+    this.#restricted = ownersOf([...planned, ...own, ...membersOf(this.#denied)])
+    this.#favoursSomeone = allowed.size > 0 || favoured.size > 0
+    this.#favoursStandIn = this.#standIns.some(({ id }) => favoured.has(id))
+  }
+
+  isDenied(group: Id): boolean {
+    return this.#denied.has(group) || this.#planGuards.has(group)
+  }
+
+  ofConsumer(change: Change): string | undefined {
+    const { before, after } = change
+    if (!after) return this.#ofLostName(before?.id)
+    const reader = this.#namerOf(after) ?? this.#finder
+    return reader && `${actOf(change)}, and ${reader} can take callers for it`
+  }
+
+  /** Without its credential, a caller is refused or passes as `anonymous`. */
+  ofCredential(change: Change): string | undefined {
+    const { before, after } = change
+    if (after && !this.#hasExpired(after)) return validity(change)
+    const [standIn] = this.#standIns
+    if (!before || !standIn || !this.#canGain(before.consumer, this.#favoursStandIn)) return undefined
+    return `${after ? 'expires' : 'is deleted'}, and its callers can pass as ${standIn.username ?? standIn.id}`
+  }
+
+  /** A mapping of mtls-auth. Without it, the certificate is compared with the names of all consumers. */
+  ofMapping(change: Change): string | undefined {
+    return this.ofCredential(change) ?? this.#ofLostName(change.before?.consumer)
+  }
+
+  /** @param isOwnerDeleted  the changes of the consumer and its credentials then tell the effect */
+  ofGroup(change: Change, isOwnerDeleted: boolean): string | undefined {
+    if (change.after) return validity(change)
+    if (isOwnerDeleted) return undefined
+    if (this.isDenied(change.before?.group)) return 'is deleted, and an acl plugin denies this group'
+    return this.#unknown && `is deleted, and ${this.#unknown} may read it`
+  }
+
+  /** A consumer group or a membership. @param isOwnerDeleted  as for `ofGroup` */
+  ofPlan(change: Change, isOwnerDeleted: boolean): string | undefined {
+    const { before, after } = change
+    if (isOwnerDeleted && !after) return undefined
+    const guards = [before, after].map((row) => this.#planGuards.get(row?.consumer_group ?? row?.id))
+    const reader = guards.find(Boolean) ?? this.#unknown
+    return reader && `${actOf(change)}, and ${reader} can depend on the group`
+  }
+
+  /** An authority, a key or a set of keys. */
+  ofTrusted(change: Change): string | undefined {
+    const reader = this.#namerOf((change.before ?? change.after) as Row) ?? this.#unknown
+    return reader && `${actOf(change)}, and ${reader} may read it`
+  }
+
+  /** A limit with `fault_tolerant` lets requests pass if it lacks a secret. */
+  ofVault({ before, after }: Change): string | undefined {
+    if (after) return 'gives its former secrets'
+    const isReference = (text: string) => text.includes(`vault://${before?.prefix}/`)
+    const reader = this.#options.afterwards.all.find(({ config }) => textsIn(config).some(isReference))
+    return reader && `is deleted, and ${reader.name} refers to it`
+  }
+
+  #ofLostName(consumer: Id): string | undefined {
+    if (!this.#finder || !this.#canGain(consumer, this.#favoursSomeone)) return undefined
+    return `is deleted, and ${this.#finder} can take its callers for someone else`
+  }
+
+  /** Whether the callers of a consumer can pass more guards as someone else. */
+  #canGain(consumer: Id, isOtherFavoured: boolean): boolean {
+    return isOtherFavoured || this.#restricted.has(consumer) || this.#unknown !== undefined
+  }
+
+  #namerOf({ id, username }: Row): string | undefined {
+    return textsIn([id ?? null, username ?? null])
+      .map((text) => this.#namers.get(text))
+      .find(Boolean)
+  }
+
+  #hasExpired({ expires_at }: Row): boolean {
+    return Boolean(expires_at) && Number(expires_at) <= this.#options.nowMs
+  }
+}
+
+/** `comes back`, `is deleted` or `gets its former key` */
+export function actOf({ before, after, fields }: Change): string {
+  if (!after) return 'is deleted'
+  return before ? `gets its former ${joinWithAnd(fields)}` : 'comes back'
+}
+
+function validity({ before, fields }: Change): string {
+  return before ? `is valid with its former ${joinWithAnd(fields)}` : 'is valid again'
+}
+
+function groupsListed({ all }: Pick<Guards, 'all'>, list: 'allow' | 'deny'): ReadonlySet<Id> {
+  const acls = all.filter(({ name }) => name === 'acl')
+  return new Set(acls.flatMap(({ config }) => ((config as JsonObject)[list] ?? []) as string[]))
+}
+
+function planGuardsOf(rows: StoredRows, guards: Guards): (readonly [group: Id, guard: string])[] {
+  const all = guards.all.filter(({ config }) => (config as JsonObject).include_consumer_groups)
+  const listed = new Set([...groupsListed({ all }, 'allow'), ...groupsListed({ all }, 'deny')])
+  const named = rows.get('consumer_groups')?.filter(({ name }) => listed.has(name)) ?? []
+  return [
+    ...named.map(({ id }) => [id, 'acl'] as const),
+    ...guards.ofGroups.map(({ consumer_group, name }) => [consumer_group, String(name)] as const),
+  ]
+}
+
+function ownersOf(rows: readonly Row[]): ReadonlySet<Id> {
+  return new Set(rows.map(({ consumer }) => consumer))
+}
+
+/** In lower case, since an id can be written in either. */
+function textsIn(value: Json | undefined): string[] {
+  if (typeof value === 'string') return [value.toLowerCase()]
+  return Array.isArray(value) || isObject(value) ? Object.values(value).flatMap(textsIn) : []
+}

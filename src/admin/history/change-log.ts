@@ -1,0 +1,162 @@
+// Reads the log as changes. A change is one transaction, and people name it by the position of its last event.
+import { type RawBuilder, sql } from 'kysely'
+import type { Position } from '../../base/stamp.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { DatastoreError } from '../../datastore/postgres/errors.ts'
+import { lacksLogIndex } from '../../datastore/postgres/log-indexes.ts'
+import { type LogEvent, transactionsOf } from '../../event-log/event.ts'
+import { type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
+import type { Retention } from '../../event-log/log-pruner.ts'
+import type { Reach } from '../../reports/reach.ts'
+import { LogNotIndexed } from './errors.ts'
+
+export interface ChangeHead {
+  readonly first: Position
+  /** Position of its last event. */
+  readonly position: Position
+  readonly atMs: number
+  readonly actor: string | null
+  readonly message: string | null
+}
+
+export interface WholeChange extends ChangeHead {
+  /** With their secrets. */
+  readonly events: readonly LoggedChange[]
+}
+
+export interface LogEnds {
+  /** The log has every event after this position, so no earlier configuration can be restored. */
+  readonly oldest: Position
+  /** Time of the oldest event that is kept. */
+  readonly oldestAtMs: number
+  readonly head: Position
+}
+
+/** Events per statement. They have about a megabyte, and take some 10 ms to parse. */
+const eventsAtOnce = 2000
+
+const queryCanceled = '57014'
+
+/** The columns of a `LogEvent`. */
+export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`
+
+/** Selects the position of the last event of the transaction that has the event `event`. */
+export const lastOfEvent = lastWhere(sql`probe.first <= event.first`)
+
+/** All methods read from the primary, and throw {DatastoreAway}, {DatastoreError} or {LogNotIndexed}. */
+export class ChangeLog {
+  readonly #database: Database
+  readonly #retention: Retention | undefined
+
+  /** @param retention  lets `reach` name a limit */
+  constructor(database: Database, retention?: Retention) {
+    this.#database = database
+    this.#retention = retention
+  }
+
+  /**
+   * Pruning by number leaves at least that many events. Pruning by age leaves an oldest event of nearly that age, unless the
+   * log was quiet. A log that shows neither was cut by hand, or by a limit that has been raised since.
+   */
+  async reach(): Promise<Reach> {
+    const { oldest, oldestAtMs, head } = await this.ends()
+    if (oldest === 0 || !this.#retention) return { oldestAtMs, limit: null }
+    const { keepEvents, keepDays } = this.#retention
+    if (head - oldest >= keepEvents) return { oldestAtMs, limit: 'log.keep_events' }
+    const [age] = await this.select<{ days: number }>(
+      sql`select (extract(epoch from now())::float - ${oldestAtMs / 1000}) / 86400 as days`,
+    )
+    return { oldestAtMs, limit: age && age.days >= keepDays / 2 ? 'log.keep_days' : null }
+  }
+
+  async ends(): Promise<LogEnds> {
+    // A very large transaction is pruned in parts, and the rest of it is of no use.
+    const [ends] = await this.select<LogEnds>(sql`
+      select case when position = first then greatest(position - 1, 0) else ${lastOfEvent} end as oldest,
+        (extract(epoch from at) * 1000)::bigint as "oldestAtMs", (select max(position) from events) as head
+      from (select position, first, at from events order by position limit 1) event`)
+    return ends as LogEnds
+  }
+
+  /** Returns the change that has an event at `position`, or undefined if the log does not have all of it. */
+  async changeAt(position: Position): Promise<ChangeHead | undefined> {
+    const [row] = await this.select<LogEvent & { last: Position }>(sql`
+      select ${eventColumns}, last from events
+      join (select first as start, ${lastOfEvent} as last from events event where position = ${position}) found
+        on position = start`)
+    return row && headOf(toLoggedChange(row), row.last)
+  }
+
+  /** Returns the position of the last event that is not later than `atMs`, or undefined if the log begins later. */
+  async positionAt(atMs: number): Promise<Position | undefined> {
+    const last = lastWhere(sql`(extract(epoch from probe.at) * 1000)::bigint <= ${atMs}`)
+    const [found] = await this.select<{ position: Position }>(
+      sql`select position from events where position = ${last}`,
+    )
+    return found?.position
+  }
+
+  /** Yields the events above `after` and up to `until`, in order. Pruned events are missing, as their positions show. */
+  async *events(after: Position, until: Position): AsyncGenerator<LoggedChange> {
+    for (let start = after; start < until; start += eventsAtOnce) {
+      const rows = await this.select<LogEvent>(sql`
+        select ${eventColumns} from events
+        where position > ${start} and position <= ${Math.min(start + eventsAtOnce, until)} order by position`)
+      yield* rows.map(toLoggedChange)
+    }
+  }
+
+  /** Returns the changes above `after` and up to `until`, oldest first. Both must be the ends of changes. */
+  async read(after: Position, until: Position): Promise<WholeChange[]> {
+    const all: LoggedChange[] = []
+    for await (const event of this.events(after, until)) all.push(event)
+    return transactionsOf(all).map((events) => {
+      const [first, last] = [events[0], events.at(-1)] as [LoggedChange, LoggedChange]
+      return { ...headOf(first, last.position), events }
+    })
+  }
+
+  async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
+    return (await query.execute(this.#database.primary).catch(this.#explain)).rows as Row[]
+  }
+
+  /**
+   * For index scans that may yield many events. With less memory, Postgres would remember only their pages, and parse
+   * all bodies there again. It would also compile the query, which takes longer than running it.
+   */
+  selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
+    const selected = this.#database.primary.transaction().execute(async (trx) => {
+      await sql`select set_config('work_mem', '64MB', true), set_config('jit', 'off', true)`.execute(trx)
+      return (await query.execute(trx)).rows as Row[]
+    })
+    return selected.catch(this.#explain)
+  }
+
+  readonly #explain = async (error: unknown): Promise<never> => {
+    const isTimeout = error instanceof DatastoreError && error.sqlState === queryCanceled
+    throw isTimeout && (await lacksLogIndex(this.#database.primary)) ? new LogNotIndexed(error) : error
+  }
+}
+
+/** @param event  the first one of its transaction, since the others lack the message */
+export function headOf(event: LoggedChange, last: Position): ChangeHead {
+  const { first, at: atMs, actor = null, message = null } = event
+  return { first, position: last, atMs, actor, message }
+}
+
+/**
+ * Selects the position of the last event `probe` that meets a condition, which all earlier events meet. Positions have no
+ * gaps, so a binary search needs no further index.
+ */
+function lastWhere(condition: RawBuilder<unknown>): RawBuilder<Position> {
+  return sql`(
+    with recursive bounds(low, high) as (
+      select min(position) - 1, max(position) from events
+      union all
+      select case when holds then middle else low end, case when holds then high else middle - 1 end
+      from bounds, lateral (select (low + high + 1) / 2 as middle) halved,
+        lateral (select ${condition} as holds from events probe where probe.position = middle limit 1) probed
+      where low < high
+    )
+    select max(low) from bounds)`
+}

@@ -1,0 +1,237 @@
+// Finds changes in the log, newest first. The index of migrations/datastore/0003_history.ts finds the events about a row.
+import { type RawBuilder, sql } from 'kysely'
+import type { Position } from '../../base/stamp.ts'
+import type { LogEvent } from '../../event-log/event.ts'
+import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
+import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
+
+export interface ChangeSearch {
+  /** Both are the ends of changes. The search begins at `until`, and ends above `after`. */
+  readonly after: Position
+  readonly until: Position
+  /** Limit of changes. */
+  readonly size: number
+  /** The matching events of each change that are returned. */
+  readonly slice: { readonly skipped: number; readonly size: number }
+  readonly tables: readonly string[]
+  /** An event must be about one of these rows, or about a row that belongs to one. */
+  readonly ids: readonly string[] | undefined
+  /** An event must be about this very row. `ids` is not enough for that, since the index also has names and owners. */
+  readonly rowId?: string | undefined
+  /** A part of the actor, in any letter case. */
+  readonly actor: string | undefined
+  /** The actor must be exactly one of these. */
+  readonly actors?: readonly string[] | undefined
+  readonly hiddenActors: readonly string[]
+  /** A row must have all of them, before or after the change. */
+  readonly tags: readonly string[]
+}
+
+export interface FoundChange extends ChangeHead {
+  /** The number of its events that match. */
+  readonly rows: number
+  readonly events: readonly LoggedChange[]
+}
+
+export interface FoundChanges {
+  readonly changes: readonly FoundChange[]
+  /** Where the search would go on; null if it has reached `after`. */
+  readonly until: Position | null
+}
+
+export interface TableEvent extends LoggedChange {
+  /** The position by which people name its change. */
+  readonly change: Position
+}
+
+type Window = Pick<ChangeSearch, 'after' | 'until'>
+
+interface Match {
+  readonly first: Position
+  readonly rows: number
+  readonly positions: readonly Position[]
+}
+
+/** Most pages are full after the first window. Each further one is wider, so that five of them cover 60 million events. */
+const firstWindow = 1000
+const windowGrowth = 16
+const narrowWindowMax = 50_000
+
+/** Events per statement of `readTables`. All of them can belong to the tables. */
+const scannedAtOnce = 5000
+
+/** The index has the subjects of deletions a second time, hashed with it. */
+const deletionSeed = 1
+
+/** Without `ids`, one search reads about `searchedMax` events at most. */
+export async function searchChanges(
+  log: ChangeLog,
+  search: ChangeSearch,
+  searchedMax = pageLimits.searchedMax,
+): Promise<FoundChanges> {
+  const { after, size, ids } = search
+  const lowest = ids ? after : Math.max(after, search.until - searchedMax)
+  const matches: Match[] = []
+  let { until } = search
+  for (let width = firstWindow; until > lowest && matches.length < size; width *= windowGrowth) {
+    const start = await log.changeAt(Math.max(lowest, until - width) + 1)
+    const window = { after: start ? start.first - 1 : after, until, size: size - matches.length }
+    matches.push(...(await matchWindow(log, { ...search, ...window })))
+    until = matches.length === size ? (matches.at(-1) as Match).first - 1 : window.after
+  }
+  return { changes: await readMatches(log, matches), until: until > after ? until : null }
+}
+
+function matchWindow(log: ChangeLog, search: ChangeSearch): Promise<Match[]> {
+  const { ids, size, slice } = search
+  const queryOf = (condition: RawBuilder<unknown>) => sql`
+    select first, count(*) as rows,
+      to_jsonb((array_agg(position order by position))[${slice.skipped + 1}:${slice.skipped + slice.size}]) as positions
+    from events where ${condition} and ${conditionOf(search)} group by first order by first desc limit ${size}`
+  return ids ? selectAbout(log, ids, search, queryOf) : log.select(queryOf(isWithin(search)))
+}
+
+async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<FoundChange[]> {
+  const wanted = matches.flatMap(({ first, positions }) => [first, ...positions])
+  const rows = await log.select<LogEvent & { last: Position }>(sql`
+    select ${eventColumns}, case when position = first then ${lastOfEvent} end as last
+    from events event where position = any(${wanted}::bigint[])`)
+  const byPosition = new Map(rows.map((row) => [row.position, row]))
+  return matches.flatMap(({ first, rows, positions }) => {
+    const start = byPosition.get(first)
+    // The change was pruned in between.
+    if (!start) return []
+    const events = positions.map((position) => toLoggedChange(byPosition.get(position) as LogEvent))
+    return [{ ...headOf(toLoggedChange(start), start.last), rows, events }]
+  })
+}
+
+/** Returns the events that deleted rows of `table` with one of these ids or names, or rows that belonged to such a row. */
+export async function findDeletions(
+  log: ChangeLog,
+  table: string,
+  subjects: readonly string[],
+): Promise<LoggedChange[]> {
+  const rows = await log.select<LogEvent>(sql`
+    select ${eventColumns} from events
+    where ${isAbout(subjects, deletionSeed)} and ${member('entity')} = ${table}`)
+  return rows.map(toLoggedChange).sort((one, other) => one.position - other.position)
+}
+
+/** Returns the newest event of `table` in which a row has `value` as its id or its name, before or after. */
+export async function findNewest(
+  log: ChangeLog,
+  table: string,
+  column: string,
+  value: string,
+): Promise<LoggedChange | undefined> {
+  let { head: until } = await log.ends()
+  for (let width = firstWindow; until > 0; until -= width, width *= windowGrowth) {
+    // The offset keeps Postgres from parsing the bodies that follow the first match.
+    const [row] = await selectAbout<LogEvent>(
+      log,
+      [value],
+      { after: until - width, until },
+      (condition) => sql`
+      select ${eventColumns} from (
+        select * from events where ${condition} and ${member('entity')} = ${table} order by position desc offset 0
+      ) sorted
+      where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`,
+    )
+    if (row) return toLoggedChange(row)
+  }
+  return undefined
+}
+
+/** Returns the actors of the whole log that have `part` in their name, in any letter case. */
+export async function listActors(log: ChangeLog, part: string): Promise<string[]> {
+  const { oldest, head } = await log.ends()
+  const actors = new Set<string>()
+  for (let after = oldest; after < head; after += pageLimits.searchedMax) {
+    const window = { after, until: after + pageLimits.searchedMax }
+    const rows = await log.select<{ actor: string }>(sql`
+      select distinct ${member('actor')} as actor from events
+      where ${isWithin(window)} and position = first and ${hasInActor(part)}`)
+    for (const { actor } of rows) actors.add(actor)
+  }
+  return [...actors]
+}
+
+/** Returns the events of some tables in a window, oldest first. */
+export async function readTables(
+  log: ChangeLog,
+  tables: readonly string[],
+  { after, until }: Window,
+): Promise<TableEvent[]> {
+  const events: TableEvent[] = []
+  for (let start = after; start < until; start += scannedAtOnce) {
+    const window = { after: start, until: Math.min(until, start + scannedAtOnce) }
+    const rows = await log.select<LogEvent & { last: Position }>(sql`
+      with found as (
+        select * from events where ${isWithin(window)} and ${member('entity')} = any(${tables}::text[])
+      ), ends as materialized (
+        select first as start, ${lastOfEvent} as last from (select distinct first from found) event
+      )
+      select ${eventColumns}, last from found join ends on start = first order by position`)
+    events.push(...rows.map((row) => ({ ...toLoggedChange(row), change: row.last })))
+  }
+  return events
+}
+
+/**
+ * Runs a query with the condition for the events of a window that are about one of `subjects`. Postgres combines the index
+ * of the positions with that of the subjects, which pays in a narrow window alone. The sum hides the former from it.
+ */
+function selectAbout<Row>(
+  log: ChangeLog,
+  subjects: readonly string[],
+  window: Window,
+  queryOf: (condition: RawBuilder<unknown>) => RawBuilder<unknown>,
+): Promise<Row[]> {
+  const isWide = window.until - window.after > narrowWindowMax
+  const query = queryOf(
+    sql`${isAbout(subjects)} and ${isWithin(window, isWide ? sql`position + 0` : sql`position`)}`,
+  )
+  return isWide ? log.selectMany(query) : log.select(query)
+}
+
+function isWithin({ after, until }: Window, position = sql`position`): RawBuilder<unknown> {
+  return sql`${position} > ${after} and ${position} <= ${until}`
+}
+
+function conditionOf({
+  tables,
+  rowId,
+  actor,
+  actors,
+  hiddenActors,
+  tags,
+}: ChangeSearch): RawBuilder<unknown> {
+  const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
+  const idOf = (image: string) => sql`body::jsonb -> ${image} ->> 'id'`
+  const conditions = [
+    sql`${member('entity')} = any(${tables}::text[])`,
+    sql`${member('actor')} <> all(${hiddenActors}::text[])`,
+    ...(rowId === undefined ? [] : [sql`${rowId} in (${idOf('old')}, ${idOf('new')})`]),
+    ...(actor === undefined ? [] : [hasInActor(actor)]),
+    ...(actors === undefined ? [] : [sql`${member('actor')} = any(${actors}::text[])`]),
+    ...(tags.length > 0 ? [sql`(${hasTags('old')} or ${hasTags('new')})`] : []),
+  ]
+  return sql.join(conditions, sql` and `)
+}
+
+function hasInActor(part: string): RawBuilder<unknown> {
+  return sql`strpos(lower(${member('actor')}), lower(${part})) > 0`
+}
+
+function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
+  return sql`event_subjects(body) && array(select hashtextextended(unnest(${subjects}::text[]), ${seed}))`
+}
+
+/**
+ * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members follow the
+ * row images, so the last occurrence of a name is the event's own.
+ */
+function member(name: 'actor' | 'entity'): RawBuilder<unknown> {
+  return sql`split_part(split_part(split_part(body, ${sql.lit(`"${name}": `)}, -1), ',', 1), '"', 2)`
+}

@@ -1,0 +1,196 @@
+// Finds the guards that a route, a service or a consumer had, and that an undo does not bring back with it.
+//
+// decK and people delete a thing piece by piece, its plugins first. So the guards that were removed shortly before it
+// count as its former guards, too.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Json, Row } from '../../base/json.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { LoggedChange } from '../../event-log/event-pages.ts'
+import { callersOf } from '../../model/plugin-precedence.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { ChangeLog } from './change-log.ts'
+import { readTables, type TableEvent } from './change-search.ts'
+import { hasSameSettings } from './guard-comparison.ts'
+import { Guards, isOn, lastOfEach } from './guards.ts'
+import { isGuard } from './plugin-roles.ts'
+
+/** A route that has served for longer without a guard was meant to. The longest sync by decK takes minutes. */
+const lookBackMs = 3_600_000
+
+const pluginTable = gatewayTables.plugins.name
+const membershipKinds = ['acls', 'consumer_group_consumers']
+const groupTables = membershipKinds.map((kind) => `gateway_${kind}`)
+const ownerTables = [gatewayTables.routes, gatewayTables.services, gatewayTables.consumers].map(
+  ({ name }) => name,
+)
+
+/** The events of plugins, groups and their owners from some time before the undone changes until now, oldest first. */
+export interface GuardHistory {
+  readonly events: readonly TableEvent[]
+  /** The positions of the first and the last event that the undo takes back. */
+  readonly first: Position
+  readonly last: Position
+}
+
+export const noGuardHistory: GuardHistory = { events: [], first: 0, last: 0 }
+
+export async function readGuardHistory(
+  changeLog: ChangeLog,
+  undone: readonly LoggedChange[],
+  head: Position,
+): Promise<GuardHistory> {
+  const [first, last] = [undone[0], undone.at(-1)] as [LoggedChange, LoggedChange]
+  const after = (await changeLog.positionAt(first.at - lookBackMs)) ?? (await changeLog.ends()).oldest
+  const window = { after: Math.min(after, first.position - 1), until: head }
+  const events = await readTables(changeLog, [pluginTable, ...groupTables, ...ownerTables], window)
+  return { events, first: first.position, last: last.position }
+}
+
+type Id = Json | undefined
+
+/** A guard, or the membership in a group. */
+interface Loss {
+  readonly row: Row
+  /** The event that has removed or altered it. */
+  readonly event: TableEvent | undefined
+}
+
+/** The methods return a phrase such as `key-auth, which mira deleted in change 7`, or undefined if nothing is lost. */
+export class FormerGuards {
+  readonly #before: Guards
+  readonly #afterwards: Guards
+  /** By the id of the plugin. */
+  readonly #lastEvents: ReadonlyMap<Id, TableEvent>
+  /** The removed guards from before the last undone event, by the id of their consumer, route or service. */
+  readonly #removed: ReadonlyMap<Id, readonly Loss[]>
+  /** By the id of the consumer. */
+  readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
+  /** By the id of the route, the service or the consumer. A file gives a new row the id of a former namesake. */
+  readonly #createdAt: ReadonlyMap<Id, Position>
+
+  /** @param final  the rows after the undo, of which `afterwards` has the guards */
+  constructor(
+    { events, first, last }: GuardHistory,
+    stored: StoredRows,
+    final: StoredRows,
+    afterwards: Guards,
+  ) {
+    const eventsOf = (...tables: readonly string[]) => events.filter(({ entity }) => tables.includes(entity))
+    const plugins = eventsOf(pluginTable)
+    const since = plugins.filter(({ position }) => position >= first)
+    this.#before = new Guards(new Map([['plugins', rewind(stored.get('plugins') ?? [], since)]]))
+    this.#afterwards = afterwards
+    this.#lastEvents = new Map(plugins.map((event) => [event.old?.id, event]))
+
+    const places = new Set(afterwards.all.map(placeOf))
+    // A change between the undone ones can add a guard, which `#before` then lacks.
+    const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
+    const wasThere = ({ position, old }: TableEvent) => position <= last || added.has(old?.id)
+    const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss)
+    this.#removed = Map.groupBy(
+      lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
+      ({ row }) => callersOf(row) ?? row.route ?? row.service ?? null,
+    )
+    const memberships = new Set(membershipKinds.flatMap((kind) => final.get(kind) ?? []).map(membershipOf))
+    const left = eventsOf(...groupTables)
+      .filter(({ old, position }) => old && position <= last)
+      .map(toLoss)
+    this.#groupsLeft = Map.groupBy(
+      left.filter(({ row }) => !memberships.has(membershipOf(row))),
+      ({ row }) => row.consumer,
+    )
+    const creations = eventsOf(...ownerTables).filter(({ old, position }) => !old && position < first)
+    this.#createdAt = new Map(creations.map((event) => [event.new?.id, event.position]))
+  }
+
+  /** Names the guards that the route had before the undone changes, and that other changes have removed or altered. */
+  ofRoute(route: Row): string | undefined {
+    return this.#missingOn(route, this.#hadBefore(route))
+  }
+
+  ofRestoredRoute(route: Row): string | undefined {
+    const subjects = [null, route.service ?? undefined, route.id]
+    const removed = subjects.flatMap((subject) => this.#lostBy(route, this.#removed.get(subject)))
+    return this.#missingOn(route, [
+      ...removed.filter(({ row }) => isOn(row, route)),
+      ...this.#hadBefore(route),
+    ])
+  }
+
+  ofRestoredService(service: Row): string | undefined {
+    const anyRoute = { service: service.id ?? null }
+    return this.#missingOn(anyRoute, this.#lostBy(service, this.#removed.get(service.id)))
+  }
+
+  /** @param isDenied  tells whether an acl group, or the consumer group with this id, can be a ban */
+  ofRestoredConsumer(consumer: Row, isDenied: (group: Id) => boolean): string | undefined {
+    const bans =
+      this.#groupsLeft.get(consumer.id)?.filter(({ row }) => isDenied(row.group ?? row.consumer_group)) ?? []
+    return describe(this.#lostBy(consumer, [...(this.#removed.get(consumer.id) ?? []), ...bans]))
+  }
+
+  /** Leaves out the losses from before the owner was created. */
+  #lostBy(owner: Row, losses: readonly Loss[] = []): Loss[] {
+    const createdAt = this.#createdAt.get(owner.id) ?? 0
+    return losses.filter(({ event }) => event && event.position > createdAt)
+  }
+
+  #hadBefore(route: Row): Loss[] {
+    const guards = this.#before.runningOn(route).filter(isGuard)
+    return guards.map((row) => ({ row, event: this.#lastEvents.get(row.id) }))
+  }
+
+  #missingOn(route: Row, losses: readonly Loss[]): string | undefined {
+    const remaining = this.#afterwards.runningOn(route)
+    const replaces = (other: Row, guard: Row) =>
+      hasSameSettings(other, guard) && isDeepStrictEqual(other.protocols, guard.protocols)
+    return describe(losses.filter(({ row }) => !remaining.some((other) => replaces(other, row))))
+  }
+}
+
+/** Returns the rows as they were before the events. */
+function rewind(rows: readonly Row[], events: readonly LoggedChange[]): Row[] {
+  const byId = new Map(rows.map((row) => [row.id, row]))
+  for (const { old, new: next } of events.toReversed()) {
+    if (next) byId.delete(next.id)
+    if (old) byId.set(old.id, old)
+  }
+  return [...byId.values()]
+}
+
+/** True if the event deletes a guard, switches it off or moves it. */
+function removesGuard({ old, new: next }: LoggedChange): boolean {
+  return old !== null && isGuard(old) && !(next && isGuard(next) && placeOf(next) === placeOf(old))
+}
+
+function toLoss(event: TableEvent): Loss {
+  return { row: event.old as Row, event }
+}
+
+function placeOf({ name, route, service, consumer, consumer_group }: Row): string {
+  return [name, route, service, consumer, consumer_group].join(' ')
+}
+
+function membershipOf({ consumer, group, consumer_group }: Row): string {
+  return `${consumer} ${group ?? consumer_group}`
+}
+
+function describe(losses: readonly Loss[]): string | undefined {
+  if (losses.length === 0) return undefined
+  const names = new Set(
+    losses.map(({ row }) => (row.name as string | undefined) ?? `group ${row.group ?? row.consumer_group}`),
+  )
+  const events = losses.flatMap(({ event }) => event ?? [])
+  const byAct = Map.groupBy(
+    events,
+    ({ actor, new: next }) => `${actor ?? 'someone'} ${next ? 'changed' : 'deleted'}`,
+  )
+  const causes = [...byAct].map(([act, events]) => {
+    const changes = [...new Set(events.map(({ change }) => String(change)))]
+    return `${act} in ${changes.length === 1 ? 'change' : 'changes'} ${joinWithAnd(changes)}`
+  })
+  return `${joinWithAnd([...names])}${causes.length > 0 ? `, which ${joinWithAnd(causes)}` : ''}`
+}

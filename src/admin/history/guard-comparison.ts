@@ -1,0 +1,102 @@
+// Compares the guards that a request meets now with those that it meets after an undo.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Row } from '../../base/json.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import { isStreamProtocol } from '../../model/fields.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
+import { type Guards, overrides } from './guards.ts'
+import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
+
+/** How the guards of one route fall short of another route's guards. */
+export interface Weakness {
+  /** True if the guards do not run. Otherwise they run, beside a plugin that can get a request past them. */
+  readonly isLost: boolean
+  readonly names: string
+}
+
+export class GuardComparison {
+  readonly #model: GatewayModel
+  readonly #now: Guards
+  readonly #afterwards: Guards
+
+  constructor(model: GatewayModel, now: Guards, afterwards: Guards) {
+    this.#model = model
+    this.#now = now
+    this.#afterwards = afterwards
+  }
+
+  /** For a request that the route `from` takes now, and the route `to` afterwards. */
+  weaknessOf(from: Row, to: Row): Weakness | undefined {
+    const [met, meets] = [this.#now.runningOn(from), this.#afterwards.runningOn(to)]
+    const stays = (plugin: Row, other: Row) =>
+      // A plugin that the undo itself changes has an opening of its own.
+      (other.id === plugin.id || this.#isEqual(plugin, other)) &&
+      protocolsMissed(to, other).every((protocol) => protocolsMissed(from, plugin).includes(protocol))
+    const gone = met.filter((plugin) => !meets.some((other) => stays(plugin, other)))
+    if (gone.some(isGuard)) return { isLost: true, names: namesOf(gone.filter(isGuard)) }
+
+    const guards = met.filter(isGuard)
+    if (guards.length === 0) return undefined
+    const differing = [...gone, ...meets.filter((other) => !met.some((plugin) => stays(plugin, other)))]
+    const passed = [...guards, ...this.#now.ofConsumersAnywhere].filter((guard) =>
+      differing.some((plugin) => overrides(plugin, guard) || this.canGetPast(plugin, guard)),
+    )
+    return passed.length > 0 ? { isLost: false, names: namesOf(passed) } : undefined
+  }
+
+  /** Whether `guard` can admit more requests because `plugin` runs beside it, or stops intercepting them. */
+  canGetPast(plugin: Row, guard: Row): boolean {
+    switch (roleOf(plugin)) {
+      case 'harmless':
+      case 'refuses':
+        return false
+      case 'intercepts':
+        return this.#isIntercepted(guard, plugin)
+      case 'identifies':
+      case 'finds-consumers':
+        return !this.#ignoresCaller(guard)
+      case 'unknown':
+        return true
+    }
+  }
+
+  #isEqual(plugin: Row, other: Row): boolean {
+    return (
+      hasSameSettings(plugin, other) &&
+      (precedenceOf(plugin) === precedenceOf(other) || !this.#afterwards.differsByGroup(plugin)) &&
+      this.#now.hidesConsumers(plugin) === this.#afterwards.hidesConsumers(other)
+    )
+  }
+
+  #isIntercepted(guard: Row, plugin: Row): boolean {
+    if (refusesAll(guard) && plugin.name === 'request-transformer') return false
+    const [own = 0, other = 0] = [guard, plugin].map(({ name }) => this.#model.priorityOf(name))
+    return own <= other
+  }
+
+  /** The guards of a consumer need another guard that identifies it, and that one does not ignore the caller. */
+  #ignoresCaller(guard: Row): boolean {
+    if (roleOf(guard) !== 'refuses' || guard.name === 'acl') return false
+    return Boolean(callersOf(guard)) || !this.#afterwards.differsByConsumer(guard)
+  }
+}
+
+export function hasSameSettings(one: Row, other: Row): boolean {
+  const isForSameCallers = callersOf(one) === callersOf(other)
+  return one.name === other.name && isForSameCallers && isDeepStrictEqual(one.config, other.config)
+}
+
+export function namesOf(plugins: readonly Row[]): string {
+  return joinWithAnd([...new Set(plugins.map(({ name }) => name as string))])
+}
+
+/** Returns the protocols of the route that the plugin is not configured for. See `concernsStreams` for connections. */
+function protocolsMissed(route: Row, plugin: Row): string[] {
+  const covered = (plugin.protocols ?? []) as string[]
+  const isGlobal = !plugin.route && !plugin.service
+  return ((route.protocols ?? []) as string[]).filter(
+    (protocol) => !covered.includes(protocol) && (isGlobal || !isStreamProtocol(protocol)),
+  )
+}

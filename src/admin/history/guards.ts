@@ -1,0 +1,121 @@
+// The plugins of a configuration that bear on who is let in, and the requests that they run for.
+
+import type { Json, Row } from '../../base/json.ts'
+import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
+
+type Id = Json | undefined
+
+export class Guards {
+  readonly all: readonly Row[]
+  /** The guards and the intercepting plugins of consumer groups. */
+  readonly ofGroups: readonly Row[]
+  /** The routes of a group have the same protocols and equal plugins, so one of them can stand for all. */
+  readonly routeGroups: readonly (readonly Row[])[]
+  /** Consumers can have a million guards on all routes. This list has one of each kind, which stands for the rest. */
+  readonly ofConsumersAnywhere: readonly Row[]
+  /**
+   * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of the route,
+   * else of the service. Null is the key of the global ones.
+   */
+  readonly #bySubject: ReadonlyMap<Id, readonly Row[]>
+  /** The guards that a consumer has on all routes, by its id. */
+  readonly #byConsumer: ReadonlyMap<Id, readonly Row[]>
+  readonly #routes: ReadonlyMap<Id, Row>
+  readonly #routesByService: ReadonlyMap<Id, readonly Row[]>
+  readonly #namesOfConsumers: ReadonlySet<Id>
+
+  constructor(rows: StoredRows) {
+    const plugins = rows.get('plugins')?.filter((plugin) => roleOf(plugin) !== 'harmless') ?? []
+    const routes = rows.get('routes') ?? []
+    const placed = plugins.filter((plugin) => !isOfConsumerAnywhere(plugin))
+    this.all = plugins.filter(isGuard)
+    this.ofGroups = plugins.filter(({ consumer_group }) => consumer_group)
+    const anywhere = this.all.filter(isOfConsumerAnywhere)
+    this.ofConsumersAnywhere = lastOfEach(anywhere, (guard) => `${guard.name} ${refusesAll(guard)}`)
+    this.#byConsumer = Map.groupBy(anywhere, ({ consumer }) => consumer)
+    this.#bySubject = Map.groupBy(placed, ({ route, service }) => route ?? service ?? null)
+    this.#routes = new Map(routes.map((route) => [route.id, route]))
+    this.#routesByService = Map.groupBy(routes, ({ service }) => service)
+    this.#namesOfConsumers = new Set(this.all.filter(callersOf).map(({ name }) => name))
+    this.routeGroups = [...Map.groupBy(routes, (route) => this.#groupKeyOf(route)).values()]
+  }
+
+  routesOf(service: Id): readonly Row[] {
+    return this.#routesByService.get(service) ?? []
+  }
+
+  /** Whether some consumer or group has its own configuration of this guard. */
+  differsByConsumer({ name }: Row): boolean {
+    return this.#namesOfConsumers.has(name)
+  }
+
+  /**
+   * Returns the guards and the intercepting plugins that run for the route: of each name the narrowest for all callers,
+   * and the narrowest for each consumer and group. Plugins that a consumer has on all routes are left out.
+   */
+  runningOn(route: Row): readonly Row[] {
+    const plugins = this.#on([null, route.service ?? undefined, route.id]).filter((one) => isOn(one, route))
+    const widestFirst = plugins.sort((one, other) => precedenceOf(one) - precedenceOf(other))
+    return lastOfEach(widestFirst, (plugin) => `${plugin.name} ${callersOf(plugin)}`)
+  }
+
+  /** Returns the other guards that can run for a request for which `plugin` runs. */
+  beside(plugin: Row): readonly Row[] {
+    const { route, service, consumer } = plugin
+    const placed = this.#on(this.#subjectsAround(route, service))
+    const near = placed.filter((other) => !consumer || !other.consumer || other.consumer === consumer)
+    const anywhere = consumer ? (this.#byConsumer.get(consumer) ?? []) : this.ofConsumersAnywhere
+    return [...near, ...anywhere].filter((other) => isGuard(other) && other.id !== plugin.id)
+  }
+
+  /** Whether a group has a configuration of this plugin. Its rank then decides who gets it. */
+  differsByGroup({ name }: Row): boolean {
+    return this.ofGroups.some((plugin) => plugin.name === name)
+  }
+
+  /** Whether the guard applies in place of those that consumers have on all routes. */
+  hidesConsumers(guard: Row): boolean {
+    return this.ofConsumersAnywhere.some((other) => overrides(guard, other))
+  }
+
+  #subjectsAround(route: Id, service: Id): readonly Id[] {
+    if (route) return [route, this.#routes.get(route)?.service ?? undefined, null]
+    if (service) return [service, null, ...this.routesOf(service).map(({ id }) => id)]
+    return [...this.#bySubject.keys()]
+  }
+
+  #groupKeyOf(route: Row): string {
+    const plugins = this.runningOn(route).map((plugin) => {
+      const { name, config, protocols } = plugin
+      return [name, config, protocols, callersOf(plugin), precedenceOf(plugin)]
+    })
+    return JSON.stringify([route.protocols, plugins])
+  }
+
+  #on(subjects: readonly Id[]): Row[] {
+    return subjects.flatMap((subject) => (subject === undefined ? [] : (this.#bySubject.get(subject) ?? [])))
+  }
+}
+
+export function isOn(plugin: Row, { id, service }: Row): boolean {
+  return (plugin.route ?? id) === id && (plugin.service ?? service) === service
+}
+
+/** Whether `plugin` can run in place of `other` for a request that both are configured for. */
+export function overrides(plugin: Row, other: Row): boolean {
+  const lead = precedenceOf(plugin) - precedenceOf(other)
+  // Between two groups their names decide, so either may win.
+  const isRival =
+    lead === 0 && Boolean(plugin.consumer_group) && plugin.consumer_group !== other.consumer_group
+  return plugin.name === other.name && (lead > 0 || isRival)
+}
+
+function isOfConsumerAnywhere({ route, service, consumer }: Row): boolean {
+  return Boolean(consumer) && !route && !service
+}
+
+export function lastOfEach<T>(items: readonly T[], keyOf: (item: T) => unknown): readonly T[] {
+  return [...new Map(items.map((item) => [keyOf(item), item])).values()]
+}

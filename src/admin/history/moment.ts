@@ -1,0 +1,35 @@
+// Turns the positions and times that people give into positions between two changes.
+import type { Position } from '../../base/stamp.ts'
+import type { Moment } from '../../reports/configuration-change.ts'
+import type { ChangeLog, LogEnds } from './change-log.ts'
+import { PastUnknown } from './errors.ts'
+
+/**
+ * A position within a change stands for its end. At a time within a change, that change was not committed yet.
+ * @returns  undefined for a moment outside of the log
+ */
+export async function findPosition(
+  log: ChangeLog,
+  moment: Moment,
+  ends: LogEnds,
+): Promise<Position | undefined> {
+  if (moment === ends.oldest) return moment
+  if (typeof moment === 'number') return (await log.changeAt(moment))?.position
+  const position = await log.positionAt(Date.parse(moment))
+  if (position === undefined || position === ends.oldest) return position
+  const change = await log.changeAt(position)
+  return change && (change.position === position ? position : change.first - 1)
+}
+
+/** @throws {PastUnknown} for a moment outside of the log */
+export async function requirePosition(log: ChangeLog, moment: Moment): Promise<Position> {
+  const ends = await log.ends()
+  const position = await findPosition(log, moment, ends)
+  if (position !== undefined) return position
+  const asked = typeof moment === 'number' ? `position ${moment}` : moment
+  throw new PastUnknown(`the log does not have ${asked}: ${describeEnds(ends)}`)
+}
+
+export function describeEnds({ oldest, oldestAtMs, head }: LogEnds): string {
+  return `its oldest change number is ${oldest}, of ${new Date(oldestAtMs).toISOString()}, and its newest is ${head}`
+}

@@ -1,0 +1,244 @@
+// Finds the parts of an undo that can let requests pass that are refused now. A change counts as one unless a rule for
+// its kind finds it harmless: a needless question costs less than an open route.
+import type { Row } from '../../base/json.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import type { Opening } from '../../reports/undo.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { Change } from '../declarative/planning/plan.ts'
+import { actOf, CallerOpenings } from './caller-openings.ts'
+import { FormerGuards, type GuardHistory } from './former-guards.ts'
+import { GuardComparison, type Weakness } from './guard-comparison.ts'
+import { Guards, overrides } from './guards.ts'
+import type { Inverse } from './inverse.ts'
+import { isGuard, roleOf } from './plugin-roles.ts'
+import { canShadow } from './route-overlap.ts'
+
+export interface OpeningOptions {
+  readonly model: GatewayModel
+  readonly stored: StoredRows
+  /** Only an undo with a change that `needsHistory` needs its events. */
+  readonly history: GuardHistory
+  readonly nowMs: number
+}
+
+/** The rule that judges each kind of entity. Every change of another kind is an opening. */
+export const entityRules: ReadonlyMap<string, Rule> = new Map([
+  ['services', 'service'],
+  ['routes', 'route'],
+  ['plugins', 'plugin'],
+  ['consumers', 'consumer'],
+  ['acls', 'group'],
+  ['consumer_groups', 'plan'],
+  ['consumer_group_consumers', 'plan'],
+  ['basicauth_credentials', 'credential'],
+  ['hmacauth_credentials', 'credential'],
+  ['jwt_secrets', 'credential'],
+  ['keyauth_credentials', 'credential'],
+  ['oauth2_credentials', 'credential'],
+  ['mtls_auth_credentials', 'mapping'],
+  ['ca_certificates', 'trusted'],
+  ['key_sets', 'trusted'],
+  ['keys', 'trusted'],
+  ['vaults', 'vault'],
+  // These prove to others who the gateway is.
+  ['certificates', 'harmless'],
+  ['snis', 'harmless'],
+  // These choose a server for a request that has passed all guards.
+  ['upstreams', 'harmless'],
+  ['targets', 'harmless'],
+])
+
+type Rule =
+  | ('service' | 'route' | 'plugin')
+  | ('consumer' | 'group' | 'plan' | 'credential' | 'mapping' | 'trusted' | 'vault')
+  | 'harmless'
+
+/** These fields have no effect on a request. */
+const descriptiveFields = ['tags', 'instance_name', 'created_at']
+
+/** These fields do not decide which requests reach which server, by the kind of their entity. */
+const forwardingFields: Readonly<Record<string, readonly string[]>> = {
+  routes: [
+    ...['name', 'https_redirect_status_code', 'strip_path', 'path_handling', 'preserve_host'],
+    ...['request_buffering', 'response_buffering'],
+  ],
+  services: [
+    ...['name', 'protocol', 'retries', 'connect_timeout', 'write_timeout', 'read_timeout'],
+    ...['client_certificate', 'ca_certificates', 'tls_verify', 'tls_verify_depth'],
+  ],
+}
+
+/** So many pairs of routes take about a second. Beyond that, any two routes count as overlapping. */
+const routePairsMax = 5_000_000
+
+export function findOpenings(inverse: Inverse, options: OpeningOptions): Opening[] {
+  const finder = new OpeningFinder(inverse, options)
+  return inverse.changes.flatMap((change) => finder.openingOf(change) ?? [])
+}
+
+/** Whether the change brings something back that may have had guards. */
+export function needsHistory(change: Change): boolean {
+  return restoresAccess(change) || (change.kind === 'consumers' && !change.before)
+}
+
+/** Whether the change brings back a way for requests to reach a server. */
+function restoresAccess({ kind, before, after, fields }: Change): boolean {
+  const harmless = forwardingFields[kind]
+  if (!harmless || !after) return false
+  return !before || fields.some((field) => !harmless.includes(field) && !descriptiveFields.includes(field))
+}
+
+class OpeningFinder {
+  readonly #labels: Inverse['labels']
+  readonly #now: Guards
+  readonly #afterwards: Guards
+  readonly #comparison: GuardComparison
+  readonly #former: FormerGuards
+  readonly #callers: CallerOpenings
+  /** The ids of the rows that the undo deletes or brings back. */
+  readonly #passingIds: ReadonlySet<unknown>
+  readonly #canShadow: typeof canShadow
+
+  constructor({ changes, final, labels }: Inverse, { model, stored, history, nowMs }: OpeningOptions) {
+    const [now, afterwards] = [new Guards(stored), new Guards(final)]
+    this.#labels = labels
+    this.#now = now
+    this.#afterwards = afterwards
+    this.#comparison = new GuardComparison(model, now, afterwards)
+    this.#former = new FormerGuards(history, stored, final, afterwards)
+    this.#callers = new CallerOpenings({ stored, final, now, afterwards, nowMs })
+    const passing = changes.filter(({ action }) => action !== 'update')
+    this.#passingIds = new Set(passing.map(({ before, after }) => (before ?? after)?.id))
+    const pairs = changes.filter(({ kind }) => kind === 'routes').length * (final.get('routes')?.length ?? 0)
+    this.#canShadow = pairs > routePairsMax ? () => true : canShadow
+  }
+
+  openingOf(change: Change): Opening | undefined {
+    const { action, kind: entity, label, before, after, fields } = change
+    if (action === 'update' && fields.every((field) => descriptiveFields.includes(field))) return undefined
+    const effect = this.#effectOf(change)
+    if (effect === undefined) return undefined
+    const kind = ['plugins', 'routes', 'services'].includes(entity) ? 'guard' : 'credential'
+    return { kind, entity, id: (before ?? after)?.id as string, label, message: `${label} ${effect}` }
+  }
+
+  #effectOf(change: Change): string | undefined {
+    const callers = this.#callers
+    switch (entityRules.get(change.kind)) {
+      case 'harmless':
+        return undefined
+      case 'service':
+        return this.#effectOfService(change)
+      case 'route':
+        return this.#effectOfRoute(change)
+      case 'plugin':
+        return this.#effectOfPlugin(change)
+      case 'consumer':
+        return this.#effectOfConsumer(change)
+      case 'group':
+        return callers.ofGroup(change, this.#passingIds.has(change.before?.consumer))
+      case 'plan':
+        return callers.ofPlan(change, this.#passingIds.has(change.before?.consumer))
+      case 'credential':
+        return callers.ofCredential(change)
+      case 'mapping':
+        return callers.ofMapping(change)
+      case 'trusted':
+        return callers.ofTrusted(change)
+      case 'vault':
+        return callers.ofVault(change)
+      case undefined:
+        return `${actOf(change)}, and its plugin may let callers in by that`
+    }
+  }
+
+  /** The routes of a service that is deleted or comes back have changes of their own. */
+  #effectOfService(change: Change): string | undefined {
+    const { before, after, fields } = change
+    if (!after || !restoresAccess(change)) return undefined
+    if (!before) return comesBackWithout(this.#former.ofRestoredService(after))
+    for (const route of this.#afterwards.routesOf(after.id)) {
+      const moved = fields.includes('enabled') && this.#effectOfSwitch(after, route)
+      if (moved) return moved
+      const lost = after.enabled && this.#former.ofRoute(route)
+      if (lost) return `is reached by ${this.#labels.of('routes', route)} without its former ${lost}`
+    }
+    return undefined
+  }
+
+  /** The routes of a disabled service take no requests. */
+  #effectOfSwitch(service: Row, route: Row): string | undefined {
+    return service.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
+  }
+
+  #effectOfRoute(change: Change): string | undefined {
+    const { before, after, fields } = change
+    if (!after) return before && this.#requestsLostBy(before)
+    if (!restoresAccess(change)) return undefined
+    const lost = before ? this.#former.ofRoute(after) : this.#former.ofRestoredRoute(after)
+    const moved = (before && this.#requestsLostBy(before)) ?? this.#requestsTakenBy(after)
+    // The addresses of the clients of a TCP route do the work of ip-restriction.
+    const isUnfenced = fields.includes('sources') && (before?.sources as Row[] | null)?.length
+    return comesBackWithout(lost) ?? moved ?? (isUnfenced ? 'gets its former sources' : undefined)
+  }
+
+  #requestsLostBy(route: Row): string | undefined {
+    if (this.#now.runningOn(route).length === 0) return undefined
+    for (const group of this.#afterwards.routeGroups) {
+      const heir = group.find((other) => this.#canShadow(route, other))
+      const weakness = heir && this.#comparison.weaknessOf(route, heir)
+      if (!weakness) continue
+      if (heir.id === route.id) return describeWeakness(weakness, 'runs without')
+      return `can leave requests to ${this.#labels.of('routes', heir)}, which ${describeWeakness(weakness)}`
+    }
+    return undefined
+  }
+
+  #requestsTakenBy(route: Row): string | undefined {
+    for (const group of this.#now.routeGroups) {
+      const owner = group.find((other) => this.#canShadow(route, other))
+      const weakness = owner && this.#comparison.weaknessOf(owner, route)
+      if (weakness)
+        return `can take requests of ${this.#labels.of('routes', owner)}, and ${describeWeakness(weakness)}`
+    }
+    return undefined
+  }
+
+  #effectOfPlugin({ before, after, fields }: Change): string | undefined {
+    if (before && isGuard(before)) {
+      if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
+      return this.#passesWithSubject(before) ? undefined : 'is deleted'
+    }
+    return (after && this.#effectOnOthers(after)) ?? (before && this.#effectOnOthers(before))
+  }
+
+  #effectOnOthers(plugin: Row): string | undefined {
+    if (roleOf(plugin) === 'harmless' || this.#passesWithSubject(plugin)) return undefined
+    const others = this.#now.beside(plugin)
+    const wider = isGuard(plugin) && others.find((guard) => overrides(plugin, guard))
+    if (wider) return `applies in place of ${this.#labels.of('plugins', wider)}`
+    const passed = others.find((guard) => this.#comparison.canGetPast(plugin, guard))
+    return passed && `can get requests past ${this.#labels.of('plugins', passed)}`
+  }
+
+  /** True if the plugin comes or goes with its route, service, consumer or group. The owner's change then tells the effect. */
+  #passesWithSubject({ route, service, consumer, consumer_group }: Row): boolean {
+    return [route, service, consumer, consumer_group].some((id) => id && this.#passingIds.has(id))
+  }
+
+  #effectOfConsumer(change: Change): string | undefined {
+    const { before, after } = change
+    const isDenied = (group: Row[string] | undefined) => this.#callers.isDenied(group)
+    const lost = after && !before ? this.#former.ofRestoredConsumer(after, isDenied) : undefined
+    return comesBackWithout(lost) ?? this.#callers.ofConsumer(change)
+  }
+}
+
+function comesBackWithout(lost: string | undefined): string | undefined {
+  return lost && `comes back without its former ${lost}`
+}
+
+function describeWeakness({ isLost, names }: Weakness, lacks = 'lacks'): string {
+  return `${isLost ? lacks : 'has a plugin that can get requests past'} its ${names}`
+}

@@ -1,0 +1,54 @@
+// Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match everything.
+
+import type { Row } from '../../base/json.ts'
+import { comparedName } from '../../base/net/host-name.ts'
+
+/** A route that has one of these can win over a route with a longer path. */
+const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations']
+
+/** Whether `winner` can take requests that would go to `loser` without it. */
+export function canShadow(winner: Row, loser: Row): boolean {
+  // Routes with an expression win over all others. Two states of one route do not compete.
+  if (loser.expression && !winner.expression && winner.id !== loser.id) return false
+  if (!somePair(winner, loser, 'protocols', (one, other) => isWeb(one) === isWeb(other))) return false
+  if (!somePair(winner, loser, 'hosts', isSameHost)) return false
+  if (!somePair(winner, loser, 'methods', (one, other) => one === other)) return false
+  if (somePair(winner, loser, 'paths', liesWithin)) return true
+  return isNarrower(winner, loser) && somePair(loser, winner, 'paths', liesWithin)
+}
+
+/** Whether `one` has a criterion of priority.ts in its favour that counts more than the length of a path. */
+function isNarrower(one: Row, other: Row): boolean {
+  const headersOf = ({ headers }: Row) => Object.keys(headers ?? {}).length
+  const hasWildcard = ({ hosts }: Row) => ((hosts ?? []) as string[]).some((host) => host.includes('*'))
+  return (
+    conditions.some((field) => isSet(one, field) && !isSet(other, field)) ||
+    headersOf(one) > headersOf(other) ||
+    (isSet(one, 'hosts') && !hasWildcard(one) && hasWildcard(other))
+  )
+}
+
+/** A route without the field takes all values. */
+function somePair(one: Row, other: Row, field: string, fits: (a: string, b: string) => boolean): boolean {
+  if (!isSet(one, field) || !isSet(other, field)) return true
+  return (one[field] as string[]).some((a) => (other[field] as string[]).some((b) => fits(a, b)))
+}
+
+function isSet(route: Row, field: string): boolean {
+  const value = route[field]
+  return Object.keys(value ?? {}).length > 0
+}
+
+/** Routes for TCP, TLS and UDP have listeners of their own. */
+function isWeb(protocol: string): boolean {
+  return /^(http|grpc|ws)/.test(protocol)
+}
+
+function isSameHost(one: string, other: string): boolean {
+  const nameOf = (host: string) => comparedName(host.replace(/:\d+$/, ''))
+  return one.includes('*') || other.includes('*') || nameOf(one) === nameOf(other)
+}
+
+function liesWithin(path: string, prefix: string): boolean {
+  return path.startsWith(prefix) || path.startsWith('~') || prefix.startsWith('~')
+}

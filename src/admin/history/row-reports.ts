@@ -1,0 +1,103 @@
+// Reports the changes of rows as a plan does, field by field, but without any secret.
+import { nextTurn } from '../../base/event-loop.ts'
+import type { Row } from '../../base/json.ts'
+import type { Entity } from '../../model/schema.ts'
+import { maskRow } from '../../model/secrets/masked-row.ts'
+import { tableOf } from '../../model/stored.ts'
+import type { ReportedChange } from '../../reports/configuration-change.ts'
+import { foreignFields } from '../declarative/entry.ts'
+import { reportMaskedChange } from '../declarative/planning/change-report.ts'
+import { differingFields } from '../declarative/planning/comparison.ts'
+import { RowLabels } from '../declarative/planning/row-labels.ts'
+import { findDeletions } from './change-search.ts'
+import type { HistorySources } from './subject.ts'
+
+/** One of the images is null if the row was created or deleted. */
+export interface RowStep {
+  readonly entity: Entity
+  readonly old: Row | null
+  readonly new: Row | null
+}
+
+/** Rows per query, and per turn of the event loop. They take about 20 ms. */
+const rowsAtOnce = 200
+
+/** Returns a report for each step. Rows that the steps refer to go by their last name. */
+export async function reportSteps(
+  sources: HistorySources,
+  steps: readonly RowStep[],
+): Promise<ReportedChange[]> {
+  const reports: ReportedChange[] = []
+  for (let start = 0; start < steps.length; start += rowsAtOnce) {
+    const some = steps.slice(start, start + rowsAtOnce)
+    const referred = await readReferred(sources, some)
+    const labels = new RowLabels(sources.model.entities, (kind) => referred.get(kind) ?? [])
+    reports.push(...some.map((step) => reportStep(step, labels, sources.isReader === true)))
+    await nextTurn()
+  }
+  return reports
+}
+
+function reportStep(
+  { entity, old, new: next }: RowStep,
+  labels: RowLabels,
+  isReader: boolean,
+): ReportedChange {
+  const change = {
+    action: old && next ? 'update' : next ? 'create' : 'delete',
+    kind: entity.name,
+    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, isReader)),
+    ...(old && { before: old }),
+    ...(next && { after: next }),
+    fields: old && next ? differingFields(entity, old, next) : [],
+  } as const
+  return reportMaskedChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, isReader)
+}
+
+/** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */
+async function readReferred(sources: HistorySources, steps: readonly RowStep[]): Promise<Map<string, Row[]>> {
+  const referred = new Map<string, Row[]>()
+  const asked = new Set<string>()
+  let rows = steps.flatMap(({ entity, old, new: next }) => [old, next].map((row) => ({ entity, row })))
+  while (rows.length > 0) {
+    const references = rows.flatMap(({ entity, row }) => referencesIn(entity, row))
+    rows = []
+    for (const [kind, all] of Map.groupBy(references, ({ kind }) => kind)) {
+      const ids = [...new Set(all.map(({ id }) => id))].filter((id) => !asked.has(`${kind} ${id}`))
+      for (const id of ids) asked.add(`${kind} ${id}`)
+      const entity = sources.model.entities.get(kind) as Entity
+      const found = await readLastImages(sources, entity, ids)
+      referred.set(kind, [
+        ...(referred.get(kind) ?? []),
+        ...found.map((row) => maskRow(entity, row, sources.isReader === true)),
+      ])
+      rows.push(...found.map((row) => ({ entity, row })))
+    }
+  }
+  return referred
+}
+
+function referencesIn(entity: Entity, row: Row | null): { kind: string; id: string }[] {
+  return foreignFields(entity).flatMap(([field, kind]) =>
+    row?.[field] ? [{ kind, id: String(row[field]) }] : [],
+  )
+}
+
+async function readLastImages(
+  { store, changeLog }: HistorySources,
+  entity: Entity,
+  ids: readonly string[],
+): Promise<readonly Row[]> {
+  if (ids.length === 0) return []
+  const table = tableOf(entity)
+  const byId = { prefix: table.name, by: ['id'] }
+  const { value: present } = await store.find(
+    table,
+    byId,
+    ids.map((id) => [id]),
+    'primary',
+  )
+  const missing = ids.filter((id) => !present.some((row) => row.id === id))
+  const deletions = missing.length > 0 ? await findDeletions(changeLog, table.name, missing) : []
+  return [...deletions.map(({ old }) => old as Row), ...present]
+}

@@ -1,0 +1,127 @@
+// Reads the log backwards, a transaction at a time, for people who look for a change.
+import { type RawBuilder, sql } from 'kysely'
+import type { Position } from '../../base/stamp.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import type { LogEvent } from '../../event-log/event.ts'
+import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
+import type { EventCount } from '../../reports/cluster-activity.ts'
+
+export interface TransactionRequest {
+  /** Only transactions that begin below it; undefined for the newest. */
+  readonly before: Position | undefined
+  readonly size: number
+  /** One event of the transaction must have all of them, in any letter case. */
+  readonly words: readonly string[]
+  /** A part of the actor. */
+  readonly actor: string | undefined
+  /** Adds `counts` to each transaction. Postgres must parse its events for that. */
+  readonly withCounts?: boolean
+}
+
+export interface Transaction {
+  /** Position of its last event. */
+  readonly position: Position
+  /** The first of its events that matches. */
+  readonly event: LoggedChange
+  readonly counts?: readonly EventCount[]
+}
+
+export interface TransactionPage {
+  /** Newest first. Fewer than `size` does not mean that these are the last. */
+  readonly transactions: readonly Transaction[]
+  /** For the next request; null at the end of the log. */
+  readonly before: Position | null
+}
+
+/** Columns that name a row or its owner. Only a custom plugin can have a secret in one of them. */
+export const searchedColumns = [
+  'id',
+  'name',
+  'username',
+  'custom_id',
+  'instance_name',
+  'target',
+  'group',
+  'hosts',
+  'paths',
+  'tags',
+  'route',
+  'service',
+  'consumer',
+  'consumer_group',
+  'upstream',
+]
+
+/** Without transactions, one row has a null position. */
+interface Row extends Omit<LogEvent, 'position'> {
+  readonly firstKept: Position
+  readonly start: Position
+  readonly position: Position | null
+  readonly last: Position
+}
+
+/** @throws {DatastoreAway} {DatastoreError} */
+export async function readTransactions(
+  database: Database,
+  request: TransactionRequest,
+  searchedMax = pageLimits.searchedMax,
+): Promise<TransactionPage> {
+  const { before = Number.MAX_SAFE_INTEGER, size } = request
+  // Rows stream from the index, so the limit ends the search. The last event may lie above `before`.
+  const query = sql<Row>`
+    with ends as (
+      select head, least(head + 1, ${before}) as stop, least(head + 1, ${before}) - ${searchedMax} as start,
+        (select min(position) from events) as "firstKept"
+      from (select max(position) as head from events) newest
+    )
+    select "firstKept", start, found.* from ends left join lateral (
+      select position, first, encode(digest, 'hex') as digest, body, coalesce((
+        select later.position - 1 from events later
+        where later.position > matching.position and later.first <> matching.first order by later.position limit 1
+      ), head) as last
+      from (
+        select *, lead(first) over (order by position desc) as previous from events
+        where position < stop and position >= start and ${matches(request)} order by position desc
+      ) matching
+      where previous is distinct from first order by position desc limit ${size}
+    ) found on true
+    order by found.position desc`
+  const { rows } = await query.execute(database.primary)
+  const found = rows.filter((row): row is Row & LogEvent => row.position !== null)
+  const { firstKept = 0, start = 0 } = rows[0] ?? {}
+  const oldest = found.at(-1)?.first ?? start
+  const next = found.length === size ? oldest : Math.min(oldest, start)
+  const transactions: Transaction[] = []
+  for (const row of found) {
+    const lastCounted = Math.min(row.last, row.first + searchedMax - 1)
+    const counts = request.withCounts && (await countEvents(database, row.first, lastCounted))
+    transactions.push({ position: row.last, event: toLoggedChange(row), ...(counts && { counts }) })
+  }
+  return { transactions, before: next > firstKept ? next : null }
+}
+
+async function countEvents(database: Database, first: Position, last: Position): Promise<EventCount[]> {
+  const query = sql<EventCount>`
+    select event.entity, event.operation, count(*) as count
+    from events, json_to_record(body::json) as event(entity text, operation text)
+    where position between ${first} and ${last} group by 1, 2 order by 3 desc, 1, 2`
+  return (await query.execute(database.primary)).rows
+}
+
+function matches({ words, actor }: TransactionRequest): RawBuilder<unknown> {
+  const columns = searchedColumns.map((column) => sql`image ->> ${sql.lit(column)}`)
+  const names = sql`(
+    select string_agg(concat_ws(' ', event ->> 'entity', event ->> 'actor', ${sql.join(columns)}), ' ')
+    from (select body::jsonb as event) parsed, lateral (values (event -> 'old'), (event -> 'new')) images(image))`
+  const conditions = [
+    ...words.map((word) => contains(names, word)),
+    ...(actor === undefined ? [] : [contains(sql`body::jsonb ->> 'actor'`, actor)]),
+  ]
+  return sql.join([sql`true`, ...conditions], sql` and `)
+}
+
+/** Only bodies that contain the word are parsed. */
+function contains(text: RawBuilder<unknown>, word: string): RawBuilder<unknown> {
+  const escaped = JSON.stringify(word).slice(1, -1)
+  return sql`case when strpos(lower(body), lower(${escaped})) > 0 then strpos(lower(${text}), lower(${word})) > 0 end`
+}

@@ -1,0 +1,184 @@
+// Plans an undo: reads the changes from the log, checks that their events still fit the tables, and says why not.
+import type { Clock } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { LoggedChange } from '../../event-log/event-pages.ts'
+import { Fault } from '../../model/fault.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+import { configuredKinds, tableOf } from '../../model/stored.ts'
+import type { ReportedError } from '../../reports/configuration-change.ts'
+import { describeReach } from '../../reports/reach.ts'
+import { nameOfRange, type UndoRange } from '../../reports/undo.ts'
+import { fileActor } from '../declarative/applied-file.ts'
+import { errorOf } from '../declarative/configuration.ts'
+import type { Snapshot, UndoPlan, UndoPlanning } from '../declarative/planning/undo-plan.ts'
+import type { ChangeLog, WholeChange } from './change-log.ts'
+import { noGuardHistory, readGuardHistory } from './former-guards.ts'
+import { type Inverse, invert } from './inverse.ts'
+import { withoutIssuing } from './issued-changes.ts'
+import { describeObstacles } from './obstacles.ts'
+import { findOpenings, needsHistory } from './openings.ts'
+
+export interface UndoPlannerOptions {
+  readonly changeLog: ChangeLog
+  readonly model: GatewayModel
+  readonly clock: Clock
+}
+
+/** All events of a range are in memory at once. The limit is five times that of a file. */
+export const eventsMax = 100_000
+
+const lossHint = 'A restore of Postgres, or a failover, drops the newest changes together with their events.'
+
+export class UndoPlanner implements UndoPlanning {
+  readonly #options: UndoPlannerOptions
+  /** The entities of the configuration, by the names of their tables. */
+  readonly #entities: ReadonlyMap<string, Entity>
+
+  constructor(options: UndoPlannerOptions) {
+    const { entities } = options.model
+    const configured = configuredKinds(entities).map((kind) => entities.get(kind) as Entity)
+    this.#options = options
+    this.#entities = new Map(configured.map((entity) => [tableOf(entity).name, entity]))
+  }
+
+  async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
+    const all = await this.#read(range, head)
+    if (!Array.isArray(all)) return [all]
+    const { logged = [], skipped = [] } = groupByChoice(all, range)
+    const changes = withoutIssuing(logged, this.#entities)
+    const events = changes.flatMap((change) => change.events)
+    const unfit = this.#findUnfit(logged, range)
+    if (unfit) return [unfit]
+
+    const { changeLog, model, clock } = this.#options
+    const nowMs = clock.now()
+    const inverse = invert({ entities: model.entities, stored, nowMs, events })
+    const undone = { until: events.at(-1)?.position ?? head, skipped }
+    const errors = [
+      ...(await describeObstacles(changeLog, inverse.obstacles, undone)),
+      ...this.#findMissingPlugins(inverse),
+    ]
+    if (errors.length > 0) return errors
+    const history = inverse.changes.some(needsHistory)
+      ? await readGuardHistory(changeLog, events, head)
+      : noGuardHistory
+    return {
+      changes: inverse.changes,
+      kept: inverse.kept,
+      nameOf: (kind, id) => inverse.labels.nameOf(kind, id) ?? id,
+      warnings: [...this.#warnOfOthers(events), ...warnOfFile(changes)],
+      undoes: changes
+        .filter((change) => this.#isConfiguration(change))
+        .map(({ position, actor, atMs }) => ({ position, actor, at: new Date(atMs).toISOString() })),
+      openings: findOpenings(inverse, { model, stored, history, nowMs }),
+    }
+  }
+
+  /** @param head  the position of the stored rows */
+  async #read(range: UndoRange, head: Position): Promise<WholeChange[] | ReportedError> {
+    const { changeLog } = this.#options
+    const { position, until = position, digest } = range
+    if (position > head && digest) return lost(position)
+    if (until > head) return impossible(`there is no change ${until}: the log ends at ${head}`, lossHint)
+    const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])
+    if (!first || !last) return this.#pruned(position)
+    const count = last.position - first.first + 1
+    if (count > eventsMax)
+      return impossible(`an undo reads up to ${eventsMax} events, and ${nameOfRange(range)} has ${count}`)
+    const changes = await changeLog.read(first.first - 1, last.position)
+    const isComplete = changes.reduce((sum, { events }) => sum + events.length, 0) === count
+    if (!isComplete) return this.#pruned(position)
+    // The digest is that of the events which are inverted, since a failover can come between two queries.
+    const named = changes[0]?.events.find((event) => event.position === position)
+    return digest && named?.digest !== digest ? lost(position) : changes
+  }
+
+  async #pruned(position: Position): Promise<ReportedError> {
+    const { changeLog } = this.#options
+    const [{ oldest }, reach] = await Promise.all([changeLog.ends(), changeLog.reach()])
+    const message = `the log no longer has change ${position}: its oldest change begins at ${oldest + 1}`
+    const counted = reach.limit === 'log.keep_events' ? ' Tokens and sessions count as events, too.' : ''
+    return impossible(message, `The log reaches ${describeReach(reach)}.${counted}`)
+  }
+
+  /** A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade can be undone. */
+  #findUnfit(changes: readonly WholeChange[], range: UndoRange): ReportedError | undefined {
+    for (const { position, events } of changes) {
+      if (events.some(({ operation }) => operation === 'reset')) {
+        const message = `change ${position} is a migration or a restore, and the log does not have all that it did`
+        return impossible(message, 'Undo the changes after it and the changes before it separately.')
+      }
+      const outdated = events.find((event) => !this.#fitsTable(event))
+      if (!outdated) continue
+      const message = `a migration has altered the table ${outdated.entity} since change ${position}, whose entities no longer fit it`
+      return impossible(message, 'troop history shows the former values.')
+    }
+    if (changes.some((change) => this.#isConfiguration(change))) return undefined
+    const tables = joinWithAnd(tablesOf(changes.flatMap(({ events }) => events)))
+    const hint = 'Undo covers the entities that troop config export writes.'
+    return impossible(
+      `${nameOfRange(range)} wrote no configuration of services and routes, only ${tables}`,
+      hint,
+    )
+  }
+
+  /** A column that was added since is no obstacle if it can stay unset. */
+  #fitsTable({ entity: name, schema, old, new: next }: LoggedChange): boolean {
+    const entity = this.#entities.get(name)
+    if (!entity) return true
+    const { version = 1, fields } = tableOf(entity)
+    const image = (old ?? next) as Row
+    const fits = (column: string) => column in image || !entity.fields[column]?.required
+    return schema === version && Object.keys(fields).every(fits)
+  }
+
+  #isConfiguration({ events }: WholeChange): boolean {
+    return events.some(({ entity }) => this.#entities.has(entity))
+  }
+
+  /** Nodes come and go by themselves, so their rows need no warning. */
+  #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
+    const others = tablesOf(events).filter((name) => !this.#entities.has(name) && name !== 'nodes')
+    if (others.length === 0) return []
+    const message = `the entities of ${joinWithAnd(others)} stay as they are: they are no configuration of services and routes`
+    return [errorOf({ code: 'undo-partial', message })]
+  }
+
+  /** The requests of a plugin that is not installed would get 503. */
+  #findMissingPlugins({ changes }: Inverse): ReportedError[] {
+    const variants = this.#options.model.entities.get('plugins')?.variants
+    const isMissing = (row: Row) =>
+      row.enabled !== false && variants?.shapeOf(row.name ?? null) instanceof Fault
+    return changes
+      .filter(({ kind, after }) => kind === 'plugins' && after && isMissing(after))
+      .map(({ label }) => impossible(`${label} cannot come back: this node does not have that plugin`))
+  }
+}
+
+function warnOfFile(changes: readonly WholeChange[]): ReportedError[] {
+  const applied = changes.findLast(({ actor }) => actor === fileActor)
+  if (!applied) return []
+  const message = `change ${applied.position} came from a node's file, which is applied again when it is saved or the node starts`
+  return [errorOf({ code: 'undo-of-file', message, hint: 'Take the change back in that file, too.' })]
+}
+
+function groupByChoice(changes: readonly WholeChange[], { only }: UndoRange) {
+  const chosen = only && new Set(only)
+  return Object.groupBy(changes, ({ position }) => (!chosen || chosen.has(position) ? 'logged' : 'skipped'))
+}
+
+function tablesOf(events: readonly LoggedChange[]): string[] {
+  return [...new Set(events.map(({ entity }) => entity))]
+}
+
+function lost(position: Position): ReportedError {
+  const message = `the log no longer has the change that had the number ${position}`
+  return errorOf({ code: 'change-lost', message, hint: lossHint })
+}
+
+export function impossible(message: string, hint: string | null = null): ReportedError {
+  return errorOf({ code: 'undo-impossible', message, hint })
+}

@@ -1,0 +1,366 @@
+// A row while it is edited. It keeps what was typed apart from what is stored, so a write sends only the changed fields, and
+// the changes can be put on top of someone else's.
+import { batch, computed, signal } from '@preact/signals'
+import type { Json, Row } from '../../../base/json.ts'
+import type { FormHint } from '../../../reports/form-hints.ts'
+import type { Kind } from '../kinds.ts'
+import { asFailure, type Reply, request } from '../state/admin-client.ts'
+import { after } from '../state/clock.ts'
+import { type Difference, differenceOf, isSame, labelOf, mask } from '../words/differences.ts'
+import { type FieldErrors, fieldErrorsOf } from './field-errors.ts'
+import {
+  type Box,
+  boxesOf,
+  formatValue,
+  type Notation,
+  notationOf,
+  parseBoxes,
+  parseText,
+  TextInvalid,
+} from './field-text.ts'
+import { type FormField, rowOf, ttlField, valueAt } from './form-field.ts'
+import { describeReferences, formatReference, parseReference } from './reference-text.ts'
+import { readFields, readHint } from './schema.ts'
+
+/** The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored value changes. */
+export type Entry =
+  | { readonly text: string; readonly notation?: Notation }
+  | { readonly boxes: readonly Box[] }
+  | { readonly value: Json }
+
+interface Version {
+  readonly row: Row
+  readonly tag: string
+}
+
+/** Pause in typing after which the Admin API checks the row. */
+const checkDelayMs = 300
+
+/** The check of a row looks up no others, so any id can stand for a reference. */
+const someReference = { id: '00000000-0000-4000-8000-000000000000' }
+
+export class Draft {
+  readonly kind: Kind
+  readonly fields: readonly FormField[]
+  /** Name of the plugin, for a plugin configuration. */
+  readonly plugin: string | undefined
+  readonly hint: FormHint | undefined
+  /** Undefined for a new row. */
+  readonly stored = signal<Version | undefined>(undefined)
+  /** By path. */
+  readonly entries = signal<Readonly<Record<string, Entry>>>({})
+  /** The newer version, after a write was refused because of it. */
+  readonly conflict = signal<Version | undefined>(undefined)
+  /** The path to which a new row is posted. */
+  readonly #list: string
+  readonly #refused = signal<FieldErrors>({})
+  /** Until then, a new row shows no errors about fields that are still to be filled in. */
+  readonly #wasSubmitted = signal(false)
+  /** The body of the last successful write. */
+  #sent: Row = {}
+  #cancelCheck: (() => void) | undefined
+
+  /** @param item  id or name of a stored row; undefined for a new one */
+  static async open(kind: Kind, list: string, item: string | undefined, newPlugin?: string): Promise<Draft> {
+    const stored = item === undefined ? undefined : await readVersion(kind, `${list}/${item}`)
+    const plugin = kind.entity === 'plugins' ? String(stored?.row.name ?? newPlugin) : undefined
+    const [fields, hint] = await Promise.all([readFields(kind, plugin, stored?.row), readHint(kind, plugin)])
+    const draft = new Draft(kind, list, { fields, plugin, hint })
+    draft.stored.value = stored
+    return draft
+  }
+
+  private constructor(
+    kind: Kind,
+    list: string,
+    { fields, plugin, hint }: Pick<Draft, 'fields' | 'plugin' | 'hint'>,
+  ) {
+    this.kind = kind
+    this.#list = list
+    this.fields = fields
+    this.plugin = plugin
+    this.hint = hint
+  }
+
+  /** The values that differ from the stored ones, or from the defaults; and the texts that can't be read. */
+  readonly #parsed = computed(() => {
+    const changed = new Map<string, Json>()
+    const errors: Record<string, string> = {}
+    for (const field of this.fields) {
+      const entry = this.entries.value[field.path]
+      const before = this.#baseOf(field)
+      // The same number of seconds is a later end.
+      const isRenewed = field === ttlField && before !== null
+      if (!entry || (!isRenewed && 'text' in entry && entry.text === this.#format(field, before))) continue
+      try {
+        const value = this.#parse(field, entry)
+        if (value === null && before !== null && field.auto) throw new TextInvalid('This cannot be empty')
+        if (isRenewed || !isSame(value, before)) changed.set(field.path, value)
+      } catch (error) {
+        if (!(error instanceof TextInvalid)) throw error
+        errors[field.path] = `${error.message}.`
+      }
+    }
+    return { changed, errors }
+  })
+
+  readonly errors = computed((): FieldErrors => {
+    const showsAll = this.stored.value !== undefined || this.#wasSubmitted.value
+    const refused = Object.entries(this.#refused.value).filter(
+      ([path]) => showsAll || path in this.entries.value,
+    )
+    return { ...Object.fromEntries(refused), ...this.#parsed.value.errors }
+  })
+
+  /** By path. */
+  readonly differences = computed(() => {
+    const { changed } = this.#parsed.value
+    const fields = this.fields.filter(({ path }) => changed.has(path))
+    return new Map(
+      fields.map((field) => [field.path, maskedDifference(field, this.#baseOf(field), this.valueOf(field))]),
+    )
+  })
+
+  get isChanged(): boolean {
+    const { changed, errors } = this.#parsed.value
+    return changed.size > 0 || Object.keys(errors).length > 0
+  }
+
+  /** As the form shows it, which may not be stored yet. */
+  get isDisabled(): boolean {
+    return this.fields.some((field) => field.path === 'enabled' && this.valueOf(field) === false)
+  }
+
+  /** Of a route or a plugin, as the form shows them. */
+  get protocols(): readonly Json[] {
+    return this.fields
+      .filter(({ path }) => path === 'protocols')
+      .flatMap((field) => this.valueOf(field) ?? [])
+  }
+
+  get path(): string {
+    return `${this.#list}/${this.stored.value?.row.id}`
+  }
+
+  /** Returns what differs between two versions of the row. */
+  compare(before: Row | null, next: Row): Difference[] {
+    return this.fields.flatMap((field) => {
+      const [old, value] = [
+        before ? valueAt(before, field.path) : (field.default ?? null),
+        valueAt(next, field.path),
+      ]
+      const wasSent = field.path in this.#sent
+      const hasRunDown = field === ttlField && !wasSent && value !== null && Number(value) < Number(old)
+      if (isSame(old, value) || hasRunDown) return []
+      // The author of a new credential needs the secret that the gateway has generated.
+      const isShown = !before && !wasSent && this.kind.secrets?.includes(field.path)
+      return maskedDifference(isShown ? { ...field, encrypted: false } : field, before && old, value)
+    })
+  }
+
+  labelOf(path: string): string {
+    return this.fields.find((field) => field.path === path)?.label ?? labelOf(path)
+  }
+
+  valueOf(field: FormField): Json {
+    const { changed } = this.#parsed.value
+    return changed.has(field.path) ? (changed.get(field.path) ?? null) : this.#baseOf(field)
+  }
+
+  textOf(field: FormField): string {
+    const entry = this.entries.value[field.path]
+    return entry && 'text' in entry ? entry.text : this.#format(field, this.valueOf(field))
+  }
+
+  boxesOf(field: FormField): readonly Box[] {
+    const entry = this.entries.value[field.path]
+    return entry && 'boxes' in entry ? entry.boxes : boxesOf(this.valueOf(field))
+  }
+
+  notationOf(field: FormField): Notation {
+    const entry = this.entries.value[field.path]
+    if (entry && 'boxes' in entry) return 'boxes'
+    return (entry && 'text' in entry && entry.notation) || notationOf(field, this.#baseOf(field))
+  }
+
+  set(path: string, entry: Entry): void {
+    const field = this.fields.find((one) => one.path === path)
+    const kept = field && 'text' in entry ? { notation: this.notationOf(field), ...entry } : entry
+    this.entries.value = { ...this.entries.value, [path]: kept }
+    this.#cancelCheck?.()
+    this.#cancelCheck = after(checkDelayMs, () => void this.check().catch(() => undefined))
+  }
+
+  /** Drops what was typed, and takes the newer version if there is one. */
+  discard(): void {
+    batch(() => {
+      this.acceptConflict()
+      this.entries.value = {}
+      this.#refused.value = {}
+      this.#wasSubmitted.value = false
+    })
+  }
+
+  acceptConflict(): void {
+    // What was typed and undone would count as a change of the newer version.
+    const { changed, errors } = this.#parsed.value
+    const entries = Object.entries(this.entries.value).filter(([path]) => changed.has(path) || path in errors)
+    this.entries.value = Object.fromEntries(entries)
+    this.stored.value = this.conflict.value ?? this.stored.value
+    this.conflict.value = undefined
+  }
+
+  /** Follows changes by others as long as nothing was typed. */
+  async refresh(): Promise<void> {
+    const before = this.stored.peek()
+    if (!before || this.isChanged) return
+    const version = await readVersion(this.kind, this.path)
+    if (this.isChanged || this.stored.peek() !== before || version.tag === before.tag) return
+    this.discard()
+    this.stored.value = version
+  }
+
+  /** Resolves to true, and sets `conflict`, if someone else has changed the row. @throws {RequestFailed} */
+  async isOutdated(): Promise<boolean> {
+    const before = this.stored.peek()
+    const version = before && (await readVersion(this.kind, this.path))
+    if (version?.tag !== before?.tag) this.conflict.value = version
+    return version?.tag !== before?.tag
+  }
+
+  /** Sets `conflict` to the stored row with this id. @throws {RequestFailed} */
+  async readConflict(id: string): Promise<void> {
+    this.conflict.value = await readVersion(this.kind, `${this.#list}/${id}`)
+  }
+
+  /** Lets the Admin API check the row. Resolves to false if it has errors. @throws {RequestFailed} */
+  async check(isSubmitted = false): Promise<boolean> {
+    this.#cancelCheck?.()
+    const entries = this.entries.peek()
+    const values = this.fields
+      .filter((field) => field !== ttlField)
+      .filter((field) => this.#parsed.value.changed.has(field.path) || this.#isStored(field))
+      .map((field) =>
+        this.#written(
+          field,
+          field.type === 'foreign' ? this.valueOf(field) && someReference : this.valueOf(field),
+        ),
+      )
+    const fixed = {
+      ...this.#fixedName,
+      ...(this.kind.owner && { [this.kind.owner]: someReference }),
+    }
+    const body = { ...rowOf(values), ...fixed }
+    const errors = await request('POST', `/schemas/${this.kind.entity}/validate`, { body }).then(
+      () => ({}),
+      (error) => this.#errorsOf(error),
+    )
+    if (isSubmitted) this.#wasSubmitted.value = true
+    if (entries === this.entries.peek()) this.#refused.value = errors
+    return Object.keys({ ...errors, ...this.#parsed.value.errors }).length === 0
+  }
+
+  /**
+   * Resolves to undefined after a conflict or errors of fields.
+   * @param given  values that take the place of those in the form
+   * @throws {RequestFailed} for other failures
+   */
+  async save(given: Row = {}): Promise<Reply<Row> | undefined> {
+    const before = this.stored.peek()
+    const changed = this.fields.filter(({ path }) => this.#parsed.value.changed.has(path))
+    const body = { ...rowOf(changed.map((field) => this.#written(field, this.valueOf(field)))), ...given }
+    try {
+      const reply = before
+        ? await request<Row>('PATCH', this.path, { body, headers: { 'If-Match': before.tag } })
+        : await request<Row>('POST', this.#list, {
+            body: { ...body, ...this.#fixedName },
+          })
+      this.#sent = body
+      this.discard()
+      this.stored.value = versionOf(reply)
+      return reply
+    } catch (error) {
+      if (asFailure(error).status === 412) await this.readConflict(String(before?.row.id))
+      else this.#refused.value = this.#errorsOf(error)
+      return undefined
+    }
+  }
+
+  /** Resolves with the headers of the response. @throws {RequestFailed} also if someone else has changed the row */
+  async remove(): Promise<Headers> {
+    return (await request('DELETE', this.path, { headers: { 'If-Match': this.stored.peek()?.tag ?? '' } }))
+      .headers
+  }
+
+  /** The name of a plugin or a vault decides which fields there are, so the form has no control for it. */
+  get #fixedName(): Row {
+    const name = this.plugin ?? this.kind.variant
+    return name ? { name } : {}
+  }
+
+  /** False in a new row, and within a record that is unset. The Admin API gives such fields their defaults. */
+  #isStored({ path }: FormField): boolean {
+    const row = this.stored.peek()?.row
+    const end = path.lastIndexOf('.')
+    return row !== undefined && (end === -1 || valueAt(row, path.slice(0, end)) !== null)
+  }
+
+  /** An optional record whose fields are all empty is written as unset, since it may require some of them. */
+  #written({ path, optionalRecords = [] }: FormField, value: Json): readonly [path: string, value: Json] {
+    const isEmpty = (record: string) =>
+      this.fields.every((field) => !field.optionalRecords?.includes(record) || this.valueOf(field) === null)
+    return [optionalRecords.find(isEmpty) ?? path, value]
+  }
+
+  #baseOf(field: FormField): Json {
+    const row = this.stored.value?.row
+    return row ? valueAt(row, field.path) : (field.default ?? null)
+  }
+
+  #format(field: FormField, value: Json): string {
+    return field.type === 'foreign'
+      ? formatReference(field, value)
+      : formatValue(field, value, this.notationOf(field))
+  }
+
+  /** @throws {TextInvalid} */
+  #parse(field: FormField, entry: Entry): Json {
+    if ('value' in entry) return entry.value
+    if ('boxes' in entry) return parseBoxes(field, entry.boxes)
+    return field.type === 'foreign'
+      ? parseReference(field, entry.text)
+      : parseText(field, entry.text, this.notationOf(field))
+  }
+
+  /** @throws the failure, unless it is about the row */
+  #errorsOf(error: unknown): FieldErrors {
+    const failure = asFailure(error)
+    if (![400, 409].includes(failure.status)) throw failure
+    return fieldErrorsOf(
+      failure,
+      new Map(this.fields.map((field) => [field.path, this.notationOf(field) === 'boxes' ? 'box' : 'line'])),
+    )
+  }
+}
+
+async function readVersion({ query = '' }: Kind, path: string): Promise<Version> {
+  return versionOf(await request('GET', path + query))
+}
+
+function versionOf({ body, headers }: Reply<Row>): Version {
+  // A proxy that compresses responses makes the tag a weak one.
+  return { row: body, tag: headers.get('ETag')?.replace(/^W\//, '') ?? '' }
+}
+
+function maskedDifference(field: FormField, before: Json, next: Json): Difference {
+  const shown = (value: Json): Json => {
+    if (field.encrypted) return value && mask
+    if (value && notationOf(field, value) === 'addresses')
+      return formatValue(field, value, 'addresses').split('\n')
+    return describeReferences(field, value)
+  }
+  return {
+    ...differenceOf(field.path, shown(before), shown(next)),
+    ...(field.label && { label: field.label }),
+  }
+}

@@ -1,0 +1,316 @@
+// The entities that the page lists and edits. Their fields come from the schemas of the Admin API, and so do the credentials of
+// consumers, since plugins declare them.
+import { signal } from '@preact/signals'
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import type { CredentialEntity } from '../../reports/credential-entities.ts'
+import { subjectNameOf } from './certificate-subject.ts'
+
+export interface Kind {
+  /** As in `/schemas`. */
+  readonly entity: string
+  /** As events name it. Default: `gateway_<entity>`. */
+  readonly table?: string
+  /** Of its list; behind the path of the owner, if it has one. */
+  readonly path: string
+  /** Of the list that has the credentials of all consumers. */
+  readonly commonPath?: string
+  readonly noun: string
+  /** The title of its list. Default: the noun with an s. */
+  readonly plural?: string
+  /** The field that refers to its owner. */
+  readonly owner?: 'upstream' | 'consumer' | 'consumer_group'
+  /** The field by which a reference can name it. */
+  readonly key?: string
+  /** The fields that a form shows at once, in this order. Default: all. */
+  readonly mainFields?: readonly string[]
+  /** Labels that replace unclear field names, by the path of the field. */
+  readonly labels?: Readonly<Record<string, string>>
+  /** The secret fields of a credential. Kong's schema documents mark only some of them. */
+  readonly secrets?: readonly string[]
+  /** True if its rows can have a `ttl`. */
+  readonly expires?: boolean | undefined
+  /** The only `name` that a row can have. Its own schema document has the fields of `config`. */
+  readonly variant?: string
+  /** For the request that reads one row. */
+  readonly query?: string
+  /** What goes with a deleted row. */
+  readonly deletion: string
+  readonly nameOf: (row: Row) => string
+}
+
+/** Many rows need no name. */
+const named =
+  (...fields: readonly string[]) =>
+  (row: Row) =>
+    String(fields.map((field) => [row[field]].flat()[0]).find((name) => name) ?? String(row.id).slice(0, 8))
+
+export const routes: Kind = {
+  entity: 'routes',
+  path: 'routes',
+  noun: 'route',
+  key: 'name',
+  nameOf: named('name', 'paths', 'hosts', 'expression'),
+  mainFields: ['name', 'service', 'protocols', 'hosts', 'paths', 'methods', 'headers', 'strip_path', 'tags'],
+  deletion: 'Its plugins go with it, and other routes may take its requests.',
+}
+
+export const services: Kind = {
+  entity: 'services',
+  path: 'services',
+  noun: 'service',
+  key: 'name',
+  nameOf: named('name', 'host'),
+  mainFields: ['name', 'protocol', 'host', 'port', 'path', 'enabled', 'tags'],
+  deletion: 'Its plugins go with it.',
+}
+
+export const consumers: Kind = {
+  entity: 'consumers',
+  path: 'consumers',
+  noun: 'consumer',
+  key: 'username',
+  nameOf: named('username', 'custom_id'),
+  deletion: 'Its credentials and plugins go with it.',
+}
+
+export const consumerGroups: Kind = {
+  entity: 'consumer_groups',
+  path: 'consumer_groups',
+  noun: 'consumer group',
+  key: 'name',
+  nameOf: named('name'),
+  deletion: 'Its plugins and memberships go with it. Its consumers stay.',
+  // Otherwise the Admin API sends all members with the group.
+  query: '?list_consumers=false',
+}
+
+/** Memberships as a group has them. A consumer has them among its credentials. */
+export const members: Kind = {
+  entity: 'consumer_group_consumers',
+  path: 'consumer_group_consumers',
+  noun: 'membership',
+  owner: 'consumer_group',
+  nameOf: () => 'membership',
+  deletion: 'The plugins of the group no longer apply to the consumer.',
+}
+
+/** The kinds that a plugin can be configured for. */
+export const pluginOwners: readonly Kind[] = [routes, services, consumers, consumerGroups]
+
+export const plugins: Kind = {
+  entity: 'plugins',
+  path: 'plugins',
+  noun: 'plugin',
+  nameOf: named('name'),
+  mainFields: ['route', 'service', 'consumer', 'consumer_group', 'enabled', 'config'],
+  deletion: 'Requests pass without it from then on.',
+}
+
+export const certificates: Kind = {
+  entity: 'certificates',
+  path: 'certificates',
+  noun: 'certificate',
+  nameOf: named('snis'),
+  mainFields: ['snis', 'cert', 'key', 'tags'],
+  deletion: 'Clients that ask for its names get another certificate.',
+}
+
+export const snis: Kind = {
+  entity: 'snis',
+  path: 'snis',
+  noun: 'server name',
+  plural: 'SNIs',
+  key: 'name',
+  nameOf: named('name'),
+  deletion: 'Clients that ask for it get another certificate.',
+}
+
+export const caCertificates: Kind = {
+  entity: 'ca_certificates',
+  path: 'ca_certificates',
+  noun: 'CA certificate',
+  nameOf: (row) => subjectNameOf(String(row.cert)) ?? named()(row),
+  deletion: 'Services and plugins can no longer name this authority.',
+}
+
+export const vaults: Kind = {
+  entity: 'vaults',
+  path: 'vaults',
+  noun: 'vault',
+  key: 'prefix',
+  variant: 'env',
+  nameOf: named('prefix'),
+  mainFields: ['prefix', 'config', 'description', 'tags'],
+  labels: { 'config.prefix': 'Prefix of variables' },
+  deletion: 'References to it no longer find their secrets.',
+}
+
+export const keys: Kind = {
+  entity: 'keys',
+  path: 'keys',
+  // A plain "key" is the credential of key-auth.
+  noun: 'cryptographic key',
+  plural: 'keys',
+  key: 'name',
+  nameOf: named('name', 'kid'),
+  mainFields: ['name', 'kid', 'set', 'pem', 'jwk', 'tags'],
+  labels: {
+    kid: 'Key ID',
+    set: 'Key set',
+    jwk: 'JSON Web Key',
+    'pem.private_key': 'Private key',
+    'pem.public_key': 'Public key',
+  },
+  deletion: 'Plugins that name it no longer find it.',
+}
+
+export const keySets: Kind = {
+  entity: 'key_sets',
+  path: 'key-sets',
+  noun: 'key set',
+  key: 'name',
+  nameOf: named('name'),
+  deletion: 'Its keys go with it.',
+}
+
+export const upstreams: Kind = {
+  entity: 'upstreams',
+  path: 'upstreams',
+  noun: 'upstream',
+  key: 'name',
+  nameOf: named('name'),
+  mainFields: [
+    'name',
+    'algorithm',
+    ...['type', 'http_path', 'healthy.interval', 'unhealthy.interval', 'healthy.successes']
+      .concat(['unhealthy.tcp_failures', 'unhealthy.timeouts', 'unhealthy.http_failures'])
+      .map((name) => `healthchecks.active.${name}`),
+    'tags',
+  ],
+  deletion: 'Its targets go with it.',
+}
+
+export const targets: Kind = {
+  entity: 'targets',
+  path: 'targets',
+  noun: 'target',
+  owner: 'upstream',
+  nameOf: named('target'),
+  deletion: 'It gets no more requests.',
+}
+
+export const keyEntity = 'keyauth_credentials'
+
+/** Better words for the shipped credentials than their declarations give, in the order in which the page shows them. */
+const wordings = new Map<string, Partial<Kind>>([
+  [keyEntity, { noun: 'key', nameOf: ({ key }) => keyName(String(key)) }],
+  ['basicauth_credentials', { noun: 'basic-auth login', nameOf: named('username') }],
+  ['jwt_secrets', { noun: 'JWT secret', nameOf: ({ key }) => `issuer ${key}` }],
+  ['hmacauth_credentials', { noun: 'HMAC secret', nameOf: named('username') }],
+  ['mtls_auth_credentials', { noun: 'certificate name', nameOf: named('subject_name') }],
+  ['oauth2_credentials', { noun: 'OAuth application', nameOf: named('name') }],
+  ['acls', { noun: 'group', nameOf: named('group') }],
+  [members.entity, { noun: members.noun, nameOf: members.nameOf, deletion: members.deletion }],
+])
+
+/** Four characters would give too much of a short key away. */
+function keyName(key: string): string {
+  return key.length < 16 ? 'key' : `key ending ${key.slice(-4)}`
+}
+
+/** Empty until the Admin API has listed them. */
+export const credentials = signal<readonly Kind[]>([])
+
+export function setCredentials(entities: readonly CredentialEntity[]): void {
+  const order = [...wordings.keys(), ...entities.map(({ name }) => name)]
+  credentials.value = entities
+    .toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name))
+    .map(credentialKind)
+}
+
+function credentialKind({ name, table, paths, key, secrets, expires }: CredentialEntity): Kind {
+  // A name appears in lists and titles, so it must not be a secret.
+  const naming = [key ?? [], 'name', 'username'].flat().filter((field) => !secrets.includes(field))
+  return {
+    entity: name,
+    table,
+    path: paths.owned,
+    commonPath: paths.all,
+    owner: 'consumer',
+    secrets,
+    expires,
+    noun: nounOfEntity(name),
+    nameOf: named(...naming),
+    deletion: 'Requests that need it are refused from then on.',
+    ...wordings.get(name),
+  }
+}
+
+/** Guesses the singular: `door card` for `door_cards`. */
+export function nounOfEntity(entity: string): string {
+  return entity.replace(/s$/, '').replaceAll('_', ' ')
+}
+
+/** Those with a list of their own. */
+export const listedKinds: readonly Kind[] = [
+  routes,
+  services,
+  consumers,
+  consumerGroups,
+  plugins,
+  certificates,
+  upstreams,
+  snis,
+  caCertificates,
+  vaults,
+  keys,
+  keySets,
+]
+
+function allKinds(): readonly Kind[] {
+  return [...listedKinds, targets, ...credentials.value, members]
+}
+
+/** By the fields that refer to them. */
+export const referencedKinds: Readonly<Record<string, Kind>> = {
+  route: routes,
+  service: services,
+  consumer: consumers,
+  consumer_group: consumerGroups,
+  upstream: upstreams,
+}
+
+/** Returns the name of the field by which other rows refer to this kind. */
+export function fieldOf({ noun }: Kind): string {
+  return noun.replaceAll(' ', '_')
+}
+
+export function pluralOf({ noun, plural }: Kind): string {
+  return plural ?? `${noun}s`
+}
+
+export function kindOfEntity(entity: string): Kind | undefined {
+  return allKinds().find((kind) => kind.entity === entity)
+}
+
+/** @param table  as events name it */
+export function kindOfTable(table: string): Kind | undefined {
+  return allKinds().find((kind) => table === (kind.table ?? `gateway_${kind.entity}`))
+}
+
+/** @param owner  the kind of the row before it in the path */
+export function kindOfPath(path: string | undefined, owner?: Kind): Kind | undefined {
+  return allKinds().find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
+}
+
+/** The Admin API shows a reference as an object, an event as the id. */
+export function idOf(reference: Json | undefined): string | undefined {
+  const id = isObject(reference) ? reference.id : reference
+  return typeof id === 'string' ? id : undefined
+}
+
+/** Returns the path of a row, in the Admin API and in this page. */
+export function pathOf(kind: Kind, row: Row): string {
+  const owner = kind.owner && `/${referencedKinds[kind.owner]?.path}/${idOf(row[kind.owner])}`
+  return `${owner ?? ''}/${kind.path}/${row.id}`
+}

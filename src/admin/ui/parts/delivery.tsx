@@ -1,0 +1,83 @@
+// The response to a write: which nodes have it, as its headers say, and after how many ms.
+import type { ComponentChildren } from 'preact'
+import type { Change, ChangeList } from '../../../reports/cluster-activity.ts'
+import { read } from '../state/admin-client.ts'
+import { reloadViews } from '../state/cluster.ts'
+import { href } from '../state/place.ts'
+import { nodeName } from '../words/node-name.ts'
+import { counted, duration, listed } from '../words/numbers.ts'
+import { parseWarnings } from '../words/warnings.ts'
+import { Arrivals, slowestMs } from './arrivals.tsx'
+import { Reading } from './reading.tsx'
+
+export interface Delivery {
+  readonly position: number
+  readonly applied: number
+  readonly of: number
+  readonly lagging: readonly string[]
+  readonly warnings: readonly string[]
+  /** Undefined if it could not be read. */
+  readonly change: Change | undefined
+}
+
+/** Never rejects: the write is saved. */
+export async function deliveryOf(headers: Headers): Promise<Delivery> {
+  const position = Number(headers.get('X-Troop-Position'))
+  const [applied = 0, of = 0] = headers.get('X-Troop-Applied')?.split('/').map(Number) ?? []
+  const lagging = headers.get('X-Troop-Lagging')?.split(', ') ?? []
+  const change = await readChange(position).catch(() => undefined)
+  reloadViews()
+  return { position, applied, of, lagging, warnings: parseWarnings(headers), change }
+}
+
+/** Returns the transaction that contains `position`; undefined if the log does not have it. */
+export async function readChange(position: number): Promise<Change | undefined> {
+  const [change] = (await read<ChangeList>('/cluster/changes', { before: position + 1, size: 1 })).data
+  return change && change.position >= position ? change : undefined
+}
+
+/** @param children  what was done, such as "orders is saved" */
+export function Delivered({
+  delivery,
+  children,
+}: {
+  readonly delivery: Delivery
+  readonly children: ComponentChildren
+}) {
+  const { position, applied, of, lagging, warnings, change } = delivery
+  const ms = change && slowestMs(change)
+  const reach = `On ${applied} of ${counted(of, 'node')}${ms === undefined ? '' : ` in ${duration(ms)}`}`
+  const names = listed(lagging.map(nodeName))
+  const isOne = lagging.length === 1
+  const lack = (
+    <>
+      {reach}. <br />
+      <span class="fail">
+        {names} {isOne ? 'does' : 'do'} not have it.
+      </span>
+    </>
+  )
+  return (
+    <>
+      <Reading sentence={lagging.length > 0 ? lack : reach}>
+        {children} as <a href={href('/history', { change: position })}>change {position}</a>.{' '}
+        {lagging.length > 0 &&
+          `${names} ${isOne ? 'gets it as soon as it answers' : 'get it as soon as they answer'}.`}
+        {applied === of && 'It holds for every request from now on.'}
+      </Reading>
+      {warnings.length > 0 && (
+        <div class="notice" role="alert">
+          <h2 class="warn">! Saved with {counted(warnings.length, 'warning')}</h2>
+          {warnings.map((warning) => (
+            <p key={warning}>{warning}</p>
+          ))}
+        </div>
+      )}
+      {change && (
+        <section aria-label="When each node had it">
+          <Arrivals change={change} isLarge />
+        </section>
+      )}
+    </>
+  )
+}

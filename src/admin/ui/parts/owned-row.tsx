@@ -1,0 +1,27 @@
+// One line in a list of credentials, members or keys: a link with the time of creation.
+import type { Row } from '../../../base/json.ts'
+import { type Kind, pathOf } from '../kinds.ts'
+import { href } from '../state/place.ts'
+import { momentOf } from '../words/numbers.ts'
+import { Time } from './reading.tsx'
+
+interface OwnedRowProps {
+  readonly kind: Kind
+  readonly row: Row
+  readonly name: string
+  readonly noun?: string
+}
+
+export function OwnedRow({ kind, row, name, noun = kind.noun }: OwnedRowProps) {
+  return (
+    <li>
+      <a data-row href={href(pathOf(kind, row))}>
+        <span class="soft">{noun}</span>
+        <b>{name}</b>
+        <span class="soft wide">
+          <Time at={Number(row.created_at) * 1000} format={momentOf} />
+        </span>
+      </a>
+    </li>
+  )
+}

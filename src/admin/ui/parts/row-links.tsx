@@ -1,0 +1,31 @@
+// Names rows within a sentence, each with its link.
+import type { Row } from '../../../base/json.ts'
+import { type Kind, pathOf, services } from '../kinds.ts'
+import { href } from '../state/place.ts'
+import { whole } from '../words/numbers.ts'
+
+const linksMax = 5
+
+export function RowLinks({ kind, rows }: { readonly kind: Kind; readonly rows: readonly Row[] }) {
+  return (
+    <>
+      {rows.slice(0, linksMax).map((row, i) => (
+        <span key={row.id}>
+          {i > 0 && ', '}
+          <a href={href(pathOf(kind, row))}>{kind.nameOf(row)}</a>
+        </span>
+      ))}
+      {rows.length > linksMax && ` and ${whole(rows.length - linksMax)} more`}
+    </>
+  )
+}
+
+/** @param rows  the services of an upstream that is renamed or deleted */
+export function ServicesLosingTargets({ rows }: { readonly rows: readonly Row[] }) {
+  return (
+    <>
+      These services lose their targets, and look their host up in DNS:{' '}
+      <RowLinks kind={services} rows={rows} />.
+    </>
+  )
+}

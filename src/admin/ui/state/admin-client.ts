@@ -1,0 +1,127 @@
+// Requests to the Admin API that served this page, with the token of this tab.
+
+import { batch, signal } from '@preact/signals'
+import type { JsonObject, Row } from '../../../base/json.ts'
+import { type Query, withQuery } from './place.ts'
+import { learnRights } from './rights.ts'
+
+export interface Reply<Body> {
+  readonly body: Body
+  readonly headers: Headers
+}
+
+export interface RowList {
+  readonly data: readonly Row[]
+  readonly total: number
+}
+
+export interface RequestOptions {
+  readonly body?: JsonObject
+  readonly headers?: Readonly<Record<string, string>>
+  readonly signal?: AbortSignal
+}
+
+export class RequestFailed extends Error {
+  /** 0 if the Admin API did not answer. */
+  readonly status: number
+  readonly body: JsonObject
+
+  constructor(status: number, body: JsonObject = {}) {
+    const message =
+      body.message ?? (status === 0 ? 'The node does not answer' : Object.values(body).join('; '))
+    // The Admin API keeps its released texts, since scripts compare them.
+    super(String(message).replace(/\bthe datastore\b/gi, 'Postgres'))
+    this.status = status
+    this.body = body
+  }
+
+  /** True if the same request may succeed later. */
+  get isPassing(): boolean {
+    return this.status === 0 || this.status >= 500
+  }
+}
+
+/** A reverse proxy may put the Admin API below a path, and people leave out its last slash. */
+export const adminUrl = `${location.origin}${location.pathname}`.replace(/\/$/, '')
+
+/** Longer than the node waits for the datastore. */
+const timeoutMs = 20_000
+
+const tokenKey = `troop token ${location.pathname.replace(/\/$/, '')}`
+
+export const token = signal(sessionStorage.getItem(tokenKey) ?? '')
+
+/** Set while the Admin API wants a token, or another one. */
+export const denial = signal<RequestFailed | undefined>(undefined)
+
+/** Set once the node has answered from its local copy, until the datastore is back. */
+export const copyPosition = signal<number | undefined>(undefined)
+
+export function setToken(text: string): void {
+  if (text === '') sessionStorage.removeItem(tokenKey)
+  else sessionStorage.setItem(tokenKey, text)
+  batch(() => {
+    token.value = text
+    denial.value = undefined
+  })
+}
+
+/** @throws {RequestFailed} */
+export async function read<Body>(path: string, query?: Query): Promise<Body> {
+  return (await request<Body>('GET', withQuery(path, query))).body
+}
+
+/** @throws {RequestFailed} */
+export async function request<Body>(
+  method: string,
+  path: string,
+  options: RequestOptions = {},
+): Promise<Reply<Body>> {
+  const response = await open(method, path, { signal: AbortSignal.timeout(timeoutMs), ...options })
+  return { body: (await bodyOf(response)) as Body, headers: response.headers }
+}
+
+/** Resolves once the head of a successful response has arrived. @throws {RequestFailed} */
+export async function open(method: string, path: string, options: RequestOptions): Promise<Response> {
+  // Paths come from links. With `..`, the token would go to another program behind the same reverse proxy.
+  if (!new URL(adminUrl + path).href.startsWith(`${adminUrl}/`))
+    throw new RequestFailed(404, { message: 'Not found' })
+  const sent = token.peek()
+  const headers = {
+    Accept: 'application/json',
+    ...(options.body && { 'Content-Type': 'application/json' }),
+    // A reverse proxy may need `Authorization` for a login of its own.
+    ...(sent !== '' && { 'Kong-Admin-Token': sent }),
+    ...options.headers,
+  }
+  const body = options.body ? JSON.stringify(options.body) : null
+  const init = { method, headers, body, signal: options.signal ?? null, cache: 'no-store' } as const
+  const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
+  const position = response.headers.get('X-Troop-Copy-Position')
+  if (position !== null) copyPosition.value = Number(position)
+  if (response.ok) {
+    learnRights(response.headers)
+    return response
+  }
+  const error = new RequestFailed(response.status, await bodyOf(response))
+  const needsToken = error.status === 401 || (error.status === 403 && error.message.startsWith('Host'))
+  if (needsToken && sent === token.peek()) denial.value ??= error
+  throw error
+}
+
+/** Other bodies than JSON are pages of a reverse proxy. */
+async function bodyOf(response: Response): Promise<JsonObject> {
+  const text = await response.text().catch(() => Promise.reject(new RequestFailed(0)))
+  if (response.ok && text === '') return {}
+  if (response.headers.get('Content-Type')?.includes('json')) return JSON.parse(text)
+  const { status } = response
+  if (response.ok || status >= 500) throw new RequestFailed(0)
+  throw new RequestFailed(status, { message: `A proxy before the Admin API responds with status ${status}` })
+}
+
+/** Errors of the page itself are shown like those of requests. */
+export function asFailure(error: unknown): RequestFailed {
+  if (error instanceof RequestFailed) return error
+  reportError(error)
+  return new RequestFailed(500, { message: String(error) })
+}

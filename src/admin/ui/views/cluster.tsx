@@ -1,0 +1,171 @@
+// Whether the nodes agree, and what to do if not; and what else is wrong.
+
+import type { ChangeList, MemberDetails, Traffic } from '../../../reports/cluster-activity.ts'
+import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
+import { EndButton } from '../parts/buttons.tsx'
+import { Charts } from '../parts/charts.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Bones, Failure, Reading, Section, Time } from '../parts/reading.tsx'
+import { read, request } from '../state/admin-client.ts'
+import {
+  agreeing,
+  cluster,
+  failedNodes,
+  isDatastoreAway,
+  lateNodes,
+  nodes,
+  pollMs,
+  reloadViews,
+  resumedNodes,
+  revision,
+} from '../state/cluster.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { place } from '../state/place.ts'
+import { nodeName } from '../words/node-name.ts'
+import { ago, counted, listed } from '../words/numbers.ts'
+import { CopyNotes } from './copies.tsx'
+import { Timeline } from './timeline.tsx'
+import { readTroubles, summarizeTroubles, TroubleList, type Troubles, toneOf } from './troubles.tsx'
+
+export function ClusterView() {
+  const changes = useLoad(
+    () => read<ChangeList>('/cluster/changes'),
+    [revision.value],
+    ({ data }) => (isOnItsWay(data[0]) ? 200 : pollMs),
+  )
+  const traffic = useLoad(() => read<Traffic>('/cluster/traffic'), [], live)
+  const troubles = useLoad(readTroubles, [revision.value], live)
+  const hasChanges = changes.data ?? changes.error ?? isDatastoreAway.value
+  if (!cluster.value || !hasChanges || !(troubles.data ?? troubles.error)) return <Bones what="The cluster" />
+  const failed = failedNodes.value
+  const remedied = failed.find(({ name }) => name === place.value.query.remove) ?? failed[0]
+  const missing = listed(traffic.data?.unanswered.map(nodeName) ?? [])
+  const notes = [
+    failed.length > 0 && `dashed: ${namesOf(failed)} failed`,
+    missing && `without the requests of ${missing}`,
+  ]
+  return (
+    <>
+      <Agreement troubles={troubles.data} />
+      {remedied && (
+        <Remedy key={remedied.name} node={remedied} lag={lagOf(remedied, changes.data?.data ?? [])} />
+      )}
+      <CopyNotes />
+      <Failure error={changes.error ?? troubles.error} />
+      {troubles.data && <TroubleList troubles={troubles.data} />}
+      <Section title="Traffic, last hour" note={notes.filter((note) => note).join('; ')}>
+        <Charts traffic={traffic.data} marks={failed.map(({ since }) => since)} />
+      </Section>
+      <Timeline changes={changes.data?.data ?? []} isKnown={changes.data !== undefined} />
+    </>
+  )
+}
+
+/** @param troubles  what is wrong besides nodes. Those that have failed or are late come first. */
+function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
+  const all = nodes.value.length
+  const count = all === 1 ? '1 of 1 node agrees' : `${agreeing.value} of ${all} nodes agree`
+  const [failed, late, resumed] = [failedNodes.value, lateNodes.value, resumedNodes.value]
+  const trouble = (tone: string, text: string) => (
+    <>
+      {count}. <br />
+      <span class={tone}>{text}.</span>
+    </>
+  )
+  if (failed[0])
+    return (
+      <Reading
+        title="Cluster"
+        sentence={trouble('fail', `${namesOf(failed)} ${failed[1] ? 'have' : 'has'} failed`)}
+      >
+        {failed[1] ? nodeName(failed[0].name) : 'It'} stopped answering at <Time at={failed[0].since} />,{' '}
+        <b>{ago(failed[0].since)}</b>. Changes do not wait for it. If clients still reach it, it may serve old
+        routes.
+      </Reading>
+    )
+  if (late[0])
+    return (
+      <Reading title="Cluster" sentence={trouble('warn', `${namesOf(late)} ${late[1] ? 'are' : 'is'} late`)}>
+        {nodeName(late[0].name)}{' '}
+        {late[0].answers ? `lacks ${counted(late[0].lag ?? 0, 'change')}` : 'does not answer'}. Changes wait
+        for it for up to <code>cluster.ack_timeout</code>, and then name it.
+      </Reading>
+    )
+  if (resumed[0])
+    return (
+      <Reading
+        title="Cluster"
+        sentence={trouble(
+          'warn',
+          resumed[1] ? `${resumed.length} run from their copies` : `${namesOf(resumed)} runs from its copy`,
+        )}
+      >
+        {resumed[1] ? 'They serve' : 'It serves'} change <b>{cluster.value?.head}</b>, and will register again
+        when Postgres answers.
+      </Reading>
+    )
+  const summary = troubles && summarizeTroubles(troubles)
+  return (
+    <Reading title="Cluster" sentence={summary ? trouble(toneOf(troubles), summary) : count}>
+      {all === 1 ? 'It serves' : 'All serve'} change <b>{cluster.value?.head}</b>.
+    </Reading>
+  )
+}
+
+function Remedy({
+  node: { name, address },
+  lag,
+}: {
+  readonly node: MemberDetails
+  readonly lag: number | null
+}) {
+  const host = address.replace(/:\d+$/, '')
+  const isLocal = host.startsWith('127.')
+  const remove = async () => {
+    await request('DELETE', `/cluster/nodes/${encodeURIComponent(name)}`)
+    reloadViews()
+  }
+  return (
+    <ol class="todo" aria-label="What to do">
+      <li>
+        <b>1. Keep clients away</b>
+        <p>
+          If it still runs, it may still be ready, and accept keys that you have revoked. Take{' '}
+          {isLocal ? 'it' : host} out of the load balancer.
+        </p>
+      </li>
+      <li>
+        <b>2. Bring it back</b>
+        <p>
+          If it runs, check its network. If not, start it the way it was started, such as by systemd or as a
+          container
+          {isLocal && (
+            <>
+              , or with <kbd>r</kbd> in <code>npm start</code>
+            </>
+          )}
+          . It fetches {lag === 1 ? 'the change' : lag ? `the ${counted(lag, 'change')}` : 'all changes'} by
+          itself.
+        </p>
+      </li>
+      <ForWriters>
+        <li>
+          <b>3. Or remove it</b>
+          <p>Then it no longer counts.</p>
+          <EndButton
+            label={`Remove ${nodeName(name)}`}
+            verb="Remove"
+            startsAsking={place.value.query.remove === name}
+            act={remove}
+          >
+            <b class="fail">Remove {nodeName(name)}?</b> If it runs again, it joins again.
+          </EndButton>
+        </li>
+      </ForWriters>
+    </ol>
+  )
+}
+
+function namesOf(some: readonly MemberDetails[]): string {
+  return listed(some.map(({ name }) => nodeName(name)))
+}

@@ -1,0 +1,281 @@
+// One row: its form, and after a write the nodes that have it.
+
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Row } from '../../../base/json.ts'
+import { hasManyErrors } from '../../../reports/cluster-activity.ts'
+import type { HistoryEntry } from '../../../reports/history.ts'
+import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
+import { Draft } from '../forms/draft.ts'
+import { Editor, type Saved } from '../forms/editor.ts'
+import { Form, readLastChange } from '../forms/form.tsx'
+import { PluginFields, readPluginChoices } from '../forms/plugin-fields.tsx'
+import {
+  consumerGroups,
+  consumers,
+  type Kind,
+  keyEntity,
+  keySets,
+  pathOf,
+  pluginOwners,
+  plugins,
+  pluralOf,
+  referencedKinds,
+  routes,
+  services,
+  upstreams,
+} from '../kinds.ts'
+import { EndButton } from '../parts/buttons.tsx'
+import { Delivered, deliveryOf } from '../parts/delivery.tsx'
+import { DiffTable } from '../parts/diff.tsx'
+import { RowProblems } from '../parts/problems.tsx'
+import { Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { Refusals } from '../parts/refusals.tsx'
+import { RowLinks, ServicesLosingTargets } from '../parts/row-links.tsx'
+import { read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { nameOf } from '../state/names.ts'
+import { href, hrefWith, place } from '../state/place.ts'
+import { type RelatedRows, readRelatedRows } from '../state/related-rows.ts'
+import { canWrite } from '../state/rights.ts'
+import { authorOf } from '../words/change-summary.ts'
+import { momentOf } from '../words/numbers.ts'
+import { explainLinkOf } from './columns.tsx'
+import { PluginChoice } from './plugin-choice.tsx'
+import { Credentials, KeyToTry, RouteTraffic, RowId } from './row-details.tsx'
+import { RowHistory } from './row-history.tsx'
+import { GroupMembers, KeysOfSet } from './row-parts.tsx'
+import { RowReading, readRowTraffic } from './row-reading.tsx'
+
+interface EditProps {
+  readonly kind: Kind
+  /** The path of its list. */
+  readonly list: string
+  /** Its id or name, or `new`. */
+  readonly item: string
+}
+
+export function EditView(props: EditProps) {
+  const { query } = place.value
+  if (props.kind === plugins && props.item === 'new' && !query.name) return <PluginChoice />
+  return <RowView key={hrefWith({})} {...props} />
+}
+
+/** Parameters of the URL fill fields in, as for the commands of the search field. */
+async function openEditor(
+  { kind, list, item }: EditProps,
+  query: Readonly<Record<string, string>>,
+): Promise<Editor> {
+  const draft = await Draft.open(kind, list, item === 'new' ? undefined : item, query.name)
+  for (const { path } of canWrite.peek() ? draft.fields : [])
+    if (query[path] !== undefined) draft.set(path, { text: query[path] })
+  return new Editor(draft)
+}
+
+/** Names the owner of a new credential, target or membership, since the form has no field for it. */
+async function describeOwner({ kind, list }: EditProps): Promise<string | undefined> {
+  const owner = referencedKinds[kind.owner ?? '']
+  if (!owner) return undefined
+  const row = await read<Row>(list.split('/', 3).join('/') + (owner.query ?? ''))
+  return `It is for the ${owner.noun} ${owner.nameOf(row)}.`
+}
+
+function RowView(props: EditProps) {
+  const { kind } = props
+  const [{ url, query, resumed }] = useState(() => ({
+    url: hrefWith({}),
+    query: place.value.query,
+    resumed: Editor.resume(hrefWith({})),
+  }))
+  const [opened, setOpened] = useState(resumed)
+  const [saved, setSaved] = useState<Saved & { readonly isDeleted?: boolean }>()
+  const { data, error } = useLoad(async () => {
+    const editor = opened ?? (await openEditor(props, query))
+    setOpened(editor)
+    if (opened) await Promise.allSettled(editor.drafts.map((draft) => draft.refresh()))
+    const row = editor.main.stored.peek()?.row
+    // Begins to read the names that the view needs.
+    for (const [field, other] of Object.entries(referencedKinds)) nameOf(other, row?.[field])
+    const [choices, related, owner] = await Promise.all([
+      pluginOwners.includes(kind) ? readPluginChoices(kind, row) : undefined,
+      readRelatedRows(kind, row),
+      row ? undefined : describeOwner(props),
+    ])
+    return { editor, choices, related, owner }
+  }, [revision.value])
+  const routeIds = data?.related.routes.map(({ id }) => String(id))
+  const traffic = useLoad(async () => routeIds && readRowTraffic(routeIds), [routeIds?.join()], live)
+  /** Decided once, so that the form does not move while someone types. */
+  const beginsWithErrors = useRef<boolean | undefined>(undefined)
+  // This searches the log, so the form does not wait for it.
+  const version = opened?.main.stored.value
+  const change = useLoad(async () => version && readLastChange(kind, version.row), [version?.tag]).data
+  useEffect(() => () => opened?.suspend(url), [opened])
+  useEffect(() => {
+    if (!saved) return
+    scrollTo(0, 0)
+    document.querySelector('main')?.focus({ preventScroll: true })
+  }, [saved])
+  if (!data || !routeIds || (traffic.data === undefined && !traffic.error))
+    return <Pending error={error} what={`The ${kind.noun}`} />
+
+  beginsWithErrors.current ??= traffic.data ? hasManyErrors(traffic.data) : false
+  const refusals = routeIds.length > 0 && <Refusals routes={routeIds} />
+  const { editor, choices, related } = data
+  const row = editor.main.stored.value?.row
+  if (saved && row)
+    return <SavedView kind={kind} row={row} saved={saved} onEdit={() => setSaved(undefined)} />
+  const remove = async () =>
+    setSaved({
+      delivery: await deliveryOf(await editor.main.remove()),
+      differences: () => [],
+      isDeleted: true,
+    })
+  return (
+    <>
+      {row ? (
+        <RowReading kind={kind} row={row} related={related} traffic={traffic.data}>
+          {error?.status === 404 && <b class="fail">× It has been deleted meanwhile. </b>}
+          <LastChange row={row} change={change} />
+        </RowReading>
+      ) : (
+        <Reading sentence={`New ${editor.main.plugin ?? kind.noun}`}>
+          {editor.main.hint?.purpose}
+          {data.owner} Nothing changes until it is saved.
+        </Reading>
+      )}
+      {row && <RowId row={row} />}
+      {row && (
+        <RowProblems ids={[row, ...(choices?.own.map((own) => own.row) ?? [])].map(({ id }) => String(id))} />
+      )}
+      {editor.isUnfinished && editor.savedSoFar.length === 0 && <UnfinishedRoute />}
+      {beginsWithErrors.current && refusals}
+      <Form editor={editor} onSaved={setSaved}>
+        {choices && <PluginFields editor={editor} choices={choices} />}
+      </Form>
+      {row && kind === consumers && <Credentials consumer={row} />}
+      {row && kind === consumerGroups && <GroupMembers group={row} />}
+      {row && kind === keySets && <KeysOfSet set={row} />}
+      {row && canWrite.value && (
+        <Deletion
+          kind={kind}
+          row={row}
+          related={related}
+          remove={remove}
+          startsAsking={query.remove === 'true'}
+        />
+      )}
+      {row && kind === routes && <RouteTraffic route={String(row.id)} />}
+      {!beginsWithErrors.current && refusals}
+      {row && <RowHistory kind={kind} id={String(row.id)} />}
+    </>
+  )
+}
+
+/** While the form that began the save is open, the bar that saves says this. */
+function UnfinishedRoute() {
+  return (
+    <div class="notice" role="alert">
+      <h2 class="warn">! This route takes no requests, since its save was interrupted.</h2>
+      <p>
+        It may lack plugins, such as its authentication. Add them and replace its host, expression or source,
+        or delete it.
+      </p>
+    </div>
+  )
+}
+
+/** Keeps its line while the change is searched for. */
+function LastChange({ row, change }: { readonly row: Row; readonly change: HistoryEntry | undefined }) {
+  return (
+    <span class="line">
+      {change && (
+        <>
+          Last changed{' '}
+          <a href={href('/history', { q: String(row.id) })}>
+            <Time at={Date.parse(change.at)} format={momentOf} />
+          </a>{' '}
+          by {authorOf(change) ?? 'someone'}.
+        </>
+      )}
+    </span>
+  )
+}
+
+interface DeletionProps {
+  readonly kind: Kind
+  readonly row: Row
+  readonly related: RelatedRows
+  readonly startsAsking: boolean
+  readonly remove: () => Promise<void>
+}
+
+function Deletion({ kind, row, related, startsAsking, remove }: DeletionProps) {
+  if (kind === services && related.routes.length > 0)
+    return (
+      <section aria-label="Delete">
+        <p class={startsAsking ? 'fail' : 'soft'}>
+          This service can be deleted once no route leads to it. Delete or move{' '}
+          <RowLinks kind={routes} rows={related.routes} /> first.
+        </p>
+      </section>
+    )
+  return (
+    <section aria-label="Delete">
+      <EndButton label={`Delete this ${kind.noun}`} verb="Delete" startsAsking={startsAsking} act={remove}>
+        <b class="fail">Delete {kind.nameOf(row)} for good?</b> {kind.deletion}{' '}
+        {related.services.length > 0 && <ServicesLosingTargets rows={related.services} />}
+      </EndButton>
+    </section>
+  )
+}
+
+interface SavedProps {
+  readonly kind: Kind
+  readonly row: Row
+  readonly saved: Saved & { readonly isDeleted?: boolean }
+  readonly onEdit: () => void
+}
+
+function SavedView({ kind, row, saved: { delivery, differences, isDeleted }, onEdit }: SavedProps) {
+  const path = pathOf(kind, row)
+  const owner = referencedKinds[kind.owner ?? '']
+  const link = (text: string, to: string) => (
+    <a class="button" href={to}>
+      {text}
+    </a>
+  )
+  const back = owner
+    ? link(`Open the ${owner.noun}`, href(path.split('/', 3).join('/')))
+    : link(`All ${pluralOf(kind)}`, href(`/${kind.path}`))
+  return (
+    <>
+      <Delivered delivery={delivery}>
+        <b>{kind.nameOf(row)}</b> is {isDeleted ? 'deleted' : 'saved'}
+      </Delivered>
+      {kind.entity === keyEntity && !isDeleted && <KeyToTry text={String(row.key)} />}
+      {isDeleted ? (
+        <p class="acts">{back}</p>
+      ) : (
+        <Section title="What changed">
+          <DiffTable differences={differences()} />
+          <p class="acts">
+            {place.value.path.endsWith('/new') ? (
+              link(kind === upstreams ? 'Add its targets' : 'Open it', href(path))
+            ) : (
+              <button type="button" onClick={onEdit}>
+                Edit again
+              </button>
+            )}
+            {kind === services &&
+              link('Add a route', href('/routes/new', { service: String(row.name ?? row.id) }))}
+            {kind === routes &&
+              !describeStreamConditions(row) &&
+              link('Explain a request', explainLinkOf(row))}
+            {back}
+          </p>
+        </Section>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,126 @@
+// What would happen to a request. Nothing is sent.
+import { useLayoutEffect, useState } from 'preact/hooks'
+import type { RequestExplanation } from '../../../reports/request-explanation.ts'
+import { Failure, Reading } from '../parts/reading.tsx'
+import { Refusals } from '../parts/refusals.tsx'
+import { RequestFailed, request } from '../state/admin-client.ts'
+import { ownNode, revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { go, href, place } from '../state/place.ts'
+import { recallRequest, rememberRequest } from '../state/typed-request.ts'
+import { parseRequest, withScheme } from '../words/curl.ts'
+import { Explanation, RealReading } from './explanation.tsx'
+import { realRequestOf } from './real-request.ts'
+
+const usualMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+
+export function ExplainView() {
+  const { method = 'GET', url = '', consumer = '', from = '' } = place.value.query
+  const question = { method, ...recallRequest(url), consumer, from }
+  const real = realRequestOf(place.value.query)
+  const key = JSON.stringify(question)
+  const { data: last, error } = useLoad(
+    async () => (url === '' ? undefined : { key, method, told: await ask(question) }),
+    [key, revision.value],
+  )
+  const data = error && last?.key !== key ? undefined : last
+  return (
+    <>
+      <Question given={question} />
+      <Failure error={error} />
+      {url === '' && (
+        <Reading title="Explain" sentence="What happens to a request?">
+          Type its URL, paste a curl command, or pick one that was refused or has failed. Nothing is sent.
+        </Reading>
+      )}
+      {error &&
+        !data &&
+        (real ? (
+          <RealReading real={real} />
+        ) : (
+          <Reading title="Explain" sentence="This request cannot be explained" />
+        ))}
+      {data && url !== '' && <Explanation told={data.told} method={data.method} real={real} />}
+      {(url === '' || data || error) && <Refusals />}
+    </>
+  )
+}
+
+type Fields = Readonly<Record<'method' | 'url' | 'headers' | 'consumer' | 'from', string>>
+
+async function ask({ method, url, headers: lines, consumer, from }: Fields): Promise<RequestExplanation> {
+  const headers = new Map<string, string[]>()
+  for (const line of lines.split('\n').filter((line) => line.trim() !== '')) {
+    const [, name, value = ''] = /^\s*([^:\s]+)\s*:(.*)$/.exec(line) ?? []
+    if (name === undefined)
+      throw new RequestFailed(400, { message: `The header “${line}” has to be like “name: value”` })
+    headers.set(name, [...(headers.get(name) ?? []), value.trim()])
+  }
+  const body = {
+    method,
+    url,
+    headers: Object.fromEntries(headers),
+    ...(consumer && { consumer }),
+    ...(from && { from }),
+  }
+  return (await request<RequestExplanation>('POST', '/explain', { body })).body
+}
+
+function Question({ given }: { readonly given: Fields }) {
+  const [fields, setFields] = useState(given)
+  useLayoutEffect(() => {
+    setFields(given)
+    scrollTo(0, 0)
+  }, Object.values(given))
+  const bind = (name: keyof Fields) => ({
+    class: 'input',
+    id: `ask-${name}`,
+    value: fields[name],
+    spellcheck: false,
+    onInput: ({ currentTarget }: { currentTarget: { value: string } }) =>
+      setFields({ ...fields, [name]: currentTarget.value }),
+  })
+  const submit = (event: Event) => {
+    event.preventDefault()
+    const typed = fields.url.trim()
+    const own = `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
+    const pasted = /^https?:/i.test(typed) ? undefined : parseRequest(typed)
+    const asked = { ...fields, url: withScheme(/^(\/|$)/.test(typed) ? own + typed : typed), ...pasted }
+    const { method, consumer, from } = asked
+    setFields(asked)
+    const url = rememberRequest(asked)
+    go(href('/explain', { method, url, consumer: consumer.trim() || null, from: from.trim() || null }))
+  }
+  return (
+    <form class="ask" aria-label="Request" onSubmit={submit}>
+      <select aria-label="Method" {...bind('method')}>
+        {[...new Set([...usualMethods, fields.method])].map((method) => (
+          <option key={method}>{method}</option>
+        ))}
+      </select>
+      <input
+        aria-label="URL"
+        placeholder="https://shop.example.com/v1/orders"
+        autocomplete="off"
+        {...bind('url')}
+      />
+      <button type="submit" class="first">
+        Explain
+      </button>
+      <div class="more">
+        <div>
+          <label for="ask-headers">Headers, one per line</label>
+          <textarea placeholder="apikey: …" rows={fields.headers.split('\n').length} {...bind('headers')} />
+        </div>
+        <div>
+          <label for="ask-consumer">As the consumer</label>
+          <input placeholder="by its credentials" autocomplete="off" {...bind('consumer')} />
+        </div>
+        <div>
+          <label for="ask-from">From the address</label>
+          <input placeholder="127.0.0.1" autocomplete="off" {...bind('from')} />
+        </div>
+      </div>
+    </form>
+  )
+}

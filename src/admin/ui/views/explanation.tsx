@@ -1,0 +1,308 @@
+// The way of a request through route, plugins and target, and the routes that came close.
+
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+import { hasManyErrors } from '../../../reports/cluster-activity.ts'
+import type {
+  CloseMatch,
+  ExplainedPlugin,
+  Reference,
+  RequestExplanation,
+} from '../../../reports/request-explanation.ts'
+import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Reading, Section, Time } from '../parts/reading.tsx'
+import { href, place } from '../state/place.ts'
+import { ago, capitalized, listed, percent } from '../words/numbers.ts'
+import { endAsReal, type RealRequest, tookSameWay } from './real-request.ts'
+import { FailureNote, type RouteFailures, useRouteFailures } from './route-failures.tsx'
+
+interface Told {
+  readonly told: RequestExplanation
+}
+
+interface ToldWithFailures extends Told {
+  readonly failures: RouteFailures | undefined
+}
+
+interface ExplanationProps extends Told {
+  readonly method: string
+  /** Set if the request was really made. */
+  readonly real: RealRequest | undefined
+}
+
+export function Explanation({ told, method, real }: ExplanationProps) {
+  const ended = real && tookSameWay(told, real) ? real : undefined
+  const shown = ended ? endAsReal(told, ended) : told
+  const failures = useRouteFailures(!real && told.outcome === 'served' ? told.route?.id : undefined)
+  const isStillUnmatched = real?.status === 404 && !real.route && told.outcome === 'unmatched'
+  return (
+    <>
+      {real && !isStillUnmatched ? (
+        <RealReading real={real}>
+          {!ended && `Now, and without its headers and query: ${sentenceOf(told)}. `}
+          {ended && shown.message && `The client read “${shown.message}”. `}
+          {ended && <Advice told={shown} />}
+        </RealReading>
+      ) : (
+        <SimulatedReading told={told} failures={failures} />
+      )}
+      {(told.route ?? told.api) && (
+        <section aria-label="What happens to the request, in order">
+          <Flow
+            told={shown}
+            method={method}
+            cause={ended?.reason ? causeOf(ended) : undefined}
+            failures={failures}
+          />
+        </section>
+      )}
+      {(told.route || told.close.length > 0) && <Comparison told={told} />}
+    </>
+  )
+}
+
+interface RealReadingProps {
+  readonly real: RealRequest
+  readonly children?: ComponentChildren
+}
+
+export function RealReading({ real, children }: RealReadingProps) {
+  const cause = causeOf(real)
+  // Names keep their spelling.
+  const sentence = /^(the|no|a) /.test(cause) ? capitalized(cause) : cause
+  return (
+    <Reading title="Explain" sentence={<span class="fail">{sentence}</span>}>
+      {real.at !== undefined && (
+        <>
+          This request came at <Time at={real.at} />, <b>{ago(real.at)}</b>.{' '}
+        </>
+      )}
+      {adviceFor(real)} {children}
+    </Reading>
+  )
+}
+
+function SimulatedReading({ told, failures }: ToldWithFailures) {
+  const { status, message, route, api, url } = told
+  const sentence =
+    failures && hasManyErrors(failures) ? (
+      <>
+        {receiverOf(told)} should get it. <br />
+        <span class="fail">{percent(failures.errors, failures.requests)} of recent requests failed.</span>
+      </>
+    ) : (
+      <span class={(status ?? 0) >= 400 ? 'fail' : undefined}>{sentenceOf(told)}</span>
+    )
+  return (
+    <Reading title="Explain" sentence={sentence}>
+      {route && (
+        <>
+          The route <a href={href(`/routes/${route.id}`)}>{nameIn(route)}</a> takes it.{' '}
+        </>
+      )}
+      {api && `The API ${nameIn(api)} of Kong 0.8 takes it. `}
+      {url ? (
+        <>
+          It goes to <b>{url}</b>.{' '}
+        </>
+      ) : (
+        `The client reads “${message}”. `
+      )}
+      <Advice told={told} />
+      {failures && <FailureNote failures={failures} />}
+    </Reading>
+  )
+}
+
+function sentenceOf(told: RequestExplanation): string {
+  const { outcome, status, plugins } = told
+  const isSure = plugins.every((plugin) => plugin.outcome !== 'unknown')
+  const who = stopperOf(told)?.name ?? 'Troop'
+  if (told.crowded_by) return `Troop sheds it because of the ${told.crowded_by}: ${status}`
+  const sentence = {
+    served: `${isSure ? '' : 'Probably '}${receiverOf(told)} gets it`,
+    answered: `${who} responds with ${status}`,
+    unmatched: `No route takes it: ${status}`,
+  }[outcome]
+  return sentence ?? `${who} refuses it with ${status}`
+}
+
+function receiverOf({ service, target }: RequestExplanation): string | null {
+  return service ? nameIn(service) : target
+}
+
+function nameIn({ id, name }: Reference): string {
+  return name ?? id.slice(0, 8)
+}
+
+function stopperOf({ plugins }: RequestExplanation): ExplainedPlugin | undefined {
+  return plugins.find(({ outcome }) => outcome === 'refuses' || outcome === 'answers')
+}
+
+function Advice({ told }: Told) {
+  const { url = '' } = place.value.query
+  const stopper = stopperOf(told)
+  const [group] = (stopper?.name === 'acl' ? (stopper.config.allow ?? []) : []) as string[]
+  const { hostname, pathname } = URL.canParse(url) ? new URL(url) : { hostname: '', pathname: '/' }
+  return (
+    <ForWriters>
+      {group && told.consumer && (
+        <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
+          Add {nameIn(told.consumer)} to {group}
+        </a>
+      )}
+      {told.outcome === 'unmatched' && (
+        <a href={href('/routes/new', { hosts: hostname, paths: pathname })}>Add a route for it</a>
+      )}
+    </ForWriters>
+  )
+}
+
+const pluginTexts: Readonly<Record<string, string>> = {
+  passes: 'lets it pass',
+  unknown: 'decides when the real request comes',
+  skipped: 'would run next',
+}
+
+interface FlowProps extends ToldWithFailures {
+  readonly method: string
+  /** Why the real request has failed. */
+  readonly cause: string | undefined
+}
+
+function Flow({ told, method, cause, failures }: FlowProps) {
+  const { route, api, service, plugins, target, targets, status, message, url } = told
+  const stopper = stopperOf(told)
+  const stopsAt = stopper ? plugins.indexOf(stopper) : plugins.length
+  const out = targets.filter(({ isHealthy }) => !isHealthy).map(({ address }) => address)
+  const response = cause ?? (message === null ? `refused it with ${status}` : `${status} “${message}”`)
+  const usualFailure = failures && failures.errors > failures.requests / 2 ? failures.last : undefined
+  const link = (path: string, { id, name }: Reference) =>
+    route ? <a href={href(`/${path}/${id}`)}>{nameIn({ id, name })}</a> : name
+  const step = (state: string | undefined, name: ComponentChildren, text: string) => (
+    <li class={state}>
+      <b>{name}</b>
+      {text}
+    </li>
+  )
+  return (
+    <ol class="flow">
+      {step(undefined, link('routes', (route ?? api) as Reference), 'takes it')}
+      {plugins.map((plugin, i) => {
+        const reason = plugin.reason?.replace(', given by --consumer', '')
+        const state =
+          i === stopsAt
+            ? plugin.outcome === 'refuses'
+              ? 'stop'
+              : undefined
+            : i > stopsAt
+              ? 'off'
+              : undefined
+        const text =
+          i === stopsAt
+            ? response
+            : i > stopsAt
+              ? 'would run next'
+              : (reason ?? pluginTexts[plugin.outcome] ?? '')
+        const group =
+          plugin.consumer_group === undefined ? '' : `; set for the group ${plugin.consumer_group}`
+        return step(state, link('plugins', plugin), text + group)
+      })}
+      {url
+        ? step(
+            usualFailure && 'stop',
+            target,
+            usualFailure
+              ? `recently, ${causeOf(usualFailure)}`
+              : `gets ${method} ${url.replace(/^\w+:\/\/[^/]*/, '')}${out.length > 0 ? `; out: ${listed(out)}` : ''}`,
+          )
+        : step(
+            stopper ? 'off' : 'stop',
+            service ? link('services', service) : 'no service',
+            stopper ? 'would get it' : response,
+          )}
+    </ol>
+  )
+}
+
+/** The conditions in the order of the columns, with the values of `lacks` that belong to each. */
+const conditions: Readonly<Record<string, readonly string[]>> = {
+  host: ['hosts', 'snis'],
+  path: ['paths'],
+  method: ['methods'],
+  headers: ['headers'],
+  priority: [],
+}
+
+/** So many of the closest routes stand below the one that matches. */
+const closeMax = 6
+
+function Comparison({ told: { route, reason, close } }: Told) {
+  const [showsAll, setShowsAll] = useState(false)
+  const columns = Object.values(conditions)
+  const reachOf = ({ lacks }: CloseMatch) =>
+    (columns.findIndex((names) => names.includes(lacks)) + columns.length) % columns.length
+  const passed = (count: number) =>
+    columns.slice(0, count).map((names) => (
+      <td key={names.join()} class="on">
+        <span class="hidden">yes</span>
+      </td>
+    ))
+  const note = [reason, `${close.length === 0 ? 'no other' : close.length} came close`]
+    .filter((part) => part)
+    .join('; ')
+  return (
+    <Section title={route ? `Why ${nameIn(route)} takes it` : 'Why no route takes it'} note={note}>
+      <table class="lines steps">
+        <thead>
+          <tr>
+            <th scope="col">
+              <span class="hidden">Route</span>
+            </th>
+            {Object.keys(conditions).map((name) => (
+              <th key={name} scope="col">
+                <b>{capitalized(name)}</b>
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {route && (
+            <tr class="taken">
+              <th scope="row">
+                <b>{nameIn(route)}</b>
+              </th>
+              {passed(columns.length)}
+            </tr>
+          )}
+          {close
+            .toSorted((one, other) => reachOf(other) - reachOf(one))
+            .slice(0, showsAll ? undefined : closeMax)
+            .map((match) => (
+              <tr key={(match.route ?? match.api)?.id}>
+                <th scope="row">
+                  <b>
+                    {match.route ? (
+                      <a href={href(`/routes/${match.route.id}`)}>{nameIn(match.route)}</a>
+                    ) : (
+                      match.api?.name
+                    )}
+                  </b>
+                </th>
+                {passed(reachOf(match))}
+                <td class="off" colSpan={columns.length - reachOf(match)}>
+                  {match.reason}
+                </td>
+              </tr>
+            ))}
+        </tbody>
+      </table>
+      {!showsAll && close.length > closeMax && (
+        <button type="button" class="plain" onClick={() => setShowsAll(true)}>
+          Show all {close.length}
+        </button>
+      )}
+    </Section>
+  )
+}

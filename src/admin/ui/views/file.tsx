@@ -1,0 +1,278 @@
+// Applies configuration files, as `troop config apply` does: first the plan, then one transaction.
+
+import { signal } from '@preact/signals'
+import { useEffect, useState } from 'preact/hooks'
+import type { JsonObject } from '../../../base/json.ts'
+import { decodeText } from '../../../base/text.ts'
+import type { ConfigurationReport } from '../../../reports/configuration-change.ts'
+import { EndButton, useAction, WriteFailure } from '../parts/buttons.tsx'
+import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Bones, Failure, Reading } from '../parts/reading.tsx'
+import { RequestFailed } from '../state/admin-client.ts'
+import { nodes } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { go, href } from '../state/place.ts'
+import { postForReport } from '../state/reports.ts'
+import { canWrite } from '../state/rights.ts'
+import { counted, listed } from '../words/numbers.ts'
+import { effectOf, FileErrors, PlannedChanges } from './file-plan.tsx'
+import { KindLinks } from './list.tsx'
+
+/** The limit of a request to the Admin API. */
+const bytesMax = 10 * 2 ** 20
+
+const chosenFiles = signal<readonly File[]>([])
+
+/** Files can be dropped on any view. Returns a function that ends this. */
+export function acceptDroppedFiles(): () => void {
+  const ending = new AbortController()
+  const accept = (event: DragEvent) => {
+    if (!event.dataTransfer?.types.includes('Files')) return
+    event.preventDefault()
+    if (event.type !== 'drop') return
+    chosenFiles.value = [...event.dataTransfer.files]
+    go(href('/file'))
+  }
+  for (const name of ['dragover', 'drop'] as const) addEventListener(name, accept, { signal: ending.signal })
+  return () => ending.abort()
+}
+
+interface Options {
+  readonly prune: boolean
+  readonly tags: string
+  readonly skip_unknown: boolean
+  readonly environment: Readonly<Record<string, string>>
+}
+
+interface Plan {
+  /** The files and options that it was made for. */
+  readonly inputs: readonly unknown[]
+  readonly body: JsonObject
+  /** Names of the variables in the files. */
+  readonly variables: readonly string[]
+  readonly report: ConfigurationReport
+}
+
+export function FileView() {
+  const files = chosenFiles.value
+  const [options, setOptions] = useState<Options>({
+    prune: false,
+    tags: '',
+    skip_unknown: false,
+    environment: {},
+  })
+  const [done, setDone] = useState<{ readonly plan: Plan; readonly delivery: Delivery }>()
+  const { data: plan, error } = useLoad(
+    async () => (files.length > 0 ? makePlan(files, options) : undefined),
+    [files, options],
+  )
+  // The browser can't read a file again that has changed since it was chosen.
+  useEffect(
+    () => () => {
+      chosenFiles.value = []
+    },
+    [],
+  )
+  const names = listed(files.map(({ name }) => name))
+  if (done && done.plan.inputs[0] === files)
+    return (
+      <>
+        <Delivered delivery={done.delivery}>
+          <b>{names}</b> {files.length === 1 ? 'is' : 'are'} applied
+        </Delivered>
+        <PlannedChanges report={done.plan.report} isDone />
+        <p class="acts">
+          <a class="button" href={href('/routes')}>
+            See the routes
+          </a>
+        </p>
+      </>
+    )
+  const current = plan?.inputs[0] === files && plan.inputs[1] === options && !error ? plan : undefined
+  const sentence = current
+    ? sentenceOf(names, current.report)
+    : error
+      ? `${names} cannot be applied`
+      : `Reading ${names}`
+  return (
+    <>
+      <KindLinks />
+      <Reading title="File" sentence={files.length === 0 ? 'Which file should Troop serve?' : sentence}>
+        Drop files of Kong or decK anywhere on this page.{' '}
+        {canWrite.value
+          ? 'They become one change, and nothing is written before you agree.'
+          : 'This token can only read, so you see what they would change, apart from secrets.'}
+      </Reading>
+      <OptionFields options={options} variables={plan?.variables ?? []} onChange={setOptions} />
+      <Failure error={error} />
+      {files.length > 0 && !current && !error && <Bones what="The plan" />}
+      {current && (
+        <>
+          <FileErrors report={current.report} />
+          <PlannedChanges report={current.report} />
+          <ForWriters>
+            <ApplyBar
+              plan={current}
+              onDone={(delivery) => setDone({ plan: current, delivery })}
+              onOutdated={() => setOptions({ ...options })}
+            />
+          </ForWriters>
+        </>
+      )}
+    </>
+  )
+}
+
+async function makePlan(chosen: readonly File[], options: Options): Promise<Plan> {
+  if (chosen.reduce((sum, { size }) => sum + size, 0) > bytesMax)
+    throw new RequestFailed(413, { message: 'The files have more than 10 MB' })
+  const files = await Promise.all(chosen.map(readFile))
+  const names = files.flatMap(({ text }) =>
+    [...text.matchAll(/\$\{\{\s*env\s+"(\w+)"/g)].map(([, name]) => name as string),
+  )
+  const tags = options.tags.split(',').flatMap((tag) => tag.trim() || [])
+  const body = { ...options, files, tags }
+  return {
+    inputs: [chosen, options],
+    body,
+    variables: [...new Set(names)],
+    report: (await postForReport('/config/plan', body)).body,
+  }
+}
+
+async function readFile(file: File): Promise<{ readonly name: string; readonly text: string }> {
+  const refuse = (reason: string) =>
+    Promise.reject(new RequestFailed(400, { message: `${file.name} ${reason}` }))
+  const bytes = await file
+    .arrayBuffer()
+    .catch(() => refuse('cannot be read: it is a folder, or has changed since it was chosen'))
+  return {
+    name: file.name,
+    text: decodeText(new Uint8Array(bytes)) ?? (await refuse('is neither UTF-8 nor UTF-16')),
+  }
+}
+
+function sentenceOf(names: string, report: ConfigurationReport) {
+  if (report.errors.length > 0)
+    return <span class="fail">{`${names}: ${counted(report.errors.length, 'error')}`}</span>
+  return `${names} would ${effectOf(report)}`
+}
+
+interface OptionProps {
+  readonly options: Options
+  readonly variables: readonly string[]
+  readonly onChange: (options: Options) => void
+}
+
+function OptionFields({ options, variables, onChange }: OptionProps) {
+  const choose = ({ currentTarget: input }: { currentTarget: HTMLInputElement }) => {
+    chosenFiles.value = [...(input.files ?? [])]
+    // The same file can be chosen again after it was corrected.
+    input.value = ''
+  }
+  const flag = (name: 'prune' | 'skip_unknown', label: string) => (
+    <label>
+      <input
+        type="checkbox"
+        checked={options[name]}
+        onChange={() => onChange({ ...options, [name]: !options[name] })}
+      />
+      {label}
+    </label>
+  )
+  const setVariable = (name: string, value: string) =>
+    onChange({ ...options, environment: { ...options.environment, [name]: value } })
+  return (
+    <section class="form" aria-label="Files and options">
+      <div class="row">
+        <span class="label">Files</span>
+        <label class="button chooser">
+          Choose files
+          <input class="hidden" type="file" multiple onChange={choose} />
+        </label>
+      </div>
+      <div class="row">
+        <span class="label">Options</span>
+        <div class="picks">
+          {flag('prune', 'Delete everything that the files lack')}
+          {flag('skip_unknown', 'Leave out what Troop does not have, even plugins that protect routes')}
+        </div>
+      </div>
+      <div class="row">
+        <label for="file-tags">Tags</label>
+        <div>
+          <input
+            class="input"
+            id="file-tags"
+            onChange={(event) => onChange({ ...options, tags: event.currentTarget.value })}
+          />
+          <p class="note">
+            The files manage the entities with all these tags, and delete those that they lack.
+          </p>
+        </div>
+      </div>
+      {variables.map((name) => (
+        <div key={name} class="row">
+          <label for={`variable-${name}`}>{name}</label>
+          <input
+            class="input"
+            id={`variable-${name}`}
+            autocomplete="off"
+            onChange={(event) => setVariable(name, event.currentTarget.value)}
+          />
+        </div>
+      ))}
+    </section>
+  )
+}
+
+interface ApplyProps {
+  readonly plan: Plan
+  readonly onDone: (delivery: Delivery) => void
+  readonly onOutdated: () => void
+}
+
+function ApplyBar({ plan: { body, report }, onDone, onOutdated }: ApplyProps) {
+  const { isBusy, error, run } = useAction()
+  const [refusal, setRefusal] = useState<string>()
+  const apply = async () => {
+    const reply = await postForReport('/config/apply', { ...body, planned_at: report.position })
+    const [refused] = reply.body.errors
+    if (refused)
+      setRefusal(
+        `${reply.body.outcome === 'unknown' ? 'Not known whether it was applied' : 'Not applied'}: ${refused.message}`,
+      )
+    else onDone(await deliveryOf(reply.headers))
+  }
+  if (report.errors.length > 0 || report.changes.length === 0) return null
+  const label = `Apply on ${counted(nodes.value.length, 'node')}`
+  if (refusal)
+    return (
+      <div class="save">
+        <p class="fail" role="alert">
+          <b>× {refusal}.</b>
+        </p>
+        <button type="button" class="first" onClick={onOutdated}>
+          Plan again
+        </button>
+      </div>
+    )
+  return (
+    <div class="save">
+      <div>
+        <b>{counted(report.changes.length, 'change')}.</b> Unchanged: {counted(report.keep, 'entity')}.
+        <WriteFailure error={error} />
+      </div>
+      {report.delete > 0 ? (
+        <EndButton label={label} verb="Apply and delete" act={apply}>
+          <b class="fail">Delete {counted(report.delete, 'entity')} for good?</b>
+        </EndButton>
+      ) : (
+        <button type="button" class="first" aria-busy={isBusy || undefined} onClick={() => run(apply)}>
+          {label}
+        </button>
+      )}
+    </div>
+  )
+}

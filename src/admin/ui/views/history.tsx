@@ -1,0 +1,332 @@
+// Every change that the log keeps. The chosen one stands above the list.
+import { useEffect, useState } from 'preact/hooks'
+import {
+  automaticActors,
+  type Change,
+  type ChangeList,
+  type ShownEvent,
+} from '../../../reports/cluster-activity.ts'
+import { valueAt } from '../forms/form-field.ts'
+import { readFields } from '../forms/schema.ts'
+import { kindOfTable, pathOf, plugins } from '../kinds.ts'
+import {
+  Arrivals,
+  gotAtStart,
+  hasChange,
+  isLate,
+  isOnItsWay,
+  slowestMs,
+  untimedNodes,
+} from '../parts/arrivals.tsx'
+import { readChange } from '../parts/delivery.tsx'
+import { DiffTable } from '../parts/diff.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { Shortened } from '../parts/shortened.tsx'
+import { TableHead } from '../parts/table-head.tsx'
+import { read } from '../state/admin-client.ts'
+import { nodes, revision } from '../state/cluster.ts'
+import { useHeld, useLoad } from '../state/loading.ts'
+import { href, hrefWith, place } from '../state/place.ts'
+import { authorOf, summarize, summarizeEvent } from '../words/change-summary.ts'
+import { differencesOf, isSame, labelOf } from '../words/differences.ts'
+import { parseFilter } from '../words/filter.ts'
+import { nodeName } from '../words/node-name.ts'
+import { ago, counted, dayOf, duration, whole } from '../words/numbers.ts'
+import { ChangeCounts } from './change-counts.tsx'
+
+const pageChanges = 100
+/** Rows of one transaction that are shown at once. */
+const pageEvents = 8
+
+export function HistoryView() {
+  const { q = '', before, change: chosen } = place.value.query
+  const key = `${before} ${q}`
+  const list = useLoad(
+    async () => ({ key, ...(await readChanges(q, before)) }),
+    [key, revision.value],
+    ({ data }) => (isOnItsWay(data[0]) ? 200 : undefined),
+  )
+  const { shown, events, release } = useHeld(list.data, list.data?.key)
+  const listed =
+    chosen === undefined ? shown?.data[0] : shown?.data.find(({ position }) => position === Number(chosen))
+  const detail = useLoad(async () => {
+    const change = listed ?? (chosen === undefined ? undefined : await readChange(Number(chosen)))
+    return change ? { change, events: await readEvents(change, change.event.position) } : shown && null
+  }, [chosen, listed?.position, shown === undefined])
+  useEffect(() => scrollTo(0, 0), [chosen, before])
+  if (!shown || detail.data === undefined)
+    return <Pending error={list.error ?? detail.error} what="The history" />
+
+  const change =
+    detail.data && (listed?.position === detail.data.change.position ? listed : detail.data.change)
+  const waiting =
+    list.data?.data.filter(({ position }) => position > (shown.data[0]?.position ?? 0)).length ?? 0
+  const days = [...Map.groupBy(withoutRepeatedResets(shown.data), ({ event }) => dayOf(event.at))]
+  return (
+    <>
+      {change && detail.data ? (
+        <ChangeDetail
+          key={change.position}
+          change={change}
+          changes={shown.data}
+          events={detail.data.events}
+        />
+      ) : (
+        <Reading
+          title="History"
+          sentence={chosen ? `The log does not have change ${chosen}` : `No change matches “${q}”`}
+        >
+          The log keeps changes as <code>log.keep_days</code> and <code>log.keep_events</code> say.{' '}
+          <a href={href('/history')}>See all changes</a>
+        </Reading>
+      )}
+      <Failure error={list.error ?? detail.error} />
+      {days.map(([day, changes], i) => {
+        const more = i === 0 && waiting > 0 && (
+          <button type="button" class="plain" onClick={release}>
+            {counted(waiting, 'new change')}
+          </button>
+        )
+        return (
+          <Section key={day} title={day} note={counted(changes.length, 'change')} end={more}>
+            <table class="list fixed history">
+              <TableHead heads={heads} />
+              <tbody {...events}>
+                {changes.map((one) => (
+                  <HistoryRow
+                    key={one.position}
+                    change={one}
+                    changes={shown.data}
+                    isChosen={one.position === change?.position}
+                  />
+                ))}
+              </tbody>
+            </table>
+          </Section>
+        )
+      })}
+      <p class="acts">
+        {before && (
+          <a class="button" href={hrefWith({ before: null, change: null })}>
+            Newest changes
+          </a>
+        )}
+        {shown.before !== null && (
+          <a class="button" href={hrefWith({ before: shown.before, change: null })}>
+            Older changes
+          </a>
+        )}
+      </p>
+    </>
+  )
+}
+
+/** Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for all. */
+function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
+  const isReset = (change: Change | undefined) => change?.event.operation === 'reset'
+  return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
+}
+
+/** One request searches a part of the log, which may have no match. */
+async function readChanges(text: string, before: string | undefined): Promise<ChangeList> {
+  const { words: search, named } = parseFilter(text, ['by'])
+  const query = { search, actor: named.by?.[0], size: pageChanges }
+  let page = await read<ChangeList>('/cluster/changes', { ...query, before })
+  while (page.data.length === 0 && page.before !== null && (place.peek().query.q ?? '') === text)
+    page = await read<ChangeList>('/cluster/changes', { ...query, before: page.before })
+  return page
+}
+
+/** `defaults` has the labels of the fields that are not shown. */
+type RowEvent = ShownEvent & { readonly defaults: readonly string[] }
+
+async function readEvents({ first, position, event }: Change, from: number): Promise<readonly RowEvent[]> {
+  const query = { since: from - 1, size: Math.min(pageEvents, position - from + 1) }
+  const events =
+    first === position
+      ? [event]
+      : (await read<{ data: readonly ShownEvent[] }>('/cluster/events', query)).data
+  return Promise.all(events.map(async (one) => ({ ...one, defaults: await readDefaultLabels(one) })))
+}
+
+interface ChangeProps {
+  readonly change: Change
+  /** For the medians of the nodes. */
+  readonly changes: readonly Change[]
+}
+
+function ChangeDetail({ change, changes, events }: ChangeProps & { readonly events: readonly RowEvent[] }) {
+  const { position, first, event, writer } = change
+  const [from, setFrom] = useState<number>()
+  const later = useLoad(async () => (from === undefined ? undefined : readEvents(change, from)), [from])
+  const shown = later.data ?? events
+  const [start = first, end = position] = [shown[0]?.position, shown.at(-1)?.position]
+  const { sentence, noun } = summarize(change)
+  const ms = slowestMs(change)
+  const timed = untimedNodes(change).length > 0 ? `, ${Object.keys(change.nodes).length} of them` : ''
+  const heading = (
+    <>
+      {sentence} <br />
+      <span class="soft" aria-live="off">
+        {ago(event.at)}
+      </span>
+    </>
+  )
+  return (
+    <>
+      <Reading title="History" sentence={heading} />
+      <section class="two" aria-label={`Change ${position}`}>
+        <div>
+          <div class="head">
+            <h2>Change {position}</h2>
+            <span class="soft">
+              {first === position ? noun : counted(position - first + 1, 'entity')}, <Time at={event.at} />
+              {writer && `, through ${nodeName(writer)}`}
+            </span>
+            {events.some(isConfiguration) && (
+              <ForWriters>
+                <span class="end">
+                  <a class="button" href={href('/undo', { change: position })}>
+                    Undo this change
+                  </a>
+                </span>
+              </ForWriters>
+            )}
+          </div>
+          {events[0]?.message && <p>“{events[0].message}”</p>}
+          {position - first >= pageEvents && <ChangeCounts change={change} />}
+          {shown.map((one) => (
+            <RowChange key={one.position} event={one} hasHead={first < position} />
+          ))}
+          <Failure error={later.error} />
+          {(start > first || end < position) && (
+            <p class="acts">
+              <button
+                type="button"
+                disabled={start <= first}
+                onClick={() => setFrom(Math.max(first, start - pageEvents))}
+              >
+                Previous entities
+              </button>
+              <button type="button" disabled={end >= position} onClick={() => setFrom(end + 1)}>
+                Next entities
+              </button>
+              <span class="soft">
+                {whole(start - first + 1)} to {whole(end - first + 1)} of {whole(position - first + 1)}
+              </span>
+            </p>
+          )}
+        </div>
+        <div>
+          <div class="head">
+            <h2>
+              On {reachOf(change)} nodes{ms !== undefined && `${timed} in ${duration(ms)}`}
+            </h2>
+          </div>
+          <Arrivals change={change} changes={changes} />
+        </div>
+      </section>
+    </>
+  )
+}
+
+/** Nodes, migrations, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be taken back. */
+function isConfiguration({ entity, actor }: ShownEvent): boolean {
+  if (kindOfTable(entity)) return true
+  return entity.startsWith('gateway_') && !automaticActors.includes(actor ?? '')
+}
+
+function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasHead: boolean }) {
+  const { subject, noun, detail } = summarizeEvent(event)
+  const kind = kindOfTable(event.entity)
+  const link = kind && event.new && href(pathOf(kind, event.new))
+  const isUpdate = event.operation === 'update'
+  const differences = differencesOf(event.old, event.new, event.changed).filter(
+    ({ label }) => !event.defaults.includes(label),
+  )
+  const fields = (
+    <>
+      <DiffTable differences={differences} />
+      {link && (
+        <p class="acts">
+          <a class="button" href={link}>
+            Open the {noun}
+          </a>
+        </p>
+      )}
+    </>
+  )
+  if (!hasHead) return fields
+  // A created or deleted row has all its fields, which would push the other rows out of sight.
+  return (
+    <details class="changed" open={isUpdate}>
+      <summary>
+        <b>{subject}</b>{' '}
+        <span class="soft">
+          {noun}, {isUpdate ? 'changed' : detail}
+        </span>
+      </summary>
+      {fields}
+    </details>
+  )
+}
+
+/** Returns the labels of the fields in which a new row has its default. They would bury what its author has set. */
+async function readDefaultLabels({ entity, old, new: row }: ShownEvent): Promise<readonly string[]> {
+  const kind = kindOfTable(entity)
+  if (old || !row || !kind) return []
+  const fields = await readFields(kind, kind === plugins ? String(row.name) : undefined)
+  return fields
+    .filter((field) => field.default !== undefined && isSame(valueAt(row, field.path), field.default))
+    .map(({ path }) => labelOf(path))
+}
+
+function reachOf(change: Change): string {
+  return `${nodes.value.filter((node) => hasChange(node, change)).length} of ${nodes.value.length}`
+}
+
+const heads = {
+  Time: 'c-time',
+  What: '',
+  Kind: 'wide c-short',
+  Changed: '',
+  By: 'wide c-short',
+  Nodes: 'n wide c-time',
+  'Last node after': 'n wide c-short',
+}
+
+function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isChosen: boolean }) {
+  const { subject, noun, detail } = summarize(change)
+  const ms = untimedNodes(change).length > 0 ? undefined : slowestMs(change)
+  const isLacked = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
+  const wasAway = untimedNodes(change).some((node) => gotAtStart(node, change))
+  const wasLate =
+    ms !== undefined && Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
+  return (
+    <tr aria-current={isChosen ? 'true' : undefined}>
+      <td class={isChosen ? undefined : 'soft'}>
+        <Time at={change.event.at} />
+      </td>
+      <th scope="row">
+        <a data-row href={hrefWith({ change: change.position })} aria-label={subject}>
+          <Shortened text={subject} kept={10} />
+        </a>
+      </th>
+      <td class="soft wide">{noun}</td>
+      <td>
+        {detail}
+        {change.event.message && <q>{change.event.message}</q>}
+      </td>
+      <td class="wide">{authorOf(change.event) ?? <span class="soft">none</span>}</td>
+      <td class={isLacked ? 'n wide fail' : 'n wide'}>
+        {isLacked && '× '}
+        {reachOf(change)}
+      </td>
+      <td class={`n wide ${ms === undefined ? 'soft' : wasLate ? 'warn' : ''}`}>
+        {wasLate && '! '}
+        {ms === undefined ? (wasAway ? 'its start' : 'unknown') : duration(ms)}
+      </td>
+    </tr>
+  )
+}

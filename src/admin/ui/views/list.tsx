@@ -1,0 +1,353 @@
+// The list of routes, or of another entity.
+
+import { useState } from 'preact/hooks'
+import type { Row } from '../../../base/json.ts'
+import {
+  errorShareMax,
+  hasManyErrors,
+  type Traffic,
+  type UpstreamList,
+} from '../../../reports/cluster-activity.ts'
+import { type Kind, listedKinds, pathOf, pluralOf, routes, upstreams } from '../kinds.ts'
+import { barViews } from '../parts/bar.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Failure, Pending, Reading } from '../parts/reading.tsx'
+import { Shortened } from '../parts/shortened.tsx'
+import { useVisibleRows } from '../parts/visible-rows.ts'
+import { read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { live, useHeld, useLoad } from '../state/loading.ts'
+import { href, hrefWith, place } from '../state/place.ts'
+import { readRouteTraffic } from '../state/route-traffic.ts'
+import { filterTerm } from '../words/filter.ts'
+import { nodeName } from '../words/node-name.ts'
+import { amount, capitalized, counted, listed, whole } from '../words/numbers.ts'
+import { type Column, columnsOf, detailOf, explainLinkOf, type LiveData } from './columns.tsx'
+import { pageRows, type RowWindow, readWindow } from './list-rows.ts'
+
+/** Browsers limit the height of a document. */
+const rowsMax = 100_000
+/** The other tags appear on request. */
+const tagsMax = 8
+/** If a name is longer, the columns with names take room from the others. */
+const shortNameMax = 20
+
+interface TagCounts {
+  readonly total: number
+  readonly data: readonly { readonly tag: string; readonly rows: number }[]
+}
+
+export function ListView({ kind }: { readonly kind: Kind }) {
+  const { q = '', sort = kind === routes ? 'traffic' : '' } = place.value.query
+  const { body, from, to } = useVisibleRows()
+  const liveData = useLoad(() => readLiveData(kind), [revision.value], live)
+  const counts = useLoad(() => read<TagCounts>(`/tag-counts/${kind.entity}`), [revision.value])
+  const pages = [Math.floor(from / pageRows), Math.floor((to - 1) / pageRows)] as const
+  const key = [q, sort, ...pages].join()
+  // The order changes with the routes that have errors, or any traffic at all.
+  const order = `${loudRoutes(liveData.data).sort()} ${liveData.data?.traffic?.size}`
+  const rows = useLoad(
+    async () => ({ key, ...(await readWindow(kind, q, sort, pages)) }),
+    [key, revision.value, order],
+  )
+  const { shown, events, release } = useHeld(rows.data, rows.data?.key)
+  const error = rows.error ?? counts.error
+  if (!shown || !counts.data || !(liveData.data ?? liveData.error))
+    return <Pending error={error} what={`The list of ${pluralOf(kind)}`} />
+
+  const total = Math.min(shown.total, rowsMax)
+  const start = Math.min(from, Math.max(0, total - 1))
+  const indexes = Array.from({ length: Math.max(0, Math.min(to, total) - start) }, (_, i) => start + i)
+  const columns = [
+    { title: capitalized(kind.noun), classes: 'c-name', sort: '' },
+    ...(columnsOf[kind.entity] ?? []),
+  ]
+  const widths = shown.data.some((row) => kind.nameOf(row).length > shortNameMax) ? 'long-names' : ''
+  const isOutdated =
+    JSON.stringify([shown.total, shown.data]) !== JSON.stringify([rows.data?.total, rows.data?.data])
+  return (
+    <>
+      <KindLinks current={kind} />
+      <ListReading kind={kind} rows={shown} all={counts.data.total} live={liveData.data ?? {}} />
+      <TagLinks kind={kind} counts={counts.data} chosen={shown.filter.named.tag ?? []} />
+      <section aria-label={capitalized(pluralOf(kind))} class="rows">
+        <p class="waiting" role="status">
+          {isOutdated && (
+            <button type="button" class="plain" onClick={release}>
+              The list has changed: show it
+            </button>
+          )}
+        </p>
+        <Failure error={error} />
+        <table
+          class={`list fixed long ${kind.path} ${widths}`}
+          aria-rowcount={total + 1}
+          hidden={total === 0}
+        >
+          <thead>
+            <tr aria-rowindex={1}>
+              {columns.map((column) => (
+                <ColumnHead key={column.title} column={column} sort={sort} />
+              ))}
+            </tr>
+          </thead>
+          <tbody
+            ref={body}
+            style={{ '--above': start, '--below': total - start - indexes.length }}
+            {...events}
+          >
+            {indexes.map((i) => (
+              <ListRow
+                key={i}
+                kind={kind}
+                index={i}
+                row={shown.data[i - shown.offset]}
+                live={liveData.data ?? {}}
+              />
+            ))}
+          </tbody>
+        </table>
+        {total === 0 && <NothingFound kind={kind} text={q} />}
+        {total > 0 && (
+          <p class="under">
+            {shown.total > total ? `The first ${whole(total)} of ` : ''}
+            {counted(shown.total, kind.noun)}.{' '}
+            {sort === 'traffic' && `Routes with more than ${errorShareMax * 100} % errors come first.`}{' '}
+            {kind === routes && (
+              <span class="wide">
+                <kbd>e</kbd> explains a request. Filters: <code>tag:shop service:orders errors:&gt;1</code>
+              </span>
+            )}
+          </p>
+        )}
+      </section>
+    </>
+  )
+}
+
+async function readLiveData(kind: Kind): Promise<LiveData> {
+  const byId = <One extends { id: string }>(all: readonly One[]) => new Map(all.map((one) => [one.id, one]))
+  if (kind === upstreams) {
+    const { data, unanswered } = await read<UpstreamList>('/cluster/upstreams')
+    return { health: byId(data), unanswered }
+  }
+  if (kind !== routes) return {}
+  const [{ data, unanswered }, { recent }] = await Promise.all([
+    readRouteTraffic(),
+    read<Traffic>('/cluster/traffic'),
+  ])
+  return {
+    unanswered,
+    rate: recent.requests_per_s,
+    traffic: byId(data),
+    highestRate: data.reduce((most, route) => Math.max(most, route.requests_per_s), 0),
+  }
+}
+
+/** Returns the ids of the routes with errors. */
+function loudRoutes(live: LiveData | undefined): string[] {
+  return [...(live?.traffic?.keys() ?? [])].filter((id) => isLoud(id, live))
+}
+
+function isLoud(id: string, live: LiveData | undefined): boolean {
+  const recent = live?.traffic?.get(id)
+  return recent !== undefined && hasManyErrors(recent)
+}
+
+interface ListReadingProps {
+  readonly kind: Kind
+  readonly rows: RowWindow
+  readonly all: number
+  readonly live: LiveData
+}
+
+function ListReading({ kind, rows: { total, filter, globalPlugins }, all, live }: ListReadingProps) {
+  const loud = loudRoutes(live).length
+  const health = [...(live.health?.values() ?? [])]
+  const impaired = health.filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
+  const state = health.some(({ failing }) => failing.length > 0) ? 'fail' : 'are out'
+  const { rate = 0, unanswered = [] } = live
+  const isFiltered = filter.words !== '' || Object.keys(filter.named).length > 0
+  const sentence =
+    loud > 0
+      ? `${counted(loud, 'route')} ${loud === 1 ? 'answers' : 'answer'} with errors`
+      : impaired.length > 0
+        ? `${counted(impaired.length, 'upstream')} ${impaired.length === 1 ? 'has' : 'have'} targets that ${state}`
+        : counted(all, kind.noun)
+  return (
+    <Reading title={capitalized(pluralOf(kind))} sentence={sentence}>
+      {isFiltered
+        ? `${whole(total)} of ${counted(all, kind.noun)} ${total === 1 ? 'matches' : 'match'}. `
+        : `${purposes[kind.entity]} `}
+      {kind === routes && (
+        <>
+          The gateway gets <b>{amount(rate)} requests per s</b>.
+        </>
+      )}
+      {globalPlugins.length > 0 && (
+        <>
+          {' '}
+          For all requests: <a href={href('/plugins')}>{listed(globalPlugins, 6)}</a>.
+        </>
+      )}
+      {impaired.length > 0 && <b>See {listed(impaired.map(({ name }) => name))}.</b>}
+      {unanswered.length > 0 && ` The numbers of ${listed(unanswered.map(nodeName))} are missing.`}
+    </Reading>
+  )
+}
+
+const purposes: Readonly<Record<string, string>> = {
+  routes: 'A route says which requests go to a service.',
+  services: 'A service is where the requests of routes go.',
+  consumers: 'A consumer is a caller that its credentials identify.',
+  consumer_groups: 'A consumer group is a plan: its plugins apply to all of its members.',
+  plugins: 'A plugin checks, changes or logs requests.',
+  certificates: 'Clients get the certificate that has the name they ask for.',
+  snis: 'A server name (SNI) says which certificate a TLS client gets.',
+  ca_certificates: 'A CA certificate verifies the certificates of services and clients.',
+  vaults: 'A vault gives fields their secrets from environment variables.',
+  keys: 'Plugins such as acme use these keys. API keys are found with their consumers.',
+  key_sets: 'A key set is a named group of cryptographic keys.',
+  upstreams: 'An upstream spreads the requests of a service over several targets.',
+}
+
+/** Links to the lists for which the bar has no room. */
+export function KindLinks({ current }: { readonly current?: Kind }) {
+  return (
+    <nav class="tags kinds" aria-label="More configuration">
+      {listedKinds.map(
+        (kind) =>
+          !barViews.includes(kind.path) && (
+            <a
+              key={kind.path}
+              href={href(`/${kind.path}`)}
+              aria-current={kind === current ? 'page' : undefined}
+            >
+              {capitalized(pluralOf(kind))}
+            </a>
+          ),
+      )}
+      <a href={href('/file')} aria-current={current ? undefined : 'page'}>
+        From a file
+      </a>
+    </nav>
+  )
+}
+
+function TagLinks({
+  kind,
+  counts,
+  chosen,
+}: {
+  readonly kind: Kind
+  readonly counts: TagCounts
+  readonly chosen: readonly string[]
+}) {
+  const [showsAll, setShowsAll] = useState(false)
+  const shown = counts.data.filter(({ tag }, i) => showsAll || i < tagsMax || chosen.includes(tag))
+  return (
+    <nav class="tags" aria-label="Tags">
+      <a href={hrefWith({ q: null })} aria-current={place.value.query.q ? undefined : 'true'}>
+        all <small>({whole(counts.total)})</small>
+      </a>
+      {shown.map(({ tag, rows }) => (
+        <a
+          key={tag}
+          href={hrefWith({ q: filterTerm('tag', tag) })}
+          aria-current={chosen.includes(tag) ? 'true' : undefined}
+        >
+          <Shortened text={tag} /> <small>({whole(rows)})</small>
+        </a>
+      ))}
+      {counts.data.length > tagsMax && (
+        <button type="button" class="plain" aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
+          {showsAll ? 'Fewer tags' : 'More tags'}
+        </button>
+      )}
+      <ForWriters>
+        <a class="link end" href={href(`/${kind.path}/new`)}>
+          New {kind.noun}
+        </a>
+      </ForWriters>
+    </nav>
+  )
+}
+
+function ColumnHead({ column, sort }: { readonly column: Omit<Column, 'cell'>; readonly sort: string }) {
+  const { title, classes } = column
+  const isSorted = column.sort !== undefined && column.sort === sort
+  const isDescending = sort === 'traffic' || sort.startsWith('-')
+  return (
+    <th
+      scope="col"
+      class={classes}
+      aria-sort={isSorted ? (isDescending ? 'descending' : 'ascending') : undefined}
+    >
+      {column.sort === undefined ? title : <a href={hrefWith({ sort: column.sort })}>{title}</a>}
+      {isSorted && <span aria-hidden="true"> {isDescending ? '↓' : '↑'}</span>}
+    </th>
+  )
+}
+
+interface ListRowProps {
+  readonly kind: Kind
+  readonly index: number
+  /** Undefined while its page is read. */
+  readonly row: Row | undefined
+  readonly live: LiveData
+}
+
+function ListRow({ kind, index, row, live }: ListRowProps) {
+  const name = row ? kind.nameOf(row) : ''
+  const detail = (row && detailOf[kind.entity]?.(row)) ?? ''
+  return (
+    <tr aria-rowindex={index + 2} class={row && isLoud(String(row.id), live) ? 'loud' : undefined}>
+      <th scope="row">
+        {row ? (
+          <a
+            data-row
+            data-explain={kind === routes ? explainLinkOf(row) : undefined}
+            href={href(pathOf(kind, row))}
+            aria-label={name}
+          >
+            <Shortened text={name} />
+          </a>
+        ) : (
+          <span class="soft">…</span>
+        )}
+        <small class="phone soft">{kind === routes ? detail : <Shortened text={detail} />}</small>
+      </th>
+      {columnsOf[kind.entity]?.map(({ title, classes, cell }) => (
+        <td key={title} class={classes}>
+          {row && cell(row, live)}
+        </td>
+      ))}
+    </tr>
+  )
+}
+
+function NothingFound({ kind, text }: { readonly kind: Kind; readonly text: string }) {
+  const isPath = kind === routes && /^\/\S*$/.test(text)
+  return (
+    <>
+      <h2>{text === '' ? `There is no ${kind.noun} yet` : `No ${kind.noun} matches “${text}”`}</h2>
+      <p class="acts">
+        {isPath && (
+          <a class="button" href={explainLinkOf({ protocols: ['http'], paths: [text] })}>
+            Explain the request
+          </a>
+        )}
+        <ForWriters>
+          <a class="button" href={href(`/${kind.path}/new`, { paths: isPath ? text : null })}>
+            Add {kind === upstreams ? 'an' : 'a'} {kind.noun}
+          </a>
+        </ForWriters>
+        {text !== '' && (
+          <a class="button" href={href('/search', { q: text })}>
+            Search everything
+          </a>
+        )}
+      </p>
+    </>
+  )
+}

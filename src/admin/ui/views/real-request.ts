@@ -1,0 +1,54 @@
+// A request that was really made, as the link of a refusal describes it. What became of it counts for more than a simulation,
+// which lacks its headers and knows nothing of connections and limits.
+import { shed } from '../../../reports/cluster-activity.ts'
+import type { ExplainedPlugin, RequestExplanation } from '../../../reports/request-explanation.ts'
+import type { RequestFailure } from '../../../reports/request-failure.ts'
+import type { Place } from '../state/place.ts'
+
+export interface RealRequest extends RequestFailure {
+  readonly at: number | undefined
+  /** Its id. */
+  readonly route: string | null
+}
+
+/** Returns undefined for a request that was typed. */
+export function realRequestOf({
+  at,
+  got,
+  by,
+  reason,
+  address,
+  route,
+  crowded_by,
+}: Place['query']): RealRequest | undefined {
+  if (!got) return undefined
+  return {
+    at: /^\d{1,15}$/.test(at ?? '') ? Number(at) : undefined,
+    status: Number(got),
+    plugin: by ?? null,
+    reason: reason ?? null,
+    address: address ?? null,
+    route: route ?? null,
+    ...(crowded_by && { crowded_by }),
+  }
+}
+
+/** False if the simulation takes another route, or lacks the plugin that ended the real request. */
+export function tookSameWay({ route, plugins }: RequestExplanation, real: RealRequest): boolean {
+  const hasPlugin = real.plugin === null || plugins.some(({ name }) => name === real.plugin)
+  return hasPlugin && (route?.id ?? null) === real.route
+}
+
+/** Returns the simulation, corrected so that it ends where the real request did. They must have taken the same way. */
+export function endAsReal(told: RequestExplanation, real: RealRequest): RequestExplanation {
+  const stopsAt = told.plugins.findIndex(({ name }) => name === real.plugin)
+  const plugins = told.plugins.map((plugin, i): ExplainedPlugin => {
+    if (real.reason === shed) return { ...plugin, outcome: 'skipped', reason: null }
+    if (i === stopsAt) return { ...plugin, outcome: 'refuses' }
+    return plugin.outcome === 'passes' ? plugin : { ...plugin, outcome: 'passes', reason: null }
+  })
+  const endsAlike =
+    told.status === real.status && told.plugins[stopsAt]?.outcome === plugins[stopsAt]?.outcome
+  const message = endsAlike ? told.message : null
+  return { ...told, plugins, status: real.status, message, target: real.address, url: null }
+}

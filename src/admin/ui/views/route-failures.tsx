@@ -1,0 +1,38 @@
+// How the real requests of a route have failed lately. An explanation sends nothing, so it cannot see that a service is down.
+import type { RecentTraffic, RefusedRequest, Traffic } from '../../../reports/cluster-activity.ts'
+import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
+import { lastFailureOf, readRefusals } from '../parts/refusals.tsx'
+import { read } from '../state/admin-client.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { ago, counted, whole } from '../words/numbers.ts'
+
+export interface RouteFailures extends RecentTraffic {
+  readonly route: string
+  readonly last: RefusedRequest
+}
+
+/** Returns undefined if no request of the route with this id has failed in the last 5 minutes. */
+export function useRouteFailures(route: string | undefined): RouteFailures | undefined {
+  const { data } = useLoad(async () => (route ? readFailures(route) : undefined), [route], live)
+  return data?.route === route ? data : undefined
+}
+
+async function readFailures(route: string): Promise<RouteFailures | undefined> {
+  const { recent } = await read<Traffic>('/cluster/traffic', { route })
+  if (recent.errors === 0) return undefined
+  const last = lastFailureOf(route, (await readRefusals()).data)
+  return last && { ...recent, route, last }
+}
+
+export function FailureNote({ failures: { errors, requests, last } }: { readonly failures: RouteFailures }) {
+  return (
+    <span class="line">
+      In the last 5 min,{' '}
+      <b>
+        {whole(errors)} of {counted(requests, 'request')}
+      </b>{' '}
+      to this route failed. The last failure was {ago(last.at)}, when <b>{causeOf(last)}</b>.{' '}
+      {adviceFor(last)}
+    </span>
+  )
+}

@@ -1,0 +1,124 @@
+// The sections around an entity's form, such as traffic and credentials.
+
+import type { Row } from '../../../base/json.ts'
+import {
+  hasManyErrors,
+  type Traffic,
+  type TrafficFigures,
+  type Variants,
+} from '../../../reports/cluster-activity.ts'
+import { consumerGroups, consumers, credentials, pathOf } from '../kinds.ts'
+import { Code } from '../parts/buttons.tsx'
+import { Charts } from '../parts/charts.tsx'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { OwnedRow } from '../parts/owned-row.tsx'
+import { Failure, Section } from '../parts/reading.tsx'
+import { TableHead } from '../parts/table-head.tsx'
+import { type RowList, read } from '../state/admin-client.ts'
+import { ownNode, revision } from '../state/cluster.ts'
+import { live, useLoad } from '../state/loading.ts'
+import { nameOf } from '../state/names.ts'
+import { href } from '../state/place.ts'
+import { shellWord } from '../words/curl.ts'
+import { counted, percent, whole, withArticle } from '../words/numbers.ts'
+
+export function RowId({ row }: { readonly row: Row }) {
+  return (
+    <div class="row-id">
+      ID <Code text={String(row.id)} />
+    </div>
+  )
+}
+
+export function RouteTraffic({ route }: { readonly route: string }) {
+  const { data } = useLoad(() => read<Traffic>('/cluster/traffic', { route }), [], live)
+  const sum = (of: 'requests' | 'errors' | 'client_errors') =>
+    data?.minutes.reduce((sum, minute) => sum + minute[of], 0) ?? 0
+  const note = `${counted(sum('requests'), 'request')}: ${whole(sum('client_errors'))} got 4xx, ${whole(sum('errors'))} got 5xx`
+  return (
+    <>
+      {data?.variants && <VariantTraffic variants={data.variants} />}
+      <Section title="Traffic, last hour" note={data && note}>
+        <Charts traffic={data} />
+      </Section>
+    </>
+  )
+}
+
+function VariantTraffic({ variants }: { readonly variants: Variants<TrafficFigures> }) {
+  const all = variants.canary.requests + variants.original.requests
+  return (
+    <Section title="Variants, last 5 minutes">
+      <table>
+        <TableHead heads={{ Variant: '', Requests: 'n', Share: 'n', '4xx': 'n', '5xx': 'n' }} />
+        <tbody>
+          {Object.entries(variants).map(([name, figures]) => (
+            <tr key={name}>
+              <td>{name}</td>
+              <td class="n">{whole(figures.requests)}</td>
+              <td class="n">{percent(figures.requests, all)}</td>
+              <td class="n">{percent(figures.client_errors, figures.requests)}</td>
+              <td class={hasManyErrors(figures) ? 'n fail' : 'n'}>
+                {percent(figures.errors, figures.requests)}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </Section>
+  )
+}
+
+/** @param text  of a key that was just saved */
+export function KeyToTry({ text }: { readonly text: string }) {
+  const proxy = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
+  return (
+    <Section title="The key" note="and a request with it; add the path of a route that has key-auth">
+      <Code text={text} />
+      <Code text={`curl -i -H ${shellWord(`apikey: ${text}`)} ${proxy}`} />
+    </Section>
+  )
+}
+
+export function Credentials({ consumer }: { readonly consumer: Row }) {
+  const path = pathOf(consumers, consumer)
+  const { data, error } = useLoad(
+    () =>
+      Promise.all(
+        credentials.value.map(async (kind) => ({
+          kind,
+          ...(await read<RowList>(`${path}/${kind.path}`, { sort: '-created_at' })),
+        })),
+      ),
+    [revision.value, credentials.value],
+  )
+  const rows = data?.flatMap(({ kind, data }) => data.map((row) => ({ kind, row }))) ?? []
+  const total = data?.reduce((sum, { total }) => sum + total, 0) ?? 0
+  return (
+    <Section
+      title="Credentials and groups"
+      note={total > rows.length && `the newest ${whole(rows.length)} of ${whole(total)}`}
+    >
+      <Failure error={error} />
+      <ul class="found">
+        {rows.map(({ kind, row }) => (
+          <OwnedRow
+            key={row.id}
+            kind={kind}
+            row={row}
+            name={nameOf(consumerGroups, row.consumer_group) || kind.nameOf(row)}
+          />
+        ))}
+      </ul>
+      <ForWriters>
+        <p class="acts">
+          {credentials.value.map((kind) => (
+            <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>
+              Add {withArticle(kind.noun)}
+            </a>
+          ))}
+        </p>
+      </ForWriters>
+    </Section>
+  )
+}

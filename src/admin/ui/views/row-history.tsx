@@ -1,0 +1,83 @@
+// The changes of one row and of its parts, on the view of that row.
+import { useState } from 'preact/hooks'
+import type { ReportedChange } from '../../../reports/configuration-change.ts'
+import type { HistoryEntry, HistoryPage } from '../../../reports/history.ts'
+import type { Kind } from '../kinds.ts'
+import { DiffTable } from '../parts/diff.tsx'
+import { Failure, Section, Time } from '../parts/reading.tsx'
+import { read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { href } from '../state/place.ts'
+import { authorOf, verbs } from '../words/change-summary.ts'
+import { differenceOf } from '../words/differences.ts'
+import { momentOf, whole } from '../words/numbers.ts'
+
+const firstSize = 5
+/** The Admin API gives no more in one page. */
+const sizeMax = 500
+const rowsOfChange = 5
+
+export function RowHistory({ kind, id }: { readonly kind: Kind; readonly id: string }) {
+  const [size, setSize] = useState(firstSize)
+  // One change more tells whether there are older ones.
+  const query = { entity: kind.entity, name: id, size: Math.min(size + 1, sizeMax), rows: rowsOfChange }
+  const { data: page, error } = useLoad(
+    () => read<HistoryPage>('/history', query),
+    [id, size, revision.value],
+  )
+  return (
+    <Section title="History" note={page?.data.length === 0 && `the log has no change of this ${kind.noun}`}>
+      <Failure error={error} />
+      <ol class="past">
+        {page?.data.slice(0, size).map((entry) => (
+          <PastChange key={entry.position} entry={entry} />
+        ))}
+      </ol>
+      {page && page.data.length > size && (
+        <p class="acts">
+          <button type="button" onClick={() => setSize(size * 4)}>
+            Show older changes
+          </button>
+        </p>
+      )}
+    </Section>
+  )
+}
+
+function PastChange({ entry }: { readonly entry: HistoryEntry }) {
+  const { position, at, message, rows, changes } = entry
+  return (
+    <li>
+      <div>
+        <a href={href('/history', { change: String(position) })}>Change {position}</a>
+        <p class="soft">
+          <Time at={Date.parse(at)} format={momentOf} />, {authorOf(entry) ?? 'someone'}
+        </p>
+      </div>
+      <div>
+        {message && <p>“{message}”</p>}
+        {changes.map((change, i) => (
+          <PastRow key={i} change={change} />
+        ))}
+        {rows > changes.length && <p class="soft">and {whole(rows - changes.length)} more</p>}
+      </div>
+    </li>
+  )
+}
+
+function PastRow({ change: { action, label, fields } }: { readonly change: ReportedChange }) {
+  const differences = action === 'update' ? Object.entries(fields) : []
+  return (
+    <>
+      <p>
+        <b>{label}</b> <span class="soft">{verbs[action]}</span>
+      </p>
+      {differences.length > 0 && (
+        <DiffTable
+          differences={differences.map(([path, field]) => differenceOf(path, field.old, field.new))}
+        />
+      )}
+    </>
+  )
+}

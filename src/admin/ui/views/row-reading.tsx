@@ -1,0 +1,85 @@
+// The sentence about one row: its name, what it belongs to, and how its requests fare.
+import type { ComponentChildren } from 'preact'
+import type { Row } from '../../../base/json.ts'
+import {
+  hasManyErrors,
+  type RecentTraffic,
+  type RouteTrafficList,
+} from '../../../reports/cluster-activity.ts'
+import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams } from '../kinds.ts'
+import { Reading } from '../parts/reading.tsx'
+import { read } from '../state/admin-client.ts'
+import { nameOf } from '../state/names.ts'
+import { href } from '../state/place.ts'
+import type { RelatedRows } from '../state/related-rows.ts'
+import { filterTerm } from '../words/filter.ts'
+import { amount, capitalized, percent, withArticle } from '../words/numbers.ts'
+
+export type RowTraffic = Pick<RecentTraffic, 'requests' | 'errors' | 'requests_per_s'>
+
+/** Returns the sum for some routes; null without routes. */
+export async function readRowTraffic(routes: readonly string[]): Promise<RowTraffic | null> {
+  if (routes.length === 0) return null
+  const { data } = await read<RouteTrafficList>('/cluster/traffic/routes')
+  const own = data.filter(({ id }) => routes.includes(id))
+  const sum = (of: keyof RowTraffic) => own.reduce((sum, route) => sum + route[of], 0)
+  return { requests: sum('requests'), errors: sum('errors'), requests_per_s: sum('requests_per_s') }
+}
+
+interface RowProps {
+  readonly kind: Kind
+  readonly row: Row
+  readonly related: RelatedRows
+}
+
+interface RowReadingProps extends RowProps {
+  readonly traffic: RowTraffic | null | undefined
+  readonly children: ComponentChildren
+}
+
+export function RowReading({ kind, row, related, traffic, children }: RowReadingProps) {
+  const name = kind.nameOf(row)
+  const failing = traffic && hasManyErrors(traffic) && (
+    <>
+      {name} <br />
+      <span class="fail">answers {percent(traffic.errors, traffic.requests)} with errors</span>
+    </>
+  )
+  return (
+    <Reading title={name} sentence={failing || name}>
+      <Relations kind={kind} row={row} related={related} />
+      {traffic && (
+        <>
+          It takes <b>{amount(traffic.requests_per_s)} requests per s</b>.{' '}
+        </>
+      )}
+      {children}
+    </Reading>
+  )
+}
+
+/** Says what the row is, with links to the rows that it belongs to. */
+function Relations({ kind, row, related: { upstream } }: RowProps) {
+  const links = Object.entries(referencedKinds).flatMap(([field, other]) =>
+    other !== kind && row[field] ? [{ other, id: idOf(row[field]), name: nameOf(other, row[field]) }] : [],
+  )
+  if (upstream) links.push({ other: upstreams, id: String(upstream.id), name: upstreams.nameOf(upstream) })
+  return (
+    <>
+      {capitalized(withArticle(kind.noun))}
+      {links.map(({ other, id, name }, i) => (
+        <span key={id}>
+          {i === 0 ? (kind.owner ? ' of' : ' for') : ' and'} the {other.noun}{' '}
+          <a href={href(`/${other.path}/${id}`)}>{name || id?.slice(0, 8)}</a>
+        </span>
+      ))}
+      {kind === plugins && links.length === 0 && ' for all requests'}.{' '}
+      {kind === services && (
+        <a href={href('/routes', { q: filterTerm('service', String(row.name ?? row.id)) })}>
+          See its routes.
+        </a>
+      )}
+      {kind === upstreams && <a href={href(pathOf(kind, row))}>See its targets.</a>}{' '}
+    </>
+  )
+}

@@ -1,0 +1,149 @@
+// The first steps on an empty gateway: a service, a route to it, and a request.
+
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Row } from '../../../base/json.ts'
+import type { Traffic } from '../../../reports/cluster-activity.ts'
+import { Code, useAction, WriteFailure } from '../parts/buttons.tsx'
+import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { Bones, Reading, Section } from '../parts/reading.tsx'
+import { adminUrl, RequestFailed, type RowList, read, request, token } from '../state/admin-client.ts'
+import { agreeing, cluster, isDatastoreAway, nodes, ownNode, revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
+import { shellWord, withScheme } from '../words/curl.ts'
+import { counted } from '../words/numbers.ts'
+import { ClusterView } from './cluster.tsx'
+
+const example = 'http://192.0.2.80:3000'
+
+/** Decides once, so that the first steps stay while they are taken. */
+export function HomeView() {
+  const { data, error } = useLoad(() => read<RowList>('/services', { size: 1 }), [])
+  const isEmpty = useRef<boolean | undefined>(undefined)
+  if (cluster.value && (data ?? error ?? isDatastoreAway.value))
+    isEmpty.current ??= data?.data.length === 0 && agreeing.value === nodes.value.length
+  if (isEmpty.current === undefined) return <Bones what="The cluster" />
+  return isEmpty.current && canWrite.value ? <StartView /> : <ClusterView />
+}
+
+export function StartView() {
+  const [delivery, setDelivery] = useState<Delivery>()
+  // The terminal may have added it.
+  const route = useLoad(() => read<RowList>('/routes', { size: 1 }), [revision.value]).data?.data[0]
+  return (
+    <div class="start">
+      {delivery && <Delivered delivery={delivery}>The service and its route are saved</Delivered>}
+      {!delivery && route && (
+        <Reading sentence="Troop has a route">It was added elsewhere, such as in a terminal.</Reading>
+      )}
+      <div hidden={Boolean(delivery ?? route)}>
+        <FirstService onSaved={setDelivery} />
+      </div>
+      <FirstRequest route={route} />
+    </div>
+  )
+}
+
+function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => void }) {
+  const [address, setAddress] = useState('')
+  const { isBusy, error, run } = useAction()
+  const field = useRef<HTMLInputElement>(null)
+  /** Kept for another attempt, should the route be refused. */
+  const service = useRef<Row | undefined>(undefined)
+  useEffect(() => field.current?.focus(), [])
+  const url = withScheme(address.trim() || example)
+  const name = nameFor(url)
+  const serve = async () => {
+    if (address.trim() === '') throw new RequestFailed(400, { message: 'Type the address of the service' })
+    const [method, path] = service.current
+      ? ['PUT', `/services/${service.current.id}`]
+      : ['POST', '/services']
+    service.current = (await request<Row>(method, path, { body: { name, url } })).body
+    const { headers } = await request('POST', `/services/${service.current.id}/routes`, {
+      body: { name, paths: ['/'] },
+    })
+    onSaved(await deliveryOf(headers))
+  }
+  const submit = (event: Event) => {
+    event.preventDefault()
+    void run(serve)
+  }
+  const curl = `curl ${token.value === '' ? '' : '-H "Kong-Admin-Token: $TOKEN" '}`
+  const commands = [
+    `${curl}${shellWord(`${adminUrl}/services`)} -d name=${name} --data-urlencode ${shellWord(`url=${url}`)}`,
+    `${curl}${shellWord(`${adminUrl}/services/${name}/routes`)} -d name=${name} -d paths=/`,
+  ]
+  const all = nodes.value.length
+  return (
+    <>
+      <Reading title="Start" sentence="Which service should Troop serve?">
+        {counted(all, 'node')} {all === 1 ? 'is up. It has' : 'are up and agree. They have'} no service yet.
+      </Reading>
+      <form onSubmit={submit}>
+        <input
+          class="input"
+          aria-label="Address of the service"
+          aria-invalid={error?.status === 400 || undefined}
+          placeholder={example}
+          inputMode="url"
+          spellcheck={false}
+          ref={field}
+          value={address}
+          onInput={(event) => setAddress(event.currentTarget.value)}
+        />
+        <button type="submit" class="first" aria-busy={isBusy || undefined}>
+          Serve it
+        </button>
+      </form>
+      <WriteFailure error={error} />
+      <p class="under">
+        Its name will be <b>{name}</b>. It gets every request, until you add more routes. With a{' '}
+        <code>kong.yml</code>, drop it on this page or <a href={href('/file')}>choose the file</a>.
+      </p>
+      <Section title="Or from a terminal">
+        <Code text={commands.join('\n')} />
+      </Section>
+    </>
+  )
+}
+
+/** Returns the first label of the host; addresses have none. */
+function nameFor(url: string): string {
+  return /^[a-z]+:\/\/(?:www\.)?(?!localhost)([a-z][\w-]*)(?:[.:/]|$)/i.exec(url)?.[1]?.toLowerCase() ?? 'web'
+}
+
+function FirstRequest({ route }: { readonly route: Row | undefined }) {
+  const { data } = useLoad(
+    async () => route && (await read<Traffic>('/cluster/traffic', { route: String(route.id) })).recent,
+    [route?.id],
+    () => 500,
+  )
+  const url = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
+  // The policy of this page forbids requests to other ports, and the browser would hide their responses from it.
+  const send = route && (
+    <a class="button first" href={url} target="_blank" rel="noreferrer">
+      Send it in a new tab
+    </a>
+  )
+  return (
+    <Section title="Then send the first request" note="to any node" end={send}>
+      <Code text={`curl -i ${shellWord(url)}`} />
+      <div role="status">
+        {!data?.requests && <p class="under">Waiting for it. It shows here as soon as it arrives.</p>}
+        {data?.requests && data.errors < data.requests ? (
+          <p class="arrived">
+            The first request has arrived, and the service has responded.{' '}
+            <a href={href('/cluster')}>See the cluster</a>
+          </p>
+        ) : null}
+        {data?.requests && data.errors === data.requests ? (
+          <p class="arrived fail">
+            × The first request has arrived, but got an error. Does the service run?{' '}
+            <a href={href('/services')}>Check its address</a>
+          </p>
+        ) : null}
+      </div>
+    </Section>
+  )
+}

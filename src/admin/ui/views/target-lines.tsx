@@ -1,0 +1,166 @@
+// A line and the figures for each target of an upstream.
+
+import type { Outage, TargetState } from '../../../reports/cluster-activity.ts'
+import { now } from '../state/clock.ts'
+import { href } from '../state/place.ts'
+import { canWrite } from '../state/rights.ts'
+import { amount, counted, duration, minuteOf, percent, whole } from '../words/numbers.ts'
+import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
+
+const minuteMs = 60_000
+const hourMs = 3_600_000
+
+const heads = {
+  weight: 'n c-n',
+  share: 'n c-n wide',
+  'open\nrequests': 'n c-n wide old',
+  'requests\nper s': 'n c-n wide',
+  median: 'n c-n wide',
+  'errors,\n5 min': 'n c-n wide',
+}
+
+interface TargetLinesProps {
+  readonly targets: readonly TargetState[]
+  /** The path of their upstream. */
+  readonly path: string
+}
+
+export function TargetLines({ targets, path }: TargetLinesProps) {
+  // The axis begins with the data.
+  const watchedMs = now.value - Math.min(...targets.map(({ since }) => since || now.value))
+  const spanMs = Math.min(hourMs, Math.max(minuteMs, watchedMs))
+  const hosts = new Set(targets.map((target) => labelOf(target).replace(/:\d+$/, '')))
+  const common = {
+    path,
+    spanMs,
+    serving: targets.filter(takesRequests).reduce((sum, { weight }) => sum + weight, 0),
+    hostsRepeat: hosts.size < targets.length,
+  }
+  return (
+    <table class="lines targets" hidden={targets.length === 0}>
+      <thead>
+        <tr>
+          <th scope="col">
+            <span class="hidden">Target</span>
+          </th>
+          <th scope="col">
+            <span class="scale">
+              <span>{minuteOf(now.value - spanMs)}</span>
+              <span class="wide">{spanMs > 2 * minuteMs && minuteOf(now.value - spanMs / 2)}</span>
+              <span>{minuteOf(now.value)}</span>
+            </span>
+          </th>
+          {Object.entries(heads).map(([title, classes]) => (
+            <th key={title} scope="col" class={classes}>
+              {title}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {targets.map((target) => (
+          <TargetLine key={`${target.id} ${target.address}`} target={target} {...common} />
+        ))}
+      </tbody>
+    </table>
+  )
+}
+
+interface LineProps {
+  readonly target: TargetState
+  /** The time that the axis covers, up to now. */
+  readonly spanMs: number
+}
+
+interface TargetLineProps extends LineProps {
+  readonly path: string
+  /** The sum of the weights that take requests. */
+  readonly serving: number
+  readonly hostsRepeat: boolean
+}
+
+function TargetLine({ target, path, spanMs, serving, hostsRepeat }: TargetLineProps) {
+  const { id, weight, recent } = target
+  const link = href(`${path}/targets/${id}`)
+  const [label, host, port] = /^(.*):(\d+)$/.exec(labelOf(target)) ?? []
+  const isWrong = isOut(target) || isFailing(target)
+  const origin = target.target !== label && target.target.replace(/:\d+$/, '')
+  const facts = [!hostsRepeat && `port ${port}`, stateOf(target), origin]
+  const errors = percent(recent.errors, recent.requests)
+  // The time to a refused connection says nothing about the service.
+  const median =
+    recent.p50_ms === null || recent.errors === recent.requests ? 'none' : duration(recent.p50_ms)
+  const figure = (text: string, tone = '') => (
+    <td class={`n wide ${text === 'none' ? 'soft' : tone}`}>{text}</td>
+  )
+  return (
+    <tr>
+      <th scope="row" class={isWrong ? 'fail' : undefined}>
+        <a data-row href={link} title={target.target}>
+          <b>{hostsRepeat ? label : host}</b>
+        </a>
+        <small class={isWrong ? undefined : 'soft'}>{facts.filter((fact) => fact).join(', ')}</small>
+        <small class={isWrong ? 'phone' : 'phone soft'}>
+          {recent.requests > 0 && `${amount(recent.requests_per_s)} per s, ${errors} errors`}
+        </small>
+      </th>
+      <td>
+        <Line target={target} spanMs={spanMs} />
+      </td>
+      <td class="n">
+        <a
+          class="link"
+          href={link}
+          aria-label={`${canWrite.value ? 'Change' : 'See'} the weight of ${target.target}, now ${weight}`}
+        >
+          {weight}
+        </a>
+      </td>
+      {figure(percent(takesRequests(target) ? weight : 0, serving || 1), isOut(target) ? 'fail' : '')}
+      {figure(whole(target.open_requests), 'old')}
+      {figure(recent.requests > 0 ? amount(recent.requests_per_s) : 'none')}
+      {figure(median)}
+      {figure(errors, isFailing(target) ? 'fail' : '')}
+    </tr>
+  )
+}
+
+function stateOf(target: TargetState): string {
+  const since = target.outages.at(-1)?.from
+  if (isOut(target)) return since ? `out since ${minuteOf(since)}` : 'out'
+  if (isFailing(target)) return '× fails'
+  return target.weight === 0 ? 'drained' : ''
+}
+
+/** Positions are percent of the axis. */
+function Line({ target, spanMs }: LineProps) {
+  const at = (time: number) => Math.min(100, Math.max(0, 100 - (100 * (now.value - time)) / spanMs))
+  // Outages of seconds must stay visible.
+  const end = ({ from, to }: Outage) => (to === null ? 100 : Math.max(at(to), at(from) + 0.4))
+  const { outages, address } = target
+  const starts = [Math.min(99.5, at(target.since)), ...outages.map(end)]
+  const ends = [...outages.map(({ from }) => at(from)), address === null ? 0 : 100]
+  const outAt = address === null ? 0 : at(outages.at(-1)?.from ?? 0)
+  const stop = isOut(target) ? outAt : 100
+  const state = isOut(target) ? 'out' : isFailing(target) ? 'failing' : undefined
+  const label = state
+    ? `${state}: ${reasonOf(target)}`
+    : `out ${counted(outages.length, 'time')} in the last hour`
+  return (
+    <div class={`hour ${target.weight === 0 ? 'drained' : (state ?? '')}`} role="img" aria-label={label}>
+      {starts.map(
+        (start, i) => start < (ends[i] ?? 0) && <i key={start} style={{ '--a': start, '--b': ends[i] }} />,
+      )}
+      {state === 'out' && (
+        <i class="x" style={{ '--a': stop }}>
+          ×
+        </i>
+      )}
+      {state && (
+        <span class={stop > 50 ? 'wide before' : 'wide'} style={{ '--a': stop }}>
+          {reasonOf(target)}
+        </span>
+      )}
+    </div>
+  )
+}

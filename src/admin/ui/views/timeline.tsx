@@ -1,0 +1,190 @@
+// The last changes on each node: a row for each node, a column for each change, the newest at the right.
+import { useEffect, useState } from 'preact/hooks'
+import type { Change, MemberDetails } from '../../../reports/cluster-activity.ts'
+import { chooseLines, hasChange, lagOf, Mark } from '../parts/arrivals.tsx'
+import { Section, Time } from '../parts/reading.tsx'
+import { Shortened } from '../parts/shortened.tsx'
+import { failedNodes, lateNodes } from '../state/cluster.ts'
+import { href, hrefWith, place } from '../state/place.ts'
+import { authorOf, summarizeBriefly } from '../words/change-summary.ts'
+import { nodeName } from '../words/node-name.ts'
+import { duration, momentOf, percent, whole } from '../words/numbers.ts'
+
+interface TimelineProps {
+  /** Newest first. */
+  readonly changes: readonly Change[]
+  readonly isKnown: boolean
+}
+
+export function Timeline({ changes, isKnown }: TimelineProps) {
+  const columns = useColumnCount()
+  const until = Number(place.value.query.until ?? Number.POSITIVE_INFINITY)
+  const from = Math.max(
+    0,
+    changes.findIndex(({ position }) => position <= until),
+  )
+  const shown = changes.slice(from, from + columns).reverse()
+  const { lines, rest } = chooseLines(shown.at(-1), [...failedNodes.value, ...lateNodes.value])
+  const earlier = changes[from + columns]
+  const links = (
+    <>
+      {earlier && <a href={hrefWith({ until: earlier.position })}>Earlier</a>}
+      {from > 0 && (
+        <a href={hrefWith({ until: from > columns ? changes[from - columns]?.position : null })}>Later</a>
+      )}
+      <a href={href('/history')}>All changes</a>
+    </>
+  )
+  return (
+    <Section title="Changes on each node" note="ms after the write" end={links}>
+      <table
+        class="lines nodes"
+        style={{ '--most': usualMostMs(changes) }}
+        aria-label="Changes on each node, in ms after the write"
+      >
+        <thead>
+          <tr>
+            <th scope="col" class="c-node">
+              <span class="hidden">Node</span>
+            </th>
+            {shown.map((change) => (
+              <ChangeHead key={change.position} change={change} isNewest={change === changes[0]} />
+            ))}
+            {shown.length === 0 && (
+              <th scope="col">{isKnown ? 'No change yet' : 'The changes cannot be read'}</th>
+            )}
+            {['changes behind', 'open requests', 'errors, 5\u00a0min'].map((title) => (
+              <th key={title} scope="col" class="n wide c-n">
+                {title.replace(' ', '\n')}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {lines.map((node) => (
+            <NodeLine key={node.name} node={node} shown={shown} changes={changes} />
+          ))}
+        </tbody>
+      </table>
+      <p class="under">
+        {rest}A line breaks at a write and goes on when the node has it. The dot is the node that took the
+        write. A dashed line is a node that started later, and fetched the change then.
+      </p>
+    </Section>
+  )
+}
+
+function useColumnCount(): number {
+  const count = () => (innerWidth <= 900 ? 3 : innerWidth <= 1100 ? 5 : 7)
+  const [columns, setColumns] = useState(count)
+  useEffect(() => {
+    const update = () => setColumns(count())
+    addEventListener('resize', update)
+    return () => removeEventListener('resize', update)
+  }, [])
+  return columns
+}
+
+/** Returns the ms at the right edge of a column, so that three in four marks are on the scale. It changes in steps. */
+function usualMostMs(changes: readonly Change[]): number {
+  const times = changes.flatMap(({ nodes }) => Object.values(nodes)).sort((a, b) => a - b)
+  const most = times[Math.floor(times.length * 0.75)] ?? 0
+  return [10, 15, 25, 50, 100, 250].find((step) => step >= most) ?? 500
+}
+
+function ChangeHead({ change, isNewest }: { readonly change: Change; readonly isNewest: boolean }) {
+  const { subject, detail } = summarizeBriefly(change)
+  const author = isNewest && authorOf(change.event)
+  return (
+    <th scope="col" class={isNewest ? 'change now c-new' : 'change'}>
+      <a href={href('/history', { change: change.position })} title={`${subject}: ${detail}`}>
+        <b>
+          <Shortened text={subject} kept={7} />
+        </b>
+        <span>{detail}</span>
+        <span>
+          <Time at={change.event.at} format={momentOf} />
+          {author && `, ${author}`}
+        </span>
+      </a>
+    </th>
+  )
+}
+
+interface NodeLineProps {
+  readonly node: MemberDetails
+  /** Oldest first. */
+  readonly shown: readonly Change[]
+  readonly changes: readonly Change[]
+}
+
+function NodeLine({ node, shown, changes }: NodeLineProps) {
+  const { name, status, open_requests: open } = node
+  const lag = lagOf(node, changes)
+  const isFailed = status === 'failed'
+  const drawn = isFailed
+    ? shown.slice(0, shown.findLastIndex((change) => hasChange(node, change)) + 1)
+    : shown
+  const lacking = shown.length - drawn.length
+  const errors = isFailed || node.requests === null ? undefined : percent(node.errors, node.requests)
+  const number = (text = 'unknown') => <td class={/\d/.test(text) ? 'n wide' : 'n wide soft word'}>{text}</td>
+  return (
+    <tr>
+      <th scope="row" class={isFailed ? 'fail' : lateNodes.value.includes(node) ? 'warn' : undefined}>
+        <b title={name}>
+          <Shortened text={nodeName(name)} kept={6} />
+        </b>
+        <NodeFacts node={node} />
+      </th>
+      {drawn.map((change) => (
+        <Mark
+          key={change.position}
+          node={node}
+          change={change}
+          changes={changes}
+          isLarge={change === changes[0]}
+          stops={isFailed && change === drawn.at(-1)}
+        />
+      ))}
+      {lacking > 0 && (
+        <td class="gone" colSpan={lacking}>
+          <b>{lacking === 1 ? 'Does not have it' : `Has none of these ${lacking} changes`}</b>
+        </td>
+      )}
+      {shown.length === 0 && <td />}
+      {lag ? (
+        <td class={`n wide ${isFailed ? 'fail' : 'warn'}`}>
+          <b>{whole(lag)}</b>
+        </td>
+      ) : (
+        number(lag?.toString())
+      )}
+      {number(open === null || isFailed ? undefined : whole(open))}
+      {number(errors)}
+    </tr>
+  )
+}
+
+function NodeFacts({ node }: { readonly node: MemberDetails }) {
+  const { status, since, answers, address, version, uptime_ms: uptime, open_requests: open } = node
+  if (status !== 'alive')
+    return (
+      <small>
+        {status === 'failed' ? '× failed' : 'leaves since'} <Time at={since} />
+      </small>
+    )
+  if (!answers) return <small>! does not answer</small>
+  const facts = [address.replace(/:\d+$/, ''), version, uptime && `up ${duration(Math.max(2000, uptime))}`]
+  return (
+    <>
+      <small class="soft wide" title={address}>
+        {facts.filter((fact) => fact).join(' · ')}
+      </small>
+      <small class="soft phone">
+        {open ?? 0} open
+        <br />
+        {node.requests ? `${percent(node.errors, node.requests)} errors` : 'no requests'}
+      </small>
+    </>
+  )
+}

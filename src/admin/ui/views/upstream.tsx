@@ -1,0 +1,147 @@
+// The targets of an upstream: which take requests, and why the others are out.
+
+import type { Row } from '../../../base/json.ts'
+import type { TargetList, TargetState } from '../../../reports/cluster-activity.ts'
+import { pathOf, upstreams } from '../kinds.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
+import { Failure, Pending, Reading, Section, Time } from '../parts/reading.tsx'
+import { read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { href } from '../state/place.ts'
+import { readServicesOf } from '../state/related-rows.ts'
+import { canWrite } from '../state/rights.ts'
+import { nodeName } from '../words/node-name.ts'
+import { ago, capitalized, counted, listed, percent } from '../words/numbers.ts'
+import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'
+import { TargetLines } from './target-lines.tsx'
+import { Checks, checksLinkOf, isChecked, recoveryOf } from './upstream-checks.tsx'
+
+export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
+  const stored = useLoad(async () => {
+    const row = await read<Row>(`/upstreams/${key}`)
+    return { row, users: await readServicesOf(String(row.name)) }
+  }, [revision.value])
+  const upstream = stored.data?.row.id as string | undefined
+  const { data: health, error } = useLoad(
+    async () => (upstream ? read<TargetList>('/cluster/targets', { upstream }) : undefined),
+    [upstream, revision.value],
+    () => 1000,
+  )
+  if (!stored.data || !health) return <Pending error={stored.error ?? error} what="The upstream" />
+  const { row, users } = stored.data
+  const path = pathOf(upstreams, row)
+  const targets = health.data.toSorted((one, other) =>
+    labelOf(one).localeCompare(labelOf(other), 'en', { numeric: true }),
+  )
+  const add = (
+    <ForWriters>
+      <a class="button" href={href(`${path}/targets/new`)}>
+        Add a target
+      </a>
+    </ForWriters>
+  )
+  return (
+    <>
+      <Health upstream={row} targets={targets} nodes={health.nodes} />
+      {targets.length > 0 && !isChecked(row) && canWrite.value && (
+        <p class="acts">
+          <a class="button" href={checksLinkOf(row)}>
+            Turn health checks on
+          </a>
+        </p>
+      )}
+      <Failure error={stored.error ?? error} />
+      <Section title="Targets, last hour" note="a line breaks while the target is out" end={add}>
+        <TargetLines targets={targets} path={path} />
+      </Section>
+      <Section
+        title="How targets are checked"
+        end={
+          <a href={href(`${path}/edit`)}>{canWrite.value ? 'Change the upstream' : 'See all its fields'}</a>
+        }
+      >
+        <Checks upstream={row} users={users} />
+      </Section>
+    </>
+  )
+}
+
+interface HealthProps {
+  readonly upstream: Row
+  readonly targets: readonly TargetState[]
+  readonly nodes: number
+}
+
+function Health({ upstream, targets, nodes }: HealthProps) {
+  const name = String(upstream.name)
+  if (targets.length === 0)
+    return <Reading sentence={`${name} has no target`}>Requests for it get 503 until it has one.</Reading>
+  const [out, failing] = [targets.filter(isOut), targets.filter(isFailing)]
+  const taking = targets.filter(takesRequests).length
+  const count = `${name}: ${taking} of ${counted(targets.length, 'target')} ${taking === 1 ? 'takes' : 'take'} requests`
+  const trouble = (some: readonly TargetState[], one: string, many: string) => (
+    <>
+      {count}. <br />
+      <span class="fail">
+        {listed(some.map(labelOf), 2)} {some.length === 1 ? one : many}.
+      </span>
+    </>
+  )
+  const unchecked =
+    !isChecked(upstream) && 'Without health checks, a target that fails keeps getting requests.'
+  if (out[0])
+    return (
+      <Reading title={name} sentence={trouble(out, 'is out', 'are out')}>
+        {firstReasonOf(out)}. <OutageFacts upstream={upstream} target={out[0]} nodes={nodes} />
+      </Reading>
+    )
+  if (failing[0])
+    return (
+      <Reading title={name} sentence={trouble(failing, 'fails them', 'fail them')}>
+        {firstReasonOf(failing)}. It has failed{' '}
+        <b>{percent(failing[0].recent.errors, failing[0].recent.requests)}</b> of its requests in the last 5
+        min. {unchecked}
+      </Reading>
+    )
+  return (
+    <Reading title={name} sentence={count}>
+      {unchecked || 'No node finds a target unhealthy.'}
+    </Reading>
+  )
+}
+
+/** @param targets  at least one */
+function firstReasonOf(targets: readonly TargetState[]): string {
+  const first = targets[0] as TargetState
+  return targets.length > 1 ? `${labelOf(first)}: ${reasonOf(first)}` : capitalized(reasonOf(first))
+}
+
+function OutageFacts({
+  upstream,
+  target,
+  nodes,
+}: Omit<HealthProps, 'targets'> & { readonly target: TargetState }) {
+  const { outages, unhealthy_on: witnesses, address } = target
+  const since = outages.at(-1)?.from
+  const successes = recoveryOf(upstream)
+  const all = nodes === 2 ? 'Both nodes see' : `All ${nodes} nodes see`
+  const some = `${listed(witnesses.map(nodeName))} ${witnesses.length === 1 ? 'sees' : 'see'}`
+  const withoutProbes =
+    outages.at(-1)?.by === 'request'
+      ? 'A good trial request brings it back, unless it is marked by hand or trials are off.'
+      : 'No check brings it back.'
+  const recovery = successes
+    ? `After ${counted(successes, 'good check')} it is back by itself.`
+    : withoutProbes
+  return (
+    <>
+      {since && (
+        <>
+          It went out at <Time at={since} />, <b>{ago(since)}</b>.{' '}
+        </>
+      )}
+      {witnesses.length === nodes && nodes > 1 ? all : some} it. {address !== null && recovery}
+    </>
+  )
+}

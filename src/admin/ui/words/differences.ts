@@ -1,0 +1,116 @@
+// What differs between two rows, field by field.
+import { isObject, type Json, type Row } from '../../../base/json.ts'
+import { referencedKinds } from '../kinds.ts'
+import { nameOf } from '../state/names.ts'
+import { capitalized } from './numbers.ts'
+
+export interface Difference {
+  readonly label: string
+  /** Of a list, only the members that went or came. */
+  readonly removed: readonly string[]
+  readonly added: readonly string[]
+}
+
+export const mask = '******'
+
+/** The gateway sets them. */
+const implied = ['id', 'created_at', 'updated_at']
+
+const spellings: Readonly<Record<string, string>> = {
+  snis: 'server names',
+  cert: 'certificate',
+  active: 'health check',
+  passive: 'passive check',
+}
+
+/** By path, for fields whose names say too little. */
+const labels: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    ['second', 'minute', 'hour', 'day', 'month', 'year'].map((period) => [
+      `config.${period}`,
+      `Per ${period}`,
+    ]),
+  ),
+  'config.limit_by': 'Counted by',
+  'config.tos_accepted': 'Terms accepted',
+  'config.policy': 'Counted on',
+  'healthchecks.active.healthy.interval': 'Seconds between checks',
+  'healthchecks.active.unhealthy.interval': 'Seconds between checks while out',
+  'healthchecks.active.healthy.successes': 'Back after good checks',
+  'healthchecks.active.unhealthy.tcp_failures': 'Out after failed connections',
+  'healthchecks.active.unhealthy.timeouts': 'Out after timeouts',
+  'healthchecks.active.unhealthy.http_failures': 'Out after errors',
+}
+
+/** @param path  with dots between records */
+export function labelOf(path: string): string {
+  if (Object.hasOwn(labels, path)) return labels[path] as string
+  const names = path.replace(/^(config|healthchecks)\./, '').split('.')
+  const text = names
+    .map((name) => spellings[name] ?? name.replaceAll('_', ' ').replace('uris', 'URIs'))
+    .join(', ')
+    .replace(/^(add|append|remove|rename|replace),/, '$1')
+  return capitalized(
+    text.replace(
+      /\b(tls|https?|tcp|udp|ssl|ldap|uri|sni|srv|ttl|id|ca|rsa|dn|api|url|ip|json|jwt|jwks|pkce|eab)\b/g,
+      (word) => word.toUpperCase(),
+    ),
+  )
+}
+
+export function differenceOf(path: string, before: Json = null, after: Json = null): Difference {
+  const [old, next] = [linesOf(path, before), linesOf(path, after)]
+  const [removed, added] = [
+    old.filter((line) => !next.includes(line)),
+    next.filter((line) => !old.includes(line)),
+  ]
+  // A list in another order, or a secret.
+  const looksEqual = removed.length + added.length === 0
+  return { label: labelOf(path), removed: looksEqual ? old : removed, added: looksEqual ? next : added }
+}
+
+/** @param changed  columns that count as different, although their masks are equal */
+export function differencesOf(
+  before: Row | null,
+  after: Row | null,
+  changed: readonly string[] = [],
+): Difference[] {
+  const names = [...new Set([before, after].flatMap((row) => Object.keys(row ?? {})))]
+  return names
+    .filter((name) => !implied.includes(name))
+    .flatMap((name) => {
+      const found = compare(name, before?.[name] ?? null, after?.[name] ?? null)
+      if (found.length > 0 || !changed.includes(name)) return found
+      return [{ label: labelOf(name), removed: [], added: ['another secret value'] }]
+    })
+}
+
+function compare(path: string, before: Json, after: Json): Difference[] {
+  if (isSame(before, after)) return []
+  // The names within `headers` are a part of its value, and no fields.
+  const isOneValue = path in referencedKinds || path === 'headers'
+  if (isOneValue || ![before, after].every((value) => value === null || isObject(value)))
+    return [differenceOf(path, before, after)]
+  const [old, next] = [before, after].map((value) => (value ?? {}) as Row) as [Row, Row]
+  const names = new Set([...Object.keys(old), ...Object.keys(next)])
+  return [...names].flatMap((name) => compare(`${path}.${name}`, old[name] ?? null, next[name] ?? null))
+}
+
+/** An empty list or map is the same as none. */
+export function isSame(one: Json = null, other: Json = null): boolean {
+  const textOf = (value: Json) => JSON.stringify(value).replace(/^(\[\]|\{\})$/, 'null')
+  return textOf(one) === textOf(other)
+}
+
+function linesOf(path: string, value: Json): readonly string[] {
+  if (value === null) return []
+  if (Array.isArray(value)) return value.map((one) => (typeof one === 'string' ? one : JSON.stringify(one)))
+  const kind = referencedKinds[path]
+  const isId = typeof value === 'string' && /^[\da-f-]{36}$/.test(value)
+  if (kind && (isId || (isObject(value) && value.id))) return [nameOf(kind, value)]
+  if (!isObject(value)) return [typeof value === 'boolean' ? (value ? 'yes' : 'no') : String(value)]
+  if (kind) return Object.values(value).map(String)
+  return Object.entries(value).flatMap(([name, inner]) =>
+    linesOf('', inner).map((line) => `${name}: ${line}`),
+  )
+}

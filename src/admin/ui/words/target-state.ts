@@ -1,0 +1,36 @@
+// The state of a target's address, in words.
+import { hasManyErrors, type TargetState } from '../../../reports/cluster-activity.ts'
+
+export function labelOf({ address, target }: TargetState): string {
+  return address ?? target
+}
+
+export function isOut({ unhealthy_on }: TargetState): boolean {
+  return unhealthy_on.length > 0
+}
+
+export function takesRequests(target: TargetState): boolean {
+  return target.weight > 0 && target.address !== null && !isOut(target)
+}
+
+/** True for an address that gets requests although it fails them. */
+export function isFailing(target: TargetState): boolean {
+  return takesRequests(target) && hasManyErrors(target.recent)
+}
+
+const failures: Readonly<Record<string, string>> = {
+  tcp: 'its connections failed',
+  timeout: 'it responded too late',
+  http: 'it responded with errors',
+}
+
+/** Returns why an address is out or fails. */
+export function reasonOf(target: TargetState): string {
+  const { address, outages, last_failure: last } = target
+  const outage = outages.at(-1)
+  if (address === null) return 'its name has no address'
+  if (isOut(target) && !outage?.failure) return 'it was marked by hand'
+  if (last?.reason.includes('ECONNREFUSED')) return `nothing listens on its port ${address.split(':').at(-1)}`
+  const kind = failures[last?.failure ?? outage?.failure ?? ''] ?? 'its requests failed'
+  return last ? `${kind} (${last.reason})` : kind
+}

@@ -1,0 +1,66 @@
+// Translates entities and their rows into the forms that the storage keeps.
+import { isDeepStrictEqual } from 'node:util'
+import type { Row } from '../../base/json.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { idOf } from '../apply.ts'
+import { keyOfRow } from '../keys.ts'
+import type { CopyStorage, EntityShape, RowWrite, StoredCopy } from './copy-storage.ts'
+
+/** Rows without events can't be kept correct, so they are not copied. */
+export function loggedOf(entities: Iterable<Table>): readonly Table[] {
+  return [...entities].filter(({ logged = true }) => logged)
+}
+
+export function shapeOf({ name, version = 1, fields, lookups }: Table): EntityShape {
+  return {
+    name,
+    version,
+    columns: Object.keys(fields),
+    lookups: lookups.map(({ prefix, by, many = false, everywhere = false }) => ({
+      prefix,
+      by,
+      many,
+      everywhere,
+    })),
+  }
+}
+
+/** Returns the name of the first logged entity that the copy lacks, has only in part, or has in another shape. */
+export function findMissingEntity(state: StoredCopy, entities: Iterable<Table>): string | undefined {
+  return loggedOf(entities).find((entity) => {
+    const copied = state.entities.find(({ name }) => name === entity.name)
+    return !isDeepStrictEqual(copied, { ...shapeOf(entity), isComplete: true })
+  })?.name
+}
+
+/** Returns a column that keys are made of and that the image lacks: it has a schema that this version does not know. */
+export function findMissingColumn({ lookups }: Table, row: Row): string | undefined {
+  if (!Object.hasOwn(row, 'id')) return 'id'
+  for (const { by } of lookups) for (const column of by) if (!Object.hasOwn(row, column)) return column
+  return undefined
+}
+
+/** A page blocks the thread for a few milliseconds. */
+const pageRows = 1000
+
+/** Yields the rows of a table in the order of their ids, beginning behind `start`. */
+export async function* readPages(
+  storage: Pick<CopyStorage, 'page'>,
+  table: string,
+  start: string | null = null,
+): AsyncGenerator<readonly Row[]> {
+  for (let after: string | null | undefined = start; after !== undefined; ) {
+    const rows = await storage.page(table, after, pageRows)
+    yield rows.map(({ image }) => JSON.parse(image) as Row)
+    after = rows[pageRows - 1]?.id
+  }
+}
+
+export function toWrite({ name, lookups }: Table, row: Row): RowWrite {
+  const keys = lookups.map((lookup) => keyOfRow(lookup, row))
+  return { entity: name, id: idOf(row), row: { image: JSON.stringify(row), keys } }
+}
+
+export function toDeletion({ name }: Table, id: string): RowWrite {
+  return { entity: name, id, row: null }
+}

@@ -1,0 +1,189 @@
+// Compares the former copy with its complete successor, page by page, to find the rows that Postgres has lost.
+//
+// If the log has the former copy's stamp, a loss is a row that the successor lacks and that no event has deleted. If the
+// log has another history, a loss is any difference between the former copy and the rows that the node has loaded.
+import { isDeepStrictEqual } from 'node:util'
+import type { Row } from '../../base/json.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { RowChange } from '../../event-log/event.ts'
+import type { EventPages } from '../../event-log/event-pages.ts'
+import { idOf } from '../apply.ts'
+import type { CopyContent } from './copy-content.ts'
+import type { CopiedEntity, CopyReads, StoredCopy, StoredRow } from './copy-storage.ts'
+import { FormerCopyUnreadable } from './errors.ts'
+
+/** The change that would bring a row back to its former state: `old` is the row in Postgres. */
+export type Difference = Pick<RowChange, 'entity' | 'operation' | 'old' | 'new' | 'schema'>
+
+export interface Comparison {
+  /** Of the former copy. */
+  readonly position: Position
+  /** True if the former copy has no rows. It then had nothing to lose, and is not compared. */
+  readonly isEmpty: boolean
+  /** Whether the log has the former copy's stamp. It is `unknown` if that position was pruned. */
+  readonly history: 'same' | 'other' | 'unknown'
+  /** False if a table of the former copy is incomplete, or unknown to the successor. */
+  readonly hasAllTables: boolean
+  readonly count: number
+  /** Reads both copies again, so it works only until the successor takes its place. */
+  differences(): AsyncIterable<Difference>
+}
+
+export interface CopyComparerOptions {
+  readonly former: CopyReads
+  readonly successor: CopyContent
+  readonly eventPages: Pick<EventPages, 'read'>
+  readonly pageRows: number
+}
+
+/** The unequal images of one row in both copies. */
+interface Pair {
+  readonly entity: CopiedEntity
+  readonly id: string
+  readonly former: string | undefined
+  readonly loaded: string | undefined
+}
+
+/** Bounds the memory of a fill that never ends. Rows that change after so many others are compared as they are now. */
+const changedRowsMax = 50_000
+
+export class CopyComparer {
+  readonly #options: CopyComparerOptions
+  /** The rows that events have changed since the load, as they were loaded, by entity and id. */
+  readonly #loaded = new Map<string, Map<string, string | undefined>>()
+  #changedRows = 0
+
+  constructor(options: CopyComparerOptions) {
+    this.#options = options
+  }
+
+  /** Must see each transaction after the load, whose changes are no losses. */
+  apply(changes: readonly RowChange[]): void {
+    for (const { entity, old, new: row } of changes) {
+      if (old) this.#remember(entity, idOf(old), old)
+      if (row) this.#remember(entity, idOf(row), undefined)
+    }
+  }
+
+  /** @throws the error of a read of the log or of a copy */
+  async compare(former: StoredCopy): Promise<Comparison> {
+    const { successor, eventPages } = this.#options
+    const { position, digest } = former.stamp
+    const shared = former.entities.filter(({ name, isComplete }) => isComplete && successor.table(name))
+    const hasAllTables = shared.length === former.entities.length
+    const isEmpty = await this.#isEmpty(former)
+    const entities = isEmpty ? [] : shared
+    const log = await eventPages.read({ after: position, size: 0 })
+    if (log.digest !== digest && position >= log.firstKept) {
+      const differences = () => this.#differences(entities, () => true)
+      let count = 0
+      for await (const _ of differences()) count++
+      return { position, isEmpty, history: 'other', hasAllTables, count, differences }
+    }
+    const missing = await this.#findMissing(entities)
+    const history = (await this.#removeDeleted(missing, position)) && log.digest ? 'same' : 'unknown'
+    const differences = () => this.#differences(entities, (key) => missing.has(key))
+    return { position, isEmpty, history, hasAllTables, count: missing.size, differences }
+  }
+
+  #remember(entity: string, id: string, row: Row | undefined): void {
+    const rows = this.#loaded.get(entity) ?? new Map<string, string | undefined>()
+    if (rows.has(id) || this.#changedRows >= changedRowsMax) return
+    this.#loaded.set(entity, rows.set(id, row && JSON.stringify(row)))
+    this.#changedRows++
+  }
+
+  /** The number of rows in the state is only an estimate. */
+  async #isEmpty({ entities }: StoredCopy): Promise<boolean> {
+    for (const { name } of entities) if ((await this.#readFormer(name, '', 1)).length > 0) return false
+    return true
+  }
+
+  #readFormer(entity: string, after: string, size: number): Promise<readonly StoredRow[]> {
+    return this.#options.former.page(entity, after, size).catch((cause) => {
+      throw new FormerCopyUnreadable(cause)
+    })
+  }
+
+  async #findMissing(entities: readonly CopiedEntity[]): Promise<Set<string>> {
+    const missing = new Set<string>()
+    for await (const { entity, id, loaded } of this.#pairs(entities)) {
+      // A former copy that follows the log also has the rows that were created after the load.
+      if (!loaded && !this.#loaded.get(entity.name)?.has(id)) missing.add(keyOf(entity.name, id))
+    }
+    return missing
+  }
+
+  /** Removes the rows that events after `position` have deleted. Returns false if events were pruned. */
+  async #removeDeleted(missing: Set<string>, position: Position): Promise<boolean> {
+    const { successor, eventPages, pageRows: size } = this.#options
+    const end = successor.stamp.position
+    for (let after = position; missing.size > 0 && after < end; ) {
+      const { events, until, digest } = await eventPages.read({ after, size, operation: 'delete' })
+      if (digest === null || until <= after) return false
+      for (const { entity, old } of events) if (old) missing.delete(keyOf(entity, idOf(old)))
+      after = until
+    }
+    return true
+  }
+
+  async *#differences(
+    entities: readonly CopiedEntity[],
+    isWanted: (key: string) => boolean,
+  ): AsyncGenerator<Difference> {
+    for await (const { entity, id, former, loaded } of this.#pairs(entities)) {
+      if (!isWanted(keyOf(entity.name, id))) continue
+      const [old, row] = [parseImage(loaded), parseImage(former)]
+      if (old && row && hasSameValues(old, row)) continue
+      yield { entity: entity.name, operation: operationOf(old, row), old, new: row, schema: entity.version }
+    }
+  }
+
+  async *#pairs(entities: readonly CopiedEntity[]): AsyncGenerator<Pair> {
+    for (const entity of entities) {
+      for (let after: string | undefined = ''; after !== undefined; ) {
+        const { pairs, end } = await this.#readPage(entity, after)
+        yield* pairs
+        after = end
+      }
+    }
+  }
+
+  /** The successor is read last, so it has every event that the former page has. `end` is undefined at the last page. */
+  async #readPage(entity: CopiedEntity, after: string): Promise<{ pairs: Pair[]; end: string | undefined }> {
+    const { successor, pageRows } = this.#options
+    const formerRows = await this.#readFormer(entity.name, after, pageRows)
+    const newRows = await successor.read(entity.name, (rows) => rows.page(entity.name, after, pageRows))
+    const [end] = [formerRows, newRows].flatMap((rows) => rows[pageRows - 1]?.id ?? []).sort()
+    const isDue = (id: string) => id > after && (end === undefined || id <= end)
+    const before = new Map(formerRows.map(({ id, image }) => [id, image]))
+    const loaded = new Map<string, string | undefined>(newRows.map(({ id, image }) => [id, image]))
+    for (const [id, image] of this.#loaded.get(entity.name) ?? []) if (isDue(id)) loaded.set(id, image)
+    const pairs = [...new Set([...before.keys(), ...loaded.keys()])]
+      .filter((id) => isDue(id) && before.get(id) !== loaded.get(id))
+      .map((id) => ({ entity, id, former: before.get(id), loaded: loaded.get(id) }))
+    return { pairs, end }
+  }
+}
+
+function keyOf(entity: string, id: string): string {
+  return `${entity} ${id}`
+}
+
+function parseImage(image: string | undefined): Row | null {
+  return image === undefined ? null : (JSON.parse(image) as Row)
+}
+
+function operationOf(old: Row | null, row: Row | null): Difference['operation'] {
+  if (!old) return 'create'
+  return row ? 'update' : 'delete'
+}
+
+/** A migration adds and drops columns. An import sets `updated_at` anew, and rounds `expires_at` to the second. */
+function hasSameValues(loaded: Row, former: Row): boolean {
+  return Object.entries(loaded).every(([column, value]) => {
+    if (column === 'updated_at' || !Object.hasOwn(former, column)) return true
+    if (column === 'expires_at' && Math.round(Number(former[column]) / 1000) * 1000 === value) return true
+    return isDeepStrictEqual(value, former[column])
+  })
+}

@@ -1,0 +1,314 @@
+// One copy, from its beginning until it is discarded: its tables, the events that keep them correct, and the fill.
+import { isDeepStrictEqual } from 'node:util'
+import { backoffMs } from '../../base/backoff.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { Stamp, Stamped } from '../../base/stamp.ts'
+import type { RowChange } from '../../event-log/event.ts'
+import { byCreation } from '../apply.ts'
+import type { CopySource } from '../catalog-copy.ts'
+import { cacheKey, type Query } from '../keys.ts'
+import { CommitQueue } from './commit-queue.ts'
+import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
+import type { CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import { TableCopy } from './table-copy.ts'
+
+export interface ContentDeps {
+  readonly source: CopySource
+  readonly pageRows: number
+  readonly queueBytesMax: number
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+export interface CopyContentOptions extends ContentDeps {
+  readonly storage: CopyRows
+  /** No commit is sent before it resolves. */
+  readonly prepared?: Promise<void>
+  /** Called when `isComplete` may have changed. */
+  readonly onChange?: () => void
+  /** Called with the number of rows that a reread has corrected. */
+  readonly onDifferences?: (rows: number) => void
+  /** Called in place of a correction that would delete rows. It must close the content. */
+  readonly onRowsMissing?: () => void
+  /** Called if the storage fails. The content is closed by then. */
+  readonly onFailure: (error: unknown) => void
+}
+
+/** A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs nothing. */
+export const awayRetry = { initialMs: 100, maxMs: 5000 }
+/** A table that can't be copied needs a person, and each attempt logs a warning. */
+const faultRetry = { initialMs: 1000, maxMs: 300_000 }
+
+export class CopyContent {
+  readonly id: string
+  readonly #options: CopyContentOptions
+  readonly #tables = new Map<string, TableCopy>()
+  readonly #queue: CommitQueue
+  #stamp: Stamp
+  #rows: number
+  /** True if the last commit has stored all tables as complete. */
+  #isStoredComplete: boolean
+  /** The digests that were applied since the read of the current page was sent. */
+  #digests: Set<string> | undefined
+  #isFilling = false
+  #setbacks = 0
+  #retry: Timer | undefined
+  #fault: unknown
+  #phase: 'open' | 'stopped' | 'closed' = 'open'
+
+  /** @param state  without entities it begins a new copy; otherwise the storage has it */
+  constructor(options: CopyContentOptions, state: StoredCopy) {
+    const { storage, source, queueBytesMax: bytesMax } = options
+    const isStored = state.entities.length > 0
+    this.#options = options
+    this.id = state.id
+    this.#stamp = state.stamp
+    this.#rows = state.rows
+    this.#isStoredComplete = isStored
+    for (const entity of loggedOf(source.entities()))
+      this.#tables.set(entity.name, new TableCopy(entity, isStored))
+    this.#queue = new CommitQueue(
+      {
+        storage,
+        bytesMax,
+        state: () => this.#state(),
+        onCommit: (committed) => this.#onCommit(committed),
+        onFailure: (error) => this.#fail(error),
+      },
+      options.prepared ?? Promise.resolve(),
+    )
+    if (!isStored) this.#queue.add([])
+  }
+
+  /** True if every table is complete, also on the disk. */
+  get isComplete(): boolean {
+    return this.#isStoredComplete && this.#tables.values().every(({ isComplete }) => isComplete)
+  }
+
+  get stamp(): Stamp {
+    return this.#stamp
+  }
+
+  get rows(): number {
+    return this.#rows
+  }
+
+  /** The error that keeps a table from being copied, unless Postgres is merely away. */
+  get fault(): unknown {
+    return this.#fault
+  }
+
+  /** Resolves once all that is applied by now is committed, or has failed. */
+  get committed(): Promise<void> {
+    return this.#queue.settled
+  }
+
+  table(name: string): TableCopy | undefined {
+    return this.#tables.get(name)
+  }
+
+  /** Takes in the entities that the source has added, or whose shape has changed. */
+  updateEntities(): void {
+    for (const entity of loggedOf(this.#options.source.entities())) {
+      if (isDeepStrictEqual(this.#tables.get(entity.name)?.shape, shapeOf(entity))) continue
+      this.#tables.set(entity.name, new TableCopy(entity, false))
+      this.#isStoredComplete = false
+      this.#queue.add([])
+    }
+    this.#options.onChange?.()
+    this.fill()
+  }
+
+  /** False for a reset, which stands for changes without events, and for images that lack the column of a key. */
+  staysCompleteAfter(changes: readonly RowChange[]): boolean {
+    return changes.every(({ entity, operation, old, new: row }) => {
+      const table = this.#tables.get(entity)?.entity
+      return (
+        operation !== 'reset' &&
+        ![old, row].some((image) => table && image && findMissingColumn(table, image))
+      )
+    })
+  }
+
+  apply(changes: readonly RowChange[], stamp: Stamp): void {
+    const wasComplete = this.isComplete
+    const writes = changes.flatMap((change) => this.#tables.get(change.entity)?.apply(change) ?? [])
+    for (const { entity, old, new: row } of changes) {
+      if (this.#tables.has(entity)) this.#rows += Number(row !== null) - Number(old !== null)
+    }
+    this.#stamp = stamp
+    this.#digests?.add(stamp.digest)
+    this.#queue.add(writes)
+    if (wasComplete && !this.isComplete) this.#options.onChange?.()
+    this.fill()
+  }
+
+  /** Has the rows of one entity, or of all, read again in place. */
+  reread(name?: string): void {
+    for (const table of this.#tables.values())
+      if (name === undefined || name === table.entity.name) table.doubt()
+    this.fill()
+  }
+
+  /** Reads after the commit of all that is applied by now. Returns undefined if the entity is incomplete, or on a failure. */
+  async find({ entity, lookup, values }: Query): Promise<Stamped<readonly Row[]> | undefined> {
+    const table = this.#tables.get(entity.name)
+    const index = table?.shape.lookups.findIndex(({ prefix }) => prefix === lookup.prefix) ?? -1
+    if (!table?.isComplete || index < 0) return undefined
+    const keys = [cacheKey(lookup, values), ...(lookup.everywhere ? [lookup.prefix] : [])]
+    const found = await this.#readStorage(async (storage) => {
+      const { value: images, stamp } = await storage.find(entity.name, index, keys)
+      return { value: images.map((image) => JSON.parse(image) as Row).sort(byCreation), stamp }
+    })
+    return table.isComplete ? found : undefined
+  }
+
+  /**
+   * Like `find`, for any read of an entity. A failure leaves the copy in place: the damage may lie in a row that no request needs.
+   * @throws {CopyUnusable}
+   */
+  async read<T>(name: string, read: (storage: CopyReads) => Promise<T>): Promise<T> {
+    const table = this.#tables.get(name)
+    const requireComplete = () => {
+      if (!table?.isComplete || this.#isClosed()) throw new CopyUnusable(`the local copy lacks ${name}`)
+    }
+    requireComplete()
+    await this.#queue.settled
+    requireComplete()
+    const result = await read(this.#options.storage)
+    requireComplete()
+    return result
+  }
+
+  /** Reads in the background the tables that are incomplete or doubted, unless that is under way. */
+  fill(): void {
+    if (this.#isFilling || this.#phase !== 'open' || this.#dueTables().length === 0) return
+    this.#isFilling = true
+    void this.#fillTables()
+  }
+
+  /** Ends the fill, and resolves once all that is applied is committed. Lookups still work. */
+  stop(): Promise<void> {
+    if (this.#phase === 'open') this.#phase = 'stopped'
+    this.#retry?.cancel()
+    return this.#queue.settled
+  }
+
+  /** Ends all reads. Resolves once all that is applied is committed. */
+  close(): Promise<void> {
+    this.#phase = 'closed'
+    return this.stop()
+  }
+
+  #state(): StoredCopy {
+    const entities = [...this.#tables.values()].map(({ state }) => state)
+    return { id: this.id, stamp: this.#stamp, rows: Math.max(0, this.#rows), entities }
+  }
+
+  #onCommit(state: StoredCopy): void {
+    if (this.isComplete) return
+    const entities = this.#tables.values().map(({ entity }) => entity)
+    this.#isStoredComplete = findMissingEntity(state, entities) === undefined
+    this.#options.onChange?.()
+  }
+
+  /** Incomplete tables come first: the others can answer already. */
+  #dueTables(): readonly TableCopy[] {
+    const due = [...this.#tables.values()].filter(({ isConfirmed }) => !isConfirmed)
+    return due.sort((a, b) => Number(a.isComplete) - Number(b.isComplete))
+  }
+
+  /** A table that fails does not hold up the others. */
+  async #fillTables(): Promise<void> {
+    const errors: unknown[] = []
+    for (const table of this.#dueTables()) await this.#fillTable(table).catch((error) => errors.push(error))
+    if (this.#phase !== 'open') return
+    const fault = errors.find((error) => !isAway(error))
+    // The attempts of a long outage must not lengthen the first wait after a fault.
+    if (fault && !this.#fault) this.#setbacks = 0
+    this.#fault = fault
+    if (errors.length > 0) return this.#fillLater()
+    this.#setbacks = 0
+    this.#isFilling = false
+    this.fill()
+  }
+
+  #fillLater(): void {
+    const { clock, random, logger } = this.#options
+    if (this.#fault) logger.warn('local copy not filled', { error: this.#fault })
+    this.#retry = clock.after(
+      backoffMs(this.#setbacks++, this.#fault ? faultRetry : awayRetry, random),
+      () => {
+        void this.#fillTables()
+      },
+    )
+  }
+
+  /** Reads the next page only after the last one is committed, so memory does not grow with the table. */
+  async #fillTable(table: TableCopy): Promise<void> {
+    for (let isLast = false; !isLast && this.#phase === 'open'; ) {
+      try {
+        isLast = await this.#fillPage(table)
+      } finally {
+        table.closePage()
+        this.#digests = undefined
+      }
+      await this.#queue.settled
+    }
+  }
+
+  /** Returns true if the pass has ended. */
+  async #fillPage(table: TableCopy): Promise<boolean> {
+    const { source, pageRows: size, logger, onDifferences, onRowsMissing } = this.#options
+    const { entity } = table
+    const pass = table.openPage()
+    const digests = new Set([this.#stamp.digest])
+    this.#digests = digests
+    const { value: read, stamp } = await source.read(entity, { after: pass.after, size })
+    const stored = await this.#readStorage((storage) => storage.page(entity.name, pass.after, size))
+    if (!stored || this.#tables.get(entity.name) !== table) return true
+    if (!digests.has(stamp.digest)) throw new CopyUnusable(`a page of ${entity.name} is of another history`)
+    const wasComplete = table.isComplete
+    const { writes, added } = table.takePage(pass, { read, stored, size })
+    if (wasComplete && writes.some(({ row }) => row === null)) {
+      onRowsMissing?.()
+      return true
+    }
+    this.#rows += added
+    if (writes.length > 0 || table.isComplete !== wasComplete) this.#queue.add(writes)
+    if (wasComplete && writes.length > 0) {
+      logger.warn('local copy differed from the datastore', { entity: entity.name, rows: writes.length })
+      onDifferences?.(writes.length)
+    }
+    return pass.after === null
+  }
+
+  /** Returns undefined if the content is closed by the end of the read: the storage may hold another copy then. */
+  async #readStorage<T>(read: (storage: CopyRows) => Promise<T>): Promise<T | undefined> {
+    await this.#queue.settled
+    if (this.#isClosed()) return undefined
+    const result = await read(this.#options.storage).catch((error) => void this.#fail(error))
+    return this.#isClosed() ? undefined : result
+  }
+
+  #isClosed(): boolean {
+    return this.#phase === 'closed'
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isClosed()) return
+    this.#queue.close()
+    void this.close()
+    this.#options.onFailure(error)
+  }
+}
+
+function isAway(error: unknown): boolean {
+  return codeOf(error) === 'datastore-away' || codeOf(error) === 'not-reached'
+}

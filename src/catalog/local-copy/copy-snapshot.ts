@@ -1,0 +1,94 @@
+// Reads all rows of a local copy at one position, whether its node runs, has stopped or was killed.
+//
+// A running node holds an exclusive lock, and SQLite changes a file when it recovers it. So the files are duplicated, and
+// only the duplicate is opened. The main file is duplicated first, and SQLite's log after it. If the node changes a page of
+// the main file meanwhile, the log has that page, too, unless SQLite has begun a new log. Its header shows that.
+import { copyFile, mkdtemp, open, rm, stat } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import type { Clock } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
+import { ifExists } from '../../base/os/if-exists.ts'
+import { readPages } from './copied-rows.ts'
+import type { CopyStorage, StoredCopy } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import type { Receipt } from './receipt.ts'
+import { readReceipt } from './receipt-file.ts'
+import { rowsFile, SqliteStorage } from './sqlite-storage.ts'
+
+export interface CopySnapshot {
+  readonly state: StoredCopy
+  /** By table. */
+  readonly rows: ReadonlyMap<string, readonly Row[]>
+  /** Undefined if the folder has no receipt of this copy. */
+  readonly receipt: Receipt | undefined
+}
+
+const logFile = `${rowsFile}-wal`
+const receiptFile = 'receipt'
+const logHeaderBytes = 32
+
+/** SQLite begins a new log after 4 MB of changes, so only a very busy node spoils several attempts. */
+const attemptsMax = 10
+
+/** @throws {CopyUnusable} if the copy is missing, incomplete or damaged */
+export async function readSnapshot(folder: string, clock: Clock): Promise<CopySnapshot> {
+  // A container may have no other writable folder than the working directory.
+  const scratch = await makeScratch(tmpdir()).catch(() => makeScratch(dirname(folder)))
+  const storage = new SqliteStorage(scratch, clock)
+  try {
+    await duplicate(folder, scratch)
+    const state = requireComplete(await storage.readState())
+    const rows = new Map<string, readonly Row[]>()
+    for (const { name } of state.entities) rows.set(name, await readTable(storage, name))
+    return { state, rows, receipt: await readReceipt(join(scratch, receiptFile), state.id) }
+  } catch (error) {
+    const reason = describeError(error).replace(scratch, folder)
+    throw new CopyUnusable(`the local copy in ${folder} cannot be used: ${reason}`)
+  } finally {
+    await storage.stop()
+    await rm(scratch, { recursive: true, force: true })
+  }
+}
+
+/** Only the owner can enter the folder. */
+function makeScratch(parent: string): Promise<string> {
+  return mkdtemp(join(parent, 'troop-snapshot-'))
+}
+
+async function duplicate(folder: string, scratch: string): Promise<void> {
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const before = await generationOf(folder)
+    // The receipt comes first: a later one could name changes that the node made after the rows were read.
+    for (const name of [receiptFile, rowsFile, logFile]) {
+      await rm(join(scratch, name), { force: true })
+      await ifExists(copyFile(join(folder, name), join(scratch, name)))
+    }
+    if (before === (await generationOf(folder))) return
+  }
+  throw new CopyUnusable('it changes faster than it can be read')
+}
+
+/** Returns a text that changes when the main file gets a page that the present log does not have. */
+async function generationOf(folder: string): Promise<string> {
+  await using log = await ifExists(open(join(folder, logFile)))
+  const header = await log?.read(Buffer.alloc(logHeaderBytes), 0, logHeaderBytes, 0)
+  const main = await ifExists(stat(join(folder, rowsFile)))
+  if (!main) throw new CopyUnusable(`there is no ${rowsFile}`)
+  return `${main.ino} ${header?.bytesRead ? header.buffer.toString('hex') : main.mtimeMs}`
+}
+
+function requireComplete(state: StoredCopy | undefined): StoredCopy {
+  if (!state?.entities.length) throw new CopyUnusable('it is empty')
+  const [first, ...others] = state.entities.filter(({ isComplete }) => !isComplete)
+  if (!first) return state
+  const more = others.length > 0 ? ` and of ${others.length} more tables` : ''
+  throw new CopyUnusable(`it is incomplete, and may lack rows of ${first.name}${more}`)
+}
+
+async function readTable(storage: CopyStorage, table: string): Promise<readonly Row[]> {
+  const rows: Row[] = []
+  for await (const page of readPages(storage, table)) rows.push(...page)
+  return rows
+}

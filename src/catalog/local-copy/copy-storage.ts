@@ -1,0 +1,72 @@
+// The disk behind the local copy. It stores texts under keys, and knows nothing of events.
+import type { Stamp, Stamped } from '../../base/stamp.ts'
+import type { Lookup } from '../../model/tables/define.ts'
+
+/** The parts of an entity's definition on which its stored rows depend. */
+export interface EntityShape {
+  readonly name: string
+  readonly version: number
+  readonly columns: readonly string[]
+  readonly lookups: readonly Lookup[]
+}
+
+export interface CopiedEntity extends EntityShape {
+  /** True if the copy has all rows of the entity, as they were at its stamp. */
+  readonly isComplete: boolean
+}
+
+/** Describes the stored rows. Each commit replaces it. */
+export interface StoredCopy {
+  /** Random. Every load from Postgres begins a copy with another id. */
+  readonly id: string
+  readonly stamp: Stamp
+  /** An estimate of the number of rows. */
+  readonly rows: number
+  readonly entities: readonly CopiedEntity[]
+}
+
+export interface StoredRow {
+  readonly id: string
+  /** The row as JSON. */
+  readonly image: string
+}
+
+/** Sets a row, or deletes it if `row` is null. */
+export interface RowWrite {
+  readonly entity: string
+  readonly id: string
+  /** `keys` has the row's cache key for each lookup of the entity, in their order. */
+  readonly row: { readonly image: string; readonly keys: readonly string[] } | null
+}
+
+export type CopyReads = Pick<CopyRows, 'find' | 'page'>
+
+/**
+ * Holds a copy, and at times a successor beside it. The inherited calls go to the successor while there is one. Calls
+ * take effect in the order in which they are made. Each may reject, or take any time.
+ */
+export interface CopyStorage extends CopyRows {
+  /** The copy that the successor will replace. */
+  readonly former: CopyRows
+  /** Returns the state of the last commit, or undefined if there is no copy. It ignores a successor. */
+  readState(): Promise<StoredCopy | undefined>
+  /** Begins an empty successor, and deletes an earlier one. */
+  beginSuccessor(): Promise<void>
+  /**
+   * Makes the successor the copy. After a crash at any moment, one of the two is the copy.
+   * @returns the place of the former copy, if it was set aside
+   */
+  promote(keepsFormer: boolean): Promise<string | undefined>
+}
+
+export interface CopyRows {
+  /** Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are durable. */
+  commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void>
+  /**
+   * Returns the images of the rows that have one of the keys, in any order, with the stamp of the last commit.
+   * @param lookup  an index into the entity's lookups
+   */
+  find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>>
+  /** Returns up to `size` rows in the order of their ids, beginning behind `after`. */
+  page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]>
+}

@@ -1,0 +1,198 @@
+// Answers the reads of the Admin API from the local copy, with the results that Postgres would give. The copy has indexes
+// only for lookups, so other reads go through a whole table, page by page.
+import type { Json, Row } from '../../base/json.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import type {
+  Filter,
+  IdPage,
+  Listing,
+  PageRequest,
+  RowSearch,
+  SearchRequest,
+  Store,
+  TagCounts,
+} from '../../datastore/rows/store.ts'
+import type { Lookup, Table } from '../../model/tables/define.ts'
+import { byCreation, idOf } from '../apply.ts'
+import { cacheKey } from '../keys.ts'
+import { readPages } from './copied-rows.ts'
+import type { CopyReads } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import { compareValues, containsWord, hasTags, hasValues, orderOf, tagsOf } from './row-conditions.ts'
+
+/** Runs `read` on the committed rows of a complete entity. @throws {CopyUnusable} */
+export type ReadCopy = <T>(entity: Table, read: (storage: CopyReads) => Promise<T>) => Promise<T>
+
+type RowTest = (row: Row) => boolean
+
+interface Window {
+  readonly order: (a: Row, b: Row) => number
+  readonly skipped: number
+  readonly size: number
+}
+
+/** All methods throw {CopyUnusable} for an entity that the copy lacks, or has only in part. */
+export class CopyStore implements Store, RowSearch {
+  readonly #readCopy: ReadCopy
+
+  constructor(readCopy: ReadCopy) {
+    this.#readCopy = readCopy
+  }
+
+  async read(entity: Table, where: Filter): Promise<Row | null> {
+    return (await this.list(entity, where, { size: 1, page: 1 })).rows[0] ?? null
+  }
+
+  list(entity: Table, where: Filter, { size, page }: PageRequest): Promise<Listing> {
+    return select(this.#rows(entity, where), () => true, {
+      order: byCreation,
+      skipped: (page - 1) * size,
+      size,
+    })
+  }
+
+  async listById(entity: Table, { where = {}, tags, after, size }: IdPage): Promise<readonly Row[]> {
+    const found: Row[] = []
+    for await (const rows of this.#rows(entity, where, after)) {
+      found.push(...rows.filter((row) => hasTags(row, tags)))
+      if (found.length >= size) break
+    }
+    return found.slice(0, size)
+  }
+
+  async count(...entities: readonly Table[]): Promise<number> {
+    let total = 0
+    for (const entity of entities) for await (const { length } of this.#rows(entity)) total += length
+    return total
+  }
+
+  async distinct(entity: Table, column: string): Promise<readonly string[]> {
+    return [...(await this.#valuesOf(entity, column))].map(String).sort()
+  }
+
+  async search(entity: Table, request: SearchRequest): Promise<Listing> {
+    const { where, tags, oneOf, words, skipped, size } = request
+    const choices = Object.entries(oneOf).map(([column, ids]): RowTest => {
+      const values = new Set<Json>(ids ?? [null])
+      return (row) => values.has(row[column] ?? null)
+    })
+    const tests = [...choices, ...(await Promise.all(words.map((word) => this.#testOfWord(request, word))))]
+    const matches = (row: Row) => hasTags(row, tags) && tests.every((test) => test(row))
+    return select(this.#rows(entity, where), matches, { order: orderOf(request), skipped, size })
+  }
+
+  async countTags(entity: Table, size: number): Promise<TagCounts> {
+    const counts = new Map<string, number>()
+    for await (const rows of this.#rows(entity))
+      for (const tag of rows.flatMap((row) => tagsOf(row) ?? [])) counts.set(tag, (counts.get(tag) ?? 0) + 1)
+    const all = [...counts].map(([tag, rows]) => ({ tag, rows }))
+    return all.sort((a, b) => b.rows - a.rows || compareValues(a.tag, b.tag)).slice(0, size)
+  }
+
+  /** The lookup need not be one of the entity's own. */
+  async find(
+    entity: Table,
+    lookup: Lookup,
+    keys: readonly (readonly (string | null)[])[],
+  ): Promise<Stamped<readonly Row[]>> {
+    const all = lookup.everywhere ? [...keys, []] : keys
+    const filters = all.map((key) =>
+      Object.fromEntries(lookup.by.map((column, i) => [column, key[i] ?? null])),
+    )
+    const matches = (row: Row) => filters.some((filter) => hasValues(entity, row, filter))
+    const whole = { order: byCreation, skipped: 0, size: Number.POSITIVE_INFINITY }
+    const { stamp } = await this.#readCopy(entity, (storage) => storage.find(entity.name, 0, []))
+    if (lookup.by.join() === 'id') {
+      const rows = await Promise.all(filters.map((filter) => this.read(entity, filter)))
+      return { value: rows.filter((row) => row !== null), stamp }
+    }
+    return { value: (await select(this.#rows(entity), matches, whole)).rows, stamp }
+  }
+
+  readonly scan = refuse
+  readonly page = refuse
+  readonly write = refuse
+
+  async #testOfWord({ columns, related }: SearchRequest, word: string): Promise<RowTest> {
+    // Short words are part of many ids.
+    const searched = /^[\da-f-]{8,}$/i.test(word) ? [...columns, 'id'] : columns
+    const tests = await Promise.all(
+      related.map(async ({ own, entity, other, column }): Promise<RowTest> => {
+        const values = await this.#valuesOf(entity, other, (row) => containsWord(row[column], word))
+        return (row) => values.has(row[own] ?? null)
+      }),
+    )
+    return (row) =>
+      searched.some((column) => containsWord(row[column], word)) || tests.some((test) => test(row))
+  }
+
+  /** Without null. */
+  async #valuesOf(entity: Table, column: string, matches: RowTest = () => true): Promise<ReadonlySet<Json>> {
+    const values = new Set<Json>()
+    for await (const rows of this.#rows(entity))
+      for (const row of rows.filter(matches)) values.add(row[column] ?? null)
+    values.delete(null)
+    return values
+  }
+
+  /** Yields the matching rows in the order of their ids, beginning behind `after`. */
+  async *#rows(
+    entity: Table,
+    where: Filter = {},
+    after: string | null = null,
+  ): AsyncGenerator<readonly Row[]> {
+    const matches = (row: Row) => hasValues(entity, row, where) && (after === null || idOf(row) > after)
+    const indexed = await this.#lookUp(entity, where)
+    const page: CopyReads['page'] = (...range) => this.#readCopy(entity, (storage) => storage.page(...range))
+    for await (const rows of indexed ? [indexed] : readPages({ page }, entity.name, after))
+      yield rows.filter(matches)
+  }
+
+  /** Returns the rows that may match, by id; undefined if no index fits the filter. */
+  async #lookUp(entity: Table, where: Filter): Promise<readonly Row[] | undefined> {
+    const { name, lookups, fields } = entity
+    if (typeof where.id === 'string') {
+      // At most sixteen UUIDs differ in their last digit alone.
+      const start = where.id.toLowerCase().slice(0, -1)
+      const rows = await this.#readCopy(entity, (storage) => storage.page(name, start, 16))
+      return rows.map(({ image }) => JSON.parse(image) as Row)
+    }
+    const index = lookups.findIndex(({ by }) => by.every((column) => typeof where[column] === 'string'))
+    const lookup = lookups[index]
+    if (!lookup) return undefined
+    const values = lookup.by.map((column) => {
+      const value = String(where[column])
+      return fields[column]?.type === 'id' ? value.toLowerCase() : value
+    })
+    const found = await this.#readCopy(entity, (storage) =>
+      storage.find(name, index, [cacheKey(lookup, values)]),
+    )
+    return found.value
+      .map((image) => JSON.parse(image) as Row)
+      .sort((a, b) => compareValues(idOf(a), idOf(b)))
+  }
+}
+
+/** Keeps only the rows up to the end of the window, so memory does not grow with the table. */
+async function select(
+  pages: AsyncIterable<readonly Row[]>,
+  matches: RowTest,
+  { order, skipped, size }: Window,
+): Promise<Listing> {
+  let first: Row[] = []
+  let total = 0
+  for await (const page of pages) {
+    const rows = page.filter(matches)
+    total += rows.length
+    first = first
+      .concat(rows)
+      .sort(order)
+      .slice(0, skipped + size)
+  }
+  return { rows: first.slice(skipped), total }
+}
+
+/** A plan or a write must never rest on the copy. */
+async function refuse(): Promise<never> {
+  throw new CopyUnusable('the local copy only answers reads of the Admin API')
+}

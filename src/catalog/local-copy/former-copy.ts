@@ -1,0 +1,136 @@
+// The copy that a load finds on the disk, until its successor is whole. If the log leads from its stamp to the load, it
+// gets these events and all later ones, and answers lookups. Otherwise it stays as it is, and answers nothing.
+import { backoffMs } from '../../base/backoff.ts'
+import type { Stamp } from '../../base/stamp.ts'
+import type { RowChange } from '../../event-log/event.ts'
+import type { EventLog } from '../../event-log/event-log.ts'
+import { findMissingEntity, loggedOf } from './copied-rows.ts'
+import { awayRetry, type ContentDeps, CopyContent } from './copy-content.ts'
+import type { CopyStorage, StoredCopy } from './copy-storage.ts'
+
+export interface FormerCopyOptions extends ContentDeps {
+  readonly storage: CopyStorage
+  readonly log: Pick<EventLog, 'read'>
+  /** Called if the disk has no copy. */
+  readonly onAbsent: () => void
+}
+
+/** The changes that the node has applied since `base`. */
+interface Backlog {
+  readonly base: Stamp
+  readonly changes: RowChange[]
+}
+
+/** Bounds the changes that wait in memory while the log is read. More are read from the log, too. */
+const backlogMax = 20_000
+
+export class FormerCopy {
+  readonly #options: FormerCopyOptions
+  readonly #closing = new AbortController()
+  #content: CopyContent | undefined
+  /** Undefined once the copy is current or closed. */
+  #backlog: Backlog | undefined
+  #opening: PromiseWithResolvers<void> | undefined = Promise.withResolvers()
+  #exists = false
+
+  /** @param prepared  resolves when the storage has no other writer */
+  constructor(options: FormerCopyOptions, prepared: Promise<unknown>) {
+    this.#options = options
+    this.#backlog = { base: options.source.applied(), changes: [] }
+    this.#open(prepared).catch((error) => this.#fail(error))
+  }
+
+  /** True once a copy was found on the disk. */
+  get exists(): boolean {
+    return this.#exists
+  }
+
+  /** Defined during the first attempt to catch up, for which a lookup may wait. */
+  get opening(): Promise<void> | undefined {
+    return this.#opening?.promise
+  }
+
+  /** Defined while the copy has every change that the node has applied. */
+  get current(): CopyContent | undefined {
+    return this.#backlog || this.#closing.signal.aborted ? undefined : this.#content
+  }
+
+  apply(changes: readonly RowChange[], stamp: Stamp): void {
+    const waiting = this.#backlog?.changes
+    if (!waiting) this.#follow(changes, stamp)
+    else if (waiting.length + changes.length > backlogMax) this.#backlog = { base: stamp, changes: [] }
+    else waiting.push(...changes)
+  }
+
+  /** Takes no more changes. Resolves after the last commit. */
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#backlog = undefined
+    this.#endOpening()
+    await this.#content?.close()
+  }
+
+  async #open(prepared: Promise<unknown>): Promise<void> {
+    const { storage, clock, random, logger, onAbsent } = this.#options
+    await prepared
+    const state = await storage.readState()
+    this.#exists = state !== undefined
+    if (!state) onAbsent()
+    if (!state || !this.#backlog || !this.#fits(state)) return this.close()
+    const onFailure = (error: unknown) => this.#fail(error)
+    const content = new CopyContent({ ...this.#options, storage: storage.former, onFailure }, state)
+    this.#content = content
+    // No page of Postgres may change this copy.
+    await content.stop()
+    for (let setbacks = 0; this.#backlog; ) {
+      try {
+        await this.#catchUp(content, this.#backlog)
+      } catch (error) {
+        logger.debug('log not read for the former local copy', { error })
+        this.#endOpening()
+        await clock.sleep(backoffMs(setbacks++, awayRetry, random), this.#closing.signal)
+      }
+    }
+    this.#endOpening()
+  }
+
+  /** Events keep only those tables correct that this node knows in the same shape. */
+  #fits(state: StoredCopy): boolean {
+    const entities = loggedOf(this.#options.source.entities())
+    return entities.length === state.entities.length && !findMissingEntity(state, entities)
+  }
+
+  /** Applies one page of the log, or the backlog once the copy has reached it. */
+  async #catchUp(content: CopyContent, { base, changes }: Backlog): Promise<void> {
+    const { log, source } = this.#options
+    if (content.stamp.digest === base.digest) {
+      this.#backlog = undefined
+      return this.#follow(changes, source.applied())
+    }
+    const page = await log.read(content.stamp)
+    const events = page.kind === 'events' ? page.events : []
+    const end = events.findIndex(({ digest }) => digest === base.digest)
+    const due = end < 0 ? events : events.slice(0, end + 1)
+    const last = due.at(-1)
+    if (!last || last.position > base.position) return this.close()
+    const logged = due.map(({ body }) => JSON.parse(body) as RowChange)
+    this.#follow(logged, { position: last.position, digest: last.digest })
+    await content.committed
+  }
+
+  #follow(changes: readonly RowChange[], stamp: Stamp): void {
+    if (this.#closing.signal.aborted) return
+    if (this.#content?.staysCompleteAfter(changes)) this.#content.apply(changes, stamp)
+    else void this.close()
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#closing.signal.aborted) this.#options.logger.warn('former local copy not used', { error })
+    void this.close()
+  }
+
+  #endOpening(): void {
+    this.#opening?.resolve()
+    this.#opening = undefined
+  }
+}

@@ -1,0 +1,341 @@
+// The node's copy of all logged rows on its disk: one more projection of the log, and one more stamped reader.
+//
+// The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the state's stamp.
+// Commits lag behind the applied position, so a lookup waits for the commits before it. Each load, and each failure of
+// the storage, begins a successor. The former copy stays on the disk until that is complete.
+import { backoffMs } from '../../base/backoff.ts'
+import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
+import type { TakeRows } from '../../datastore/rows/store.ts'
+import type { RowChange } from '../../event-log/event.ts'
+import type { EventLog } from '../../event-log/event-log.ts'
+import type { EventPages } from '../../event-log/event-pages.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { CatalogCopy, CopySource, ScannedCopy } from '../catalog-copy.ts'
+import type { Query } from '../keys.ts'
+import { findMissingEntity } from './copied-rows.ts'
+import type { Comparison } from './copy-comparer.ts'
+import { CopyContent } from './copy-content.ts'
+import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import { FormerCopy } from './former-copy.ts'
+import { Succession, type SuccessionOptions } from './succession.ts'
+
+export interface CopyOptions {
+  readonly storage: CopyStorage
+  /** True if lookups ask the copy before Postgres, because Postgres is far away. */
+  readonly isAskedFirst: boolean
+  /** Rows per page of the fill. More need fewer reads and block this thread longer. Default 1,000. */
+  readonly pageRows?: number | undefined
+  /** With more than this waiting for the disk, the copy is discarded. Default 256 MB. */
+  readonly queueBytesMax?: number | undefined
+}
+
+export interface LocalCopyOptions extends CopyOptions {
+  readonly log: Pick<EventLog, 'read'>
+  readonly eventPages: Pick<EventPages, 'read'>
+  readonly onCompared?: SuccessionOptions['onCompared']
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+export interface CopyStatus {
+  readonly state: 'filling' | 'complete' | 'failed'
+  /** Set if the state is `failed`. */
+  readonly reason?: string
+  /** An estimate. */
+  readonly rows: number
+  /** Rows that differed from Postgres when they were read again, since the node started. */
+  readonly differences: number
+}
+
+/** Each new copy reads all tables, so a disk that stays full must not cause one after the other. */
+const refillDelay = { initialMs: 1000, maxMs: 300_000 }
+
+/** A stop waits this long for the last commits. A copy that misses them may be too old for a start without Postgres. */
+const stopLimitMs = 5000
+
+/** A read of the Admin API waits this long for the disk, as it would for Postgres. */
+const readLimitMs = 5000
+
+export class LocalCopy implements CatalogCopy {
+  readonly #options: LocalCopyOptions
+  readonly #listeners = new Set<(completeId: string | undefined) => void>()
+  /** The lookups that the storage has not answered, the oldest first. */
+  readonly #openReads = new Set<{ readonly sentMs: number }>()
+  /** Undefined before the first load, during a reset, and after a failure. */
+  #content: CopyContent | undefined
+  /** Defined until `#content` has taken the place of the former copy. */
+  #succession: Succession | undefined
+  #former: FormerCopy | undefined
+  #completeId: string | undefined
+  #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
+  #refill: Timer | undefined
+  /** Resolves once the copies that were closed have left the storage. A later copy must not begin before. */
+  #released: Promise<void> = Promise.resolve()
+  #differences = 0
+  #isStopped = false
+
+  constructor(options: LocalCopyOptions) {
+    this.#options = options
+  }
+
+  /** The copy's id while every logged entity is complete, also on the disk. */
+  get completeId(): string | undefined {
+    return this.#completeId
+  }
+
+  /** The position that reads reach. Undefined without a copy. */
+  get position(): Position | undefined {
+    return (this.#content ?? this.#former?.current)?.stamp.position
+  }
+
+  get status(): CopyStatus {
+    const counts = { rows: this.rows, differences: this.#differences }
+    if (this.#completeId !== undefined) return { state: 'complete', ...counts }
+    const error = this.#content ? this.#content.fault : this.#failure?.error
+    if (!error) return { state: 'filling', ...counts }
+    const kept = this.#former?.exists ? '; the former copy is kept until a new one is complete beside it' : ''
+    return { state: 'failed', reason: describeError(error) + kept, ...counts }
+  }
+
+  get rows(): number {
+    return Math.max(0, this.#content?.rows ?? 0, this.#former?.current?.rows ?? 0)
+  }
+
+  /** Calls `listener` in the tick in which `completeId` changes. Returns a function that ends this. */
+  onCompleteId(listener: (completeId: string | undefined) => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /**
+   * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` tells whether it fits.
+   * @throws {CopyUnusable}
+   */
+  inspect(): Promise<StoredCopy | undefined> {
+    return this.#options.storage.readState().catch((cause) => {
+      throw new CopyUnusable('the local copy cannot be read', cause)
+    })
+  }
+
+  begin(source: CopySource): void {
+    // The load has moved the applied position without events, so the former copy must catch up first.
+    this.#closeFormer()
+    this.#beginSuccessor(source)
+  }
+
+  #beginSuccessor(source: CopySource): void {
+    const prepared = this.#startOver(source)
+    if (this.#isStopped) return
+    const state = { id: this.#options.random.uuid(), stamp: source.applied(), rows: 0, entities: [] }
+    this.#succession = new Succession({
+      ...this.#depsFor(source),
+      successor: this.#open(source, state, prepared),
+      onCompared: (comparison) => this.#onCompared(comparison),
+      closeFormer: () => this.#former?.close(),
+      onDone: () => {
+        this.#succession = undefined
+        this.#former = undefined
+        this.#announce()
+      },
+      onFailure: (error) => this.#discard(source, error),
+    })
+  }
+
+  async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
+    const state = await this.inspect()
+    if (!state) throw new CopyUnusable('there is no local copy')
+    const missing = findMissingEntity(state, source.entities())
+    if (missing) throw new CopyUnusable(`the local copy lacks ${missing}`)
+    try {
+      for (const entity of entities) await this.#scanTable(entity, take)
+    } catch (cause) {
+      throw new CopyUnusable('the local copy cannot be read', cause)
+    }
+    const follow = () => {
+      if (!this.#isStopped) this.#open(source, state)
+    }
+    return { stamp: state.stamp, follow }
+  }
+
+  suspend(source: CopySource): void {
+    this.#refill?.cancel()
+    if (this.#content) void this.#startOver(source)
+  }
+
+  apply(changes: readonly RowChange[], stamp: Stamp): void {
+    this.#former?.apply(changes, stamp)
+    this.#succession?.apply(changes)
+    this.#content?.apply(changes, stamp)
+  }
+
+  updateEntities(): void {
+    this.#content?.updateEntities()
+  }
+
+  onPurge(entity?: string): void {
+    if (this.#options.isAskedFirst) this.#content?.reread(entity)
+  }
+
+  onRepair(entity: string): void {
+    this.#content?.reread(entity)
+  }
+
+  has({ name }: Table): boolean {
+    return this.#holderOf(name) !== undefined
+  }
+
+  isFirstFor({ name }: Table): boolean {
+    return this.#options.isAskedFirst && (this.#content?.table(name)?.isConfirmed ?? false)
+  }
+
+  async find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined> {
+    const { clock } = this.#options
+    const read = { sentMs: clock.monotonic() }
+    const [oldest = read] = this.#openReads
+    // Behind a disk that stalls, lookups would pile up, and each would wait in vain.
+    if (read.sentMs - oldest.sentMs >= limitMs) return undefined
+    this.#openReads.add(read)
+    let found: Stamped<readonly Row[]> | undefined
+    const answered = this.#find(query).then((result) => {
+      this.#openReads.delete(read)
+      found = result
+    })
+    await waitAtMost(clock, limitMs, answered)
+    return found
+  }
+
+  /** Runs `read` on the committed rows of an entity. @throws {CopyUnusable} unless the entity is complete */
+  async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
+    const content = this.#holderOf(name) ?? this.#content
+    if (!content) throw new CopyUnusable('there is no local copy')
+    const stalled = () => new CopyUnusable('the disk of the local copy does not answer')
+    return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), stalled)
+  }
+
+  /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#refill?.cancel()
+    this.#succession?.stop()
+    this.#release(this.#content?.stop())
+    this.#release(this.#former?.current?.committed ?? this.#former?.close())
+    await waitAtMost(this.#options.clock, stopLimitMs, this.#released)
+  }
+
+  /** Returns the newest copy that has all rows of the entity at the applied position. */
+  #holderOf(name: string): CopyContent | undefined {
+    return [this.#content, this.#former?.current].find((content) => content?.table(name)?.isComplete)
+  }
+
+  async #find(query: Query): Promise<Stamped<readonly Row[]> | undefined> {
+    const { name } = query.entity
+    if (!this.#holderOf(name)) await this.#former?.opening
+    const holder = this.#holderOf(name)
+    const found = await holder?.find(query)
+    // One copy may have given way to the other during the read.
+    return found || !holder || holder === this.#holderOf(name) ? found : this.#find(query)
+  }
+
+  async #scanTable(entity: Table, take: TakeRows): Promise<void> {
+    const { storage, pageRows = 1000 } = this.#options
+    for (let after: string | null | undefined = null; after !== undefined; ) {
+      const rows = await storage.page(entity.name, after, pageRows)
+      const images = rows.map(({ image }) => JSON.parse(image) as Row)
+      take(entity, images)
+      after = rows[pageRows - 1]?.id
+    }
+  }
+
+  #depsFor(source: CopySource) {
+    const { pageRows = 1000, queueBytesMax = 256 * 2 ** 20 } = this.#options
+    return { ...this.#options, source, pageRows, queueBytesMax }
+  }
+
+  #open(source: CopySource, state: StoredCopy, prepared = Promise.resolve()): CopyContent {
+    const content = new CopyContent(
+      {
+        ...this.#depsFor(source),
+        prepared,
+        onChange: () => {
+          this.#succession?.start()
+          this.#announce()
+        },
+        onDifferences: (rows) => {
+          this.#differences += rows
+        },
+        // Postgres may have lost these rows, so the copy that has them must be set aside.
+        onRowsMissing: () => this.#beginSuccessor(source),
+        onFailure: (error) => this.#discard(source, error),
+      },
+      state,
+    )
+    this.#content = content
+    this.#announce()
+    content.fill()
+    return content
+  }
+
+  /** Falls back on the copy on the disk. Resolves once an empty successor lies beside it. */
+  #startOver(source: CopySource): Promise<void> {
+    this.#closeContent()
+    if (this.#isStopped) return Promise.resolve()
+    if (!this.#former?.current) this.#closeFormer()
+    const prepared = this.#released.then(() => this.#options.storage.beginSuccessor())
+    this.#released = prepared.catch(() => undefined)
+    // A report of lost changes must not wait for a comparison that cannot come.
+    const onAbsent = () => void this.#onCompared(undefined)
+    this.#former ??= new FormerCopy({ ...this.#depsFor(source), onAbsent }, this.#released)
+    return prepared
+  }
+
+  #closeContent(): void {
+    this.#refill?.cancel()
+    this.#succession?.stop()
+    this.#succession = undefined
+    this.#release(this.#content?.close())
+    this.#content = undefined
+    this.#announce()
+  }
+
+  #closeFormer(): void {
+    this.#release(this.#former?.close())
+    this.#former = undefined
+  }
+
+  #release(closed: Promise<void> | undefined): void {
+    this.#released = this.#released.then(() => closed)
+  }
+
+  async #onCompared(comparison: Comparison | undefined): Promise<void> {
+    if (comparison?.history === 'same') this.#differences += comparison.count
+    await this.#options.onCompared?.(comparison)
+  }
+
+  #discard(source: CopySource, error: unknown): void {
+    const { clock, random, logger } = this.#options
+    const atMs = clock.monotonic()
+    const last = this.#failure
+    const attempt = last && atMs - last.atMs < 3 * refillDelay.maxMs ? last.attempt + 1 : 0
+    this.#failure = { error, atMs, attempt }
+    logger.warn('local copy discarded', { error })
+    // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and reports it.
+    void this.#startOver(source)
+    if (this.#isStopped) return
+    this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))
+  }
+
+  #announce(): void {
+    const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
+    if (completeId === this.#completeId) return
+    this.#completeId = completeId
+    if (completeId !== undefined) this.#options.logger.info('local copy is complete', { rows: this.rows })
+    for (const listener of this.#listeners) listener(completeId)
+  }
+}

@@ -1,0 +1,251 @@
+// Writes the receipt, and tells when it allows an acknowledgement or a leave.
+//
+// Invariant: each receipt that a later run could read is void, or covers everything that this node has acknowledged.
+// That includes the receipt that is being written, and receipts whose write has failed.
+import { ageMs, type Clock, type ClockReading, type Timer, withTimeout } from '../../base/clock.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { Receipt, ReceiptStorage } from './receipt.ts'
+
+export type ReceiptContents = Pick<Receipt, 'stamp' | 'isEmpty' | 'registration' | 'circumstances'>
+
+export interface ReceiptKeeperDeps {
+  readonly storage: ReceiptStorage
+  /** Returns undefined while the copy is incomplete. */
+  readonly copyId: () => string | undefined
+  /** Returns the present state of the node; undefined before its registration. */
+  readonly contents: () => ReceiptContents | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** The widest start that any receipt on the disk could permit a later run. */
+interface Permit {
+  /** Undefined if it may be any copy. */
+  readonly copyId: string | undefined
+  readonly position: Position
+  readonly hasLease: boolean
+}
+
+const unknownPermit: Permit = { copyId: undefined, position: -1, hasLease: true }
+
+/** A start or a stop waits this long for the disk. A flush takes milliseconds. */
+const diskLimitMs = 2000
+/** A start waits this long for the last run's receipt. Without it, only a copy that is set aside protects the rows. */
+const readLimitMs = 10_000
+/** Pause after the disk has refused even the void receipt. */
+const retryMs = 1000
+
+export class ReceiptKeeper {
+  readonly #deps: ReceiptKeeperDeps
+  /** Undefined if the receipt is certainly void. */
+  #permit: Permit | undefined = unknownPermit
+  #state: 'new' | 'keeping' | 'stopped' = 'new'
+  #former: Promise<Receipt | undefined> | undefined
+  /** Set while the receipt of the last run is written back. */
+  #reverted: Receipt | undefined
+  #lease: ClockReading | undefined
+  #isLeaseOver = false
+  /** True if the newest receipt has no lease because its position is before the registration. */
+  #isBeforeLife = false
+  #isOutdated = false
+  #isWriting = false
+  #retry: Timer | undefined
+  #failure: unknown
+  readonly #waiters = new Set<() => void>()
+
+  constructor(deps: ReceiptKeeperDeps) {
+    this.#deps = deps
+  }
+
+  /** True until this run touches the receipt of the last one. */
+  get isUntouched(): boolean {
+    return this.#state === 'new'
+  }
+
+  /** The error of the last write; undefined if it succeeded. */
+  get failure(): unknown {
+    return this.#failure
+  }
+
+  /** True if the receipt lets this node start from its copy now. */
+  get hasLease(): boolean {
+    return (this.#compose()?.leaseEndsAt ?? 0) > this.#deps.clock.now()
+  }
+
+  /** Returns the receipt that the last run left, also after `begin`; undefined if the disk does not tell. */
+  former(): Promise<Receipt | undefined> {
+    this.#former ??= this.#readFormer()
+    return this.#former
+  }
+
+  /** Voids the receipt of the last run, since a new life begins. A slow disk only delays acknowledgements. */
+  async begin(): Promise<void> {
+    await this.former()
+    this.#reverted = undefined
+    if (this.#state === 'new') this.#state = 'keeping'
+    await this.#until(() => this.#permit === undefined, diskLimitMs)
+  }
+
+  /** Takes `begin` back. No life may have begun since, and nothing may have been acknowledged. */
+  async revert(): Promise<void> {
+    this.#reverted = await this.former()
+    if (!this.#reverted) return
+    this.update()
+    if (this.#isWriting && !(await this.#wait(() => !this.#isWriting, diskLimitMs))) return
+    this.#reverted = undefined
+    this.#permit = unknownPermit
+    if (this.#state === 'keeping') this.#state = 'new'
+  }
+
+  /**
+   * Goes on with the lease of the last run, which ends when it would have ended. Its receipt covers nothing: the run may
+   * have been killed before the flush, and the disk may hold an older one.
+   */
+  adopt({ leaseEndsAt }: Receipt): void {
+    const { clock } = this.#deps
+    if (this.#state === 'new') this.#state = 'keeping'
+    if (leaseEndsAt === null) return
+    this.#lease = { wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }
+  }
+
+  /**
+   * Returns true once this node may acknowledge `position`, which it has applied; false if the disk takes longer than
+   * `limitMs`. Callers that come during a flush share the next one.
+   */
+  cover(position: Position, limitMs: number): true | Promise<boolean> {
+    const { copyId } = this.#deps
+    return this.#until(() => {
+      const permit = this.#permit
+      if (permit === undefined) return true
+      return permit.copyId !== undefined && permit.copyId === copyId() && permit.position >= position
+    }, limitMs)
+  }
+
+  /** @param until  undefined if the life has ended or is uncertain */
+  setLease(until: ClockReading | undefined): void {
+    if (this.#isLeaseOver || until === this.#lease) return
+    this.#lease = until
+    this.update()
+  }
+
+  /** Removes the lease for the rest of this run. Returns true once that is durable, false if the disk takes too long. */
+  endLease(): true | Promise<boolean> {
+    this.setLease(undefined)
+    this.#isLeaseOver = true
+    return this.#until(() => !this.#permit?.hasLease, diskLimitMs)
+  }
+
+  /** Records that the node has applied a transaction, which may be its own registration. */
+  onApplied(): void {
+    if (this.#isBeforeLife) this.update()
+  }
+
+  /** Writes the present state in the background. */
+  update(): void {
+    this.#isOutdated = true
+    if (!this.#isWriting && !this.#retry && this.#state === 'keeping') void this.#writeAll()
+  }
+
+  /** Lets a running write finish, since it may hold a longer lease or a new copy. */
+  async stop(): Promise<void> {
+    if (this.#isWriting) await this.#wait(() => !this.#isWriting, diskLimitMs)
+    this.#state = 'stopped'
+    this.#retry?.cancel()
+  }
+
+  async #readFormer(): Promise<Receipt | undefined> {
+    const { storage, clock } = this.#deps
+    const late = () => new Error('the disk does not answer')
+    return withTimeout(clock, readLimitMs, storage.read(), late).catch(() => undefined)
+  }
+
+  #until(isDurable: () => boolean, limitMs: number): true | Promise<boolean> {
+    if (isDurable()) return true
+    const waiting = this.#wait(isDurable, limitMs)
+    this.update()
+    return waiting
+  }
+
+  #wait(isMet: () => boolean, limitMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const finish = (result: boolean) => {
+        timer.cancel()
+        this.#waiters.delete(check)
+        resolve(result)
+      }
+      const check = () => isMet() && finish(true)
+      const timer = this.#deps.clock.after(limitMs, () => finish(false))
+      this.#waiters.add(check)
+    })
+  }
+
+  async #writeAll(): Promise<void> {
+    this.#isWriting = true
+    while (this.#isOutdated && !this.#retry && this.#state === 'keeping') {
+      this.#isOutdated = false
+      const receipt = this.#reverted ?? this.#compose()
+      this.#isBeforeLife = receipt !== undefined && isBeforeLife(receipt)
+      const isWritten = (await this.#write(receipt)) || (receipt && (await this.#write(undefined)))
+      if (!isWritten) this.#retryLater()
+      for (const check of this.#waiters) check()
+    }
+    this.#isWriting = false
+    for (const check of this.#waiters) check()
+  }
+
+  async #write(receipt: Receipt | undefined): Promise<boolean> {
+    const { storage, logger } = this.#deps
+    if (!receipt && !this.#permit) return true
+    const permit = receipt && permitOf(receipt)
+    this.#permit = widest(this.#permit, permit)
+    try {
+      await storage.write(receipt)
+    } catch (error) {
+      if (!this.#failure) logger.error('the receipt of the local copy cannot be written', { error })
+      this.#failure = error
+      return false
+    }
+    this.#permit = permit
+    if (receipt) this.#failure = undefined
+    return true
+  }
+
+  #retryLater(): void {
+    this.#retry = this.#deps.clock.after(retryMs, () => {
+      this.#retry = undefined
+      this.update()
+    })
+  }
+
+  #compose(): Receipt | undefined {
+    const { clock } = this.#deps
+    const copyId = this.#deps.copyId()
+    const contents = copyId !== undefined && this.#deps.contents()
+    if (!contents) return undefined
+    const writtenAt = clock.now()
+    const lease = isBeforeLife(contents) ? undefined : this.#lease
+    // Both clocks count, so that the lease does not grow when the system's clock is set back.
+    const leaseEndsAt = lease ? writtenAt - ageMs(clock, lease) : null
+    return { ...contents, copyId, writtenAt, leaseEndsAt }
+  }
+}
+
+/** Writes before a registration may have completed without this node, so a lease holds only for a state that has them. */
+function isBeforeLife({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
+  return stamp.position < registration.life
+}
+
+function permitOf({ copyId, stamp, leaseEndsAt }: Receipt): Permit {
+  return { copyId, position: stamp.position, hasLease: leaseEndsAt !== null }
+}
+
+/** Returns a permit that includes both. */
+function widest(one: Permit | undefined, other: Permit | undefined): Permit | undefined {
+  if (!one || !other) return one ?? other
+  return {
+    copyId: one.copyId === other.copyId ? one.copyId : undefined,
+    position: Math.min(one.position, other.position),
+    hasLease: one.hasLease || other.hasLease,
+  }
+}

@@ -1,0 +1,80 @@
+// The files of the local copy and of its successor. All calls block, so only sqlite-thread.ts imports this.
+//
+// The copy always has the same name, which exports and older versions read. The successor gets that name by one rename.
+import { existsSync, renameSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { flushSync } from '../../base/os/sync-folder.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import type { RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import { setAside } from './set-aside.ts'
+import { SqliteFile } from './sqlite-file.ts'
+
+/** Both mean the same file while there is no successor. */
+export type Generation = 'former' | 'newest'
+
+export class SqliteFolder {
+  readonly #copy: SqliteFile
+  readonly #successor: SqliteFile
+  #newest: SqliteFile
+
+  /** @param path  of the copy's main file */
+  constructor(path: string) {
+    this.#copy = new SqliteFile(path)
+    this.#successor = new SqliteFile(join(dirname(path), 'next.db'))
+    this.#newest = this.#copy
+  }
+
+  readState(): StoredCopy | undefined {
+    return this.#copy.readState()
+  }
+
+  beginSuccessor(): void {
+    this.#newest = this.#successor
+    this.#successor.clear()
+    // Closing frees the room of SQLite's log.
+    this.#copy.close()
+  }
+
+  /** SQLite's logs must be gone before the rename: the former one would be applied to the successor. */
+  promote(keepsFormer: boolean, nowMs: number): string | undefined {
+    const { path } = this.#copy
+    const hasFormer = existsSync(path)
+    this.close()
+    if (this.#successor.hasLog || (hasFormer && !keepsFormer && this.#copy.hasLog))
+      throw new CopyUnusable('the last commits cannot be moved into the file; the disk may be full')
+    const folder = hasFormer && keepsFormer ? setAside(path, nowMs) : undefined
+    if (this.#copy.hasLog) this.#copy.clear()
+    flushSync(dirname(path))
+    renameSync(this.#successor.path, path)
+    this.#newest = this.#copy
+    flushSync(dirname(path))
+    return folder
+  }
+
+  commit(generation: Generation, state: StoredCopy, writes: readonly RowWrite[]): void {
+    this.#file(generation).commit(state, writes)
+  }
+
+  find(
+    generation: Generation,
+    entity: string,
+    lookup: number,
+    keys: readonly string[],
+  ): Stamped<readonly string[]> {
+    return this.#file(generation).find(entity, lookup, keys)
+  }
+
+  page(generation: Generation, entity: string, after: string | null, size: number): readonly StoredRow[] {
+    return this.#file(generation).page(entity, after, size)
+  }
+
+  close(): void {
+    this.#copy.close()
+    this.#successor.close()
+  }
+
+  #file(generation: Generation): SqliteFile {
+    return generation === 'former' ? this.#copy : this.#newest
+  }
+}

@@ -1,0 +1,110 @@
+// The storage of the local copy in SQLite, on a thread that starts with the first call.
+import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+import type { SqliteFolder } from './sqlite-folder.ts'
+
+interface Thread {
+  readonly worker: Worker
+  readonly rpc: ThreadRpc<SqliteFolder>
+}
+
+export const rowsFile = 'rows.db'
+
+/** Closing moves the last commits from SQLite's log into its main file. They are durable without that. */
+const closeLimitMs = 2000
+
+export class SqliteStorage implements CopyStorage {
+  readonly former: CopyRows = {
+    commit: async (...commit) => this.#rpc().call('commit', 'former', ...commit),
+    find: async (...query) => this.#rpc().call('find', 'former', ...query),
+    page: async (...range) => this.#rpc().call('page', 'former', ...range),
+  }
+  readonly #path: string
+  readonly #clock: Clock
+  #thread: Thread | undefined
+  #isStopped = false
+  /** A new thread would not know of the successor, and commit its rows to the former copy. */
+  #hasLostThread = false
+
+  /** @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone. */
+  constructor(folder: string, clock: Clock) {
+    this.#path = join(folder, rowsFile)
+    this.#clock = clock
+  }
+
+  async readState(): Promise<StoredCopy | undefined> {
+    return this.#rpc().call('readState')
+  }
+
+  async beginSuccessor(): Promise<void> {
+    this.#hasLostThread = false
+    return this.#rpc().call('beginSuccessor')
+  }
+
+  async promote(keepsFormer: boolean): Promise<string | undefined> {
+    return this.#rpc().call('promote', keepsFormer, this.#clock.now())
+  }
+
+  async commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+    return this.#rpc().call('commit', 'newest', state, writes)
+  }
+
+  async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
+    return this.#rpc().call('find', 'newest', entity, lookup, keys)
+  }
+
+  async page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]> {
+    return this.#rpc().call('page', 'newest', entity, after, size)
+  }
+
+  /** Closes the file after the calls that were made, and ends the thread. Later calls reject. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    if (!this.#thread) return
+    const { worker, rpc } = this.#thread
+    const closed = rpc.call('close').catch(() => undefined)
+    await waitAtMost(this.#clock, closeLimitMs, closed)
+    // A thread that waits for the disk can't be ended, and must not hold up the stop.
+    worker.unref()
+    void worker.terminate()
+  }
+
+  #rpc(): ThreadRpc<SqliteFolder> {
+    if (this.#isStopped) throw new CopyUnusable('the local copy is closed')
+    if (this.#hasLostThread) throw new CopyUnusable('the thread of the local copy ended')
+    this.#thread ??= this.#startThread()
+    return this.#thread.rpc
+  }
+
+  #startThread(): Thread {
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const worker = new Worker(new URL(`./sqlite-thread.${extension}`, import.meta.url), {
+      workerData: this.#path,
+      name: 'troop local copy',
+      // Node 24.9 calls its SQLite experimental.
+      execArgv: ['--disable-warning=ExperimentalWarning'],
+      // The thread keeps nothing between calls, so a larger heap would hold only garbage.
+      resourceLimits: { maxYoungGenerationSizeMb: 4 },
+    })
+    const rpc = new ThreadRpc<SqliteFolder>(
+      worker,
+      {},
+      ({ message }) => new CopyUnusable(`${this.#path}: ${message}`),
+    )
+    let cause: unknown
+    worker.on('error', (error) => {
+      cause = error
+    })
+    worker.on('exit', () => {
+      this.#thread = undefined
+      this.#hasLostThread = true
+      rpc.abort(new CopyUnusable('the thread of the local copy ended', cause))
+    })
+    return { worker, rpc }
+  }
+}

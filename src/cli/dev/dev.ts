@@ -1,0 +1,315 @@
+// The local cluster of `npm start`: node processes on the embedded Postgres, with an upstream that echoes requests.
+import { once } from 'node:events'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock } from '../../base/clock.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
+import { homeDir } from '../../base/os/home.ts'
+import { lockHolderPid, PidLockFile } from '../../base/os/pid-lock-file.ts'
+import { systemRandom } from '../../base/random.ts'
+import { NodeClient } from '../../node/host/node-client.ts'
+import { foldersOfPlugins, pluginVersions } from '../../node/host/plugins.ts'
+import { loadConfig } from '../../settings/config.ts'
+import { type Echo, startEcho } from './echo.ts'
+import { gettingStartedPages, type Page, restartCommand } from './getting-started.ts'
+import { LocalNode, stopNode } from './local-node.ts'
+import { type NodeView, Overview } from './overview.ts'
+import { type PluginCode, PluginWatch } from './plugin-watch.ts'
+import { shellPath } from './shell.ts'
+import { isPortFree, sparePorts } from './spare-ports.ts'
+
+export interface DevOptions {
+  readonly nodes: number
+  readonly screen: DevScreen
+  /** Calls `onKey` for each key until the returned function is called. Undefined without a keyboard. */
+  readonly keys: ((onKey: (key: string) => void) => () => void) | undefined
+  /** Environment of this process, passed on to all nodes. */
+  readonly env: Readonly<Record<string, string | undefined>>
+  /** Command that runs Troop, and the directory in which it works, if it does not work everywhere. */
+  readonly troop: string
+  readonly directory: string | undefined
+}
+
+export interface DevScreen {
+  /** Prints a line that stays. */
+  print(line: string): void
+  /** Replaces the status of the nodes. An empty list removes it. */
+  show(nodes: readonly NodeView[]): void
+}
+
+/** Ports of the first node. Each further node adds 10; ports in use are replaced. */
+const listeners = {
+  TROOP_PROXY_LISTEN: 8000,
+  TROOP_ADMIN_API_LISTEN: 8001,
+  TROOP_ADMIN_LISTEN: 8002,
+  TROOP_CLUSTER_LISTEN: 7946,
+  TROOP_CLUSTER_LISTEN_RPC: 7373,
+}
+
+const watchIntervalMs = 500
+
+/** A terminal in raw mode sends Ctrl-C as this character, not as a signal. */
+const ctrlC = '\u0003'
+
+/** Resolves after Ctrl-C or a signal, when all nodes have ended. */
+export async function runDev(options: DevOptions): Promise<void> {
+  const dev = new Dev(options)
+  const stop = () => dev.stop()
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+  for (const signal of signals) process.on(signal, stop)
+  const releaseKeys = options.keys?.((key) => dev.press(key))
+  try {
+    await dev.run()
+  } finally {
+    releaseKeys?.()
+    for (const signal of signals) process.off(signal, stop)
+  }
+}
+
+class Dev {
+  readonly #options: DevOptions
+  readonly #home: string
+  /** Holds the nodes' working directories and the lock that allows one cluster at a time. */
+  readonly #dir: string
+  readonly #stopping = new AbortController()
+  readonly #nodes: LocalNode[] = []
+  readonly #sparePorts = sparePorts(systemRandom)
+  /** Nodes that served and whose process has ended. */
+  readonly #ended = new Set<LocalNode>()
+  /** Examples and notes, in the order in which the key `m` shows them. */
+  #pages: Page[] = []
+  readonly #plugins = new PluginWatch({
+    readCode: () => this.#pluginCode(),
+    onCodeChange: () => this.#started.promise.then(() => this.#reloadPlugins()),
+    clock: systemClock,
+  })
+  /** Resolves when all nodes have started, or the cluster stops. */
+  readonly #started = Promise.withResolvers<void>()
+
+  constructor(options: DevOptions) {
+    this.#options = options
+    this.#home = options.env.HOME ?? homeDir()
+    this.#dir = join(this.#home, '.troop', 'dev')
+  }
+
+  /** @throws if a cluster already runs in this home directory */
+  async run(): Promise<void> {
+    await mkdir(this.#dir, { recursive: true })
+    const pidFile = join(this.#dir, 'pid')
+    const lock = await PidLockFile.acquire(pidFile, systemRandom)
+    if (!lock) {
+      const pid = await lockHolderPid(pidFile)
+      throw new Error(
+        `a cluster already runs: stop it by Ctrl-C or "kill ${pid}", or set another HOME for this one`,
+      )
+    }
+    try {
+      await this.#endLeftovers()
+      await this.#runCluster()
+    } finally {
+      await lock.release()
+    }
+  }
+
+  /** Stops nodes that survived a killed cluster process. */
+  async #endLeftovers(): Promise<void> {
+    for (const name of await readdir(this.#dir)) {
+      if (name.startsWith('node-') && (await stopNode(join(this.#dir, name))))
+        this.#options.screen.print(`stopped ${name}, which still ran from an earlier start`)
+    }
+  }
+
+  async #runCluster(): Promise<void> {
+    const { screen } = this.#options
+    const echo = await startEcho()
+    try {
+      screen.print(`starting ${this.#options.nodes} nodes …`)
+      // Watching starts before the nodes read the plugins, so that no change is missed.
+      await this.#plugins.start()
+      await Promise.race([this.#startAll(), once(this.#stopping.signal, 'abort')])
+      this.#started.resolve()
+      if (!this.#stopping.signal.aborted) await this.#printGettingStarted(echo)
+      await this.#printPluginFolders()
+      await this.#watch()
+    } finally {
+      this.#stopping.abort()
+      this.#started.resolve()
+      await this.#plugins.stop()
+      screen.show([])
+      screen.print('stopping …')
+      await Promise.all(this.#nodes.map((node) => node.stop()))
+      await echo.stop()
+      screen.print('stopped; what you configured is kept')
+    }
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  press(key: string): void {
+    if (key === ctrlC) this.stop()
+    if (this.#stopping.signal.aborted) return
+    if (key === 'm') this.#printNextPage()
+    if (key === 'r') this.#restartEnded()
+  }
+
+  #restartEnded(): void {
+    for (const node of this.#ended) void this.#restart(node)
+    this.#ended.clear()
+  }
+
+  /** Starts nodes in sequence: the first creates the datastore. */
+  async #startAll(): Promise<void> {
+    for (let number = 1; number <= this.#options.nodes; number++) await this.#startNode(number)
+  }
+
+  async #startNode(number: number): Promise<void> {
+    const workingDir = join(this.#dir, `node-${number}`)
+    const listeners = await this.#chooseListeners(number)
+    if (this.#stopping.signal.aborted) return
+    const node = new LocalNode({ number, workingDir, listeners, env: this.#options.env })
+    this.#nodes[number - 1] = node
+    try {
+      await this.#start(node)
+    } catch (error) {
+      // Another program can take a port between the choice and the start.
+      if (this.#stopping.signal.aborted || (await areFree(Object.values(listeners)))) throw error
+      await this.#startNode(number)
+    }
+  }
+
+  async #start(node: LocalNode): Promise<void> {
+    await node.start()
+    const { number, proxy, admin } = node
+    this.#options.screen.print(`  node ${number} serves: proxy ${proxy}, admin ${admin}`)
+  }
+
+  async #printGettingStarted(echo: Echo): Promise<void> {
+    const { keys, troop, directory } = this.#options
+    const nodes = this.#nodes
+    const hasExamples = await fetch(`${nodes[0]?.admin}/services/echo`).then(
+      ({ ok }) => ok,
+      () => false,
+    )
+    const moreFile = join(this.#dir, 'more.txt')
+    const cluster = {
+      nodes,
+      echo,
+      troop,
+      directory,
+      home: this.#home,
+      hasExamples,
+      hasKeys: !!keys,
+      moreFile,
+    }
+    const pages = gettingStartedPages(cluster)
+    if (!keys) await writeFile(moreFile, `${pages.slice(1).flat().join('\n').trim()}\n`)
+    this.#pages = pages
+    this.#printNextPage()
+  }
+
+  /** The first page follows the last one. There are none while the nodes start. */
+  #printNextPage(): void {
+    const page = this.#pages.shift()
+    if (!page) return
+    for (const line of page) this.#options.screen.print(line)
+    this.#pages.push(page)
+  }
+
+  async #printPluginFolders(): Promise<void> {
+    const { folders } = await this.#pluginCode()
+    if (folders.length === 0 || this.#stopping.signal.aborted) return
+    const shown = folders.map((folder) => shellPath(folder, this.#home))
+    this.#options.screen.print(`Your plugins are reloaded on changes in ${shown.join(', ')}.`)
+  }
+
+  /** Reads the custom plugins from the nodes' configuration, which comes from this process' environment. */
+  async #pluginCode(): Promise<PluginCode> {
+    const { env } = this.#options
+    const loaded = await loadConfig({ env }).catch(() => undefined)
+    if (!loaded) return { versions: {}, folders: [] }
+    const { custom_plugins: customPlugins } = loaded.config
+    const versions = pluginVersions(customPlugins, loaded.path)
+    return { versions: await versions, folders: await foldersOfPlugins(customPlugins, loaded.path) }
+  }
+
+  /** Stops at the first node that refuses, as the others would refuse for the same reason. */
+  async #reloadPlugins(): Promise<void> {
+    const { screen } = this.#options
+    const done: number[] = []
+    const changed = new Set<string>()
+    for (const node of this.#nodes) {
+      if (this.#stopping.signal.aborted) return
+      try {
+        const client = await NodeClient.find(node.dir.path)
+        if (!client) continue
+        const { plugins = [] } = await client.ask((control) => control.reload())
+        for (const name of plugins) changed.add(name)
+        done.push(node.number)
+      } catch (error) {
+        if (codeOf(error) === 'control-away') continue
+        screen.print(`node ${node.number} goes on as it was: ${describeError(error)}`)
+        const { hint } = error as { hint?: string }
+        if (hint !== undefined) screen.print(`  ${hint}`)
+        return
+      }
+    }
+    const what = [...changed].map((name) => `the code of ${name} changed`)
+    if (done.length > 0) screen.print([`reloaded node ${done.join(', ')}`, ...what].join('; '))
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#stopping
+    const overview = new Overview(this.#nodes)
+    while (!signal.aborted) {
+      const views = await overview.look(signal)
+      if (signal.aborted) return
+      for (const { number, pid } of views) this.#recordProcess(this.#nodes[number - 1] as LocalNode, pid)
+      this.#options.screen.show(views)
+      await systemClock.sleep(watchIntervalMs, signal)
+    }
+  }
+
+  #recordProcess(node: LocalNode, pid: number | undefined): void {
+    if (pid !== undefined || node.isStarting) this.#ended.delete(node)
+    else if (!this.#ended.has(node)) {
+      this.#ended.add(node)
+      const { keys, screen, troop } = this.#options
+      const key = keys ? 'press r, or ' : ''
+      screen.print('')
+      screen.print(`node ${node.number} has ended; to start it again, ${key}run`)
+      screen.print(`  ${restartCommand(node, { troop, home: this.#home })}`)
+    }
+  }
+
+  async #restart(node: LocalNode): Promise<void> {
+    const { screen } = this.#options
+    try {
+      screen.print(`starting node ${node.number} …`)
+      await this.#start(node)
+    } catch (error) {
+      if (!this.#stopping.signal.aborted) screen.print(describeError(error))
+    }
+  }
+
+  /** Returns the usual ports, with free ones in place of those in use. */
+  async #chooseListeners(number: number): Promise<Record<string, string>> {
+    const { env, screen } = this.#options
+    const sparePort = async () => (await this.#sparePorts.next()).value
+    const chosen: Record<string, string> = { TROOP_PROXY_LISTEN_SSL: `127.0.0.1:${await sparePort()}` }
+    for (const [variable, usual] of Object.entries(listeners)) {
+      const port = usual + 10 * (number - 1)
+      const free = env[variable] === undefined && (await isPortFree(port)) ? port : await sparePort()
+      if (free !== port && env[variable] === undefined) screen.print(`  port ${port} is taken: using ${free}`)
+      chosen[variable] = `127.0.0.1:${free}`
+    }
+    return chosen
+  }
+}
+
+async function areFree(addresses: readonly string[]): Promise<boolean> {
+  const ports = addresses.map((address) => Number(address.split(':')[1]))
+  const free = await Promise.all(ports.map(isPortFree))
+  return free.every(Boolean)
+}

@@ -1,0 +1,117 @@
+// A node of the local cluster. Users can end it and start it again, also from another terminal.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock, withTimeout } from '../../base/clock.ts'
+import { describeError, TroopError } from '../../base/errors.ts'
+import { lockHolderPid } from '../../base/os/pid-lock-file.ts'
+import { launch, startTimeoutMs } from '../../node/host/background-launch.ts'
+import { NodeClient } from '../../node/host/node-client.ts'
+import { readName, type WorkingDir, workingDirAt } from '../../node/host/working-dir.ts'
+import type { MemberPosition } from '../../reports/node-reports.ts'
+import { shellWord } from './shell.ts'
+
+export interface LocalNodeOptions {
+  /** Starts at 1. */
+  readonly number: number
+  readonly workingDir: string
+  /** Addresses by environment variable. */
+  readonly listeners: Readonly<Record<string, string>>
+  readonly env: Readonly<Record<string, string | undefined>>
+}
+
+/** A node waits up to a second for a paused member before it responds. */
+const answerLimitMs = 2500
+/** Leaves time for open requests and a checkpoint of the embedded Postgres. */
+const stopLimitMs = 15_000
+
+export class LocalNode {
+  readonly number: number
+  readonly proxy: string
+  readonly admin: string
+  readonly dir: WorkingDir
+  /** A shell that sources this file runs Troop commands for this node. */
+  readonly settingsFile: string
+  readonly #env: Readonly<Record<string, string | undefined>>
+  readonly #stopping = new AbortController()
+  /** Settles when the node serves, or could not start. */
+  #starting: Promise<void> | undefined
+
+  constructor({ number, workingDir, listeners, env }: LocalNodeOptions) {
+    this.number = number
+    this.proxy = `http://${listeners.TROOP_PROXY_LISTEN}`
+    this.admin = `http://${listeners.TROOP_ADMIN_LISTEN}`
+    this.dir = workingDirAt(workingDir)
+    this.settingsFile = join(workingDir, 'settings.sh')
+    this.#env = { ...env, ...listeners, TROOP_WORKING_DIR: workingDir }
+  }
+
+  get isStarting(): boolean {
+    return this.#starting !== undefined
+  }
+
+  /** Resolves when the node serves. @throws with the node's error if it fails to start, or if it already runs */
+  start(): Promise<void> {
+    this.#starting = this.#launch().finally(() => {
+      this.#starting = undefined
+    })
+    return this.#starting
+  }
+
+  async #launch(): Promise<void> {
+    try {
+      await launch({
+        configPath: undefined,
+        workingDir: this.dir.path,
+        env: this.#env,
+        timeoutMs: startTimeoutMs,
+        report: () => undefined,
+        signal: this.#stopping.signal,
+      })
+    } catch (error) {
+      const { hint } = error as { hint?: string }
+      throw new TroopError('could-not-start', `node ${this.number}: ${describeError(error)}`, { hint })
+    }
+    // Settings may contain secrets.
+    await writeFile(this.settingsFile, settingsScript(this.#env), { mode: 0o600 })
+  }
+
+  /** Also finds a process that was started from another terminal. */
+  pid(): Promise<number | undefined> {
+    return lockHolderPid(this.dir.pidFile)
+  }
+
+  /** Returns the node's name in the cluster; undefined before the first registration. */
+  name(): Promise<string | undefined> {
+    return readName(this.dir.nameFile)
+  }
+
+  /** Positions of all members, if the node runs. @throws if it does not answer in time */
+  async positions(): Promise<readonly MemberPosition[]> {
+    const client = await NodeClient.find(this.dir.path)
+    if (!client) return []
+    const answer = client.ask((control) => control.positions())
+    return (await withTimeout(systemClock, answerLimitMs, answer, () => new Error('no answer'))).members
+  }
+
+  /** Resolves when the process has ended, also one from another terminal. The node can't be started again. */
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#starting?.catch(() => undefined)
+    await stopNode(this.dir.path)
+  }
+}
+
+/** Ends the node that uses this directory. Resolves to false if none runs. */
+export async function stopNode(workingDir: string): Promise<boolean> {
+  const node = await NodeClient.find(workingDir)
+  await node?.end('stop', stopLimitMs, () => undefined)
+  return node !== undefined
+}
+
+/** Returns a POSIX shell script that exports Troop's settings. */
+function settingsScript(env: Readonly<Record<string, string | undefined>>): string {
+  return Object.entries(env)
+    .filter(([name, value]) => name.startsWith('TROOP_') && value !== undefined)
+    .map(([name, value = '']) => `export ${name}=${shellWord(value)}\n`)
+    .join('')
+}

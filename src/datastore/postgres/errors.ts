@@ -1,0 +1,161 @@
+// Errors of the datastore.
+import { TroopError } from '../../base/errors.ts'
+
+/** The connection was refused, reset, closed or timed out. */
+export class DatastoreAway extends TroopError {
+  constructor(cause: unknown, message = 'the datastore cannot be reached', hint?: string) {
+    super('datastore-away', message, { cause, hint })
+  }
+}
+
+/** The server answers, but does not let this node in. Callers can do as little as in any other outage. */
+export class LoginRefused extends DatastoreAway {
+  /** For folders that cannot import the class. */
+  readonly isLoginRefused = true
+
+  constructor(cause: unknown, message = 'the datastore refused the login') {
+    super(cause, message)
+  }
+}
+
+/** A server answers, but is not of the kind that the URL asks for. */
+export class WrongRole extends Error {
+  /** @param kind  e.g. `a standby` */
+  constructor(server: string, kind: string) {
+    super(`${server} is ${kind}`)
+  }
+}
+
+const emptyHint =
+  'check the postgres settings, restore a dump, or rebuild it from "troop config export --copy" (docs/reference/recovery.md); ' +
+  '"troop migrations up" makes the nodes serve it empty'
+
+const hints = {
+  'no-tables': emptyHint,
+  'other-cluster': emptyHint,
+  incomplete:
+    'let the restore finish, or repeat it with --clean --single-transaction (docs/reference/recovery.md)',
+  outdated: 'run "troop migrations up", or start a node',
+  locked:
+    'look at pg_locks and pg_stat_activity: a session holds a lock, or a commit waits for a synchronous standby',
+  'read-only':
+    'if postgres.host is a standby, name the primary or list all servers in postgres.url; else check default_transaction_read_only',
+  denied:
+    'make postgres.user the owner of the tables, or grant it all rights on them; after a restore, repeat it with --no-owner as that user',
+  full: 'free some space on the disk of the server',
+} as const
+
+/** The server answers, but its datastore is not whole, not ours, or takes no writes; see gate.ts. */
+export class DatastoreUnusable extends DatastoreAway {
+  readonly condition: keyof typeof hints
+
+  /** @param message  names no address or user, so responses may contain it */
+  constructor(condition: keyof typeof hints, message: string, cause?: unknown) {
+    super(cause, message, hints[condition])
+    this.condition = condition
+  }
+}
+
+/** The server reported an error, or this node's queue is full. */
+export class DatastoreError extends TroopError {
+  /** Postgres' SQLSTATE, e.g. `23505`; undefined for errors of this node. */
+  readonly sqlState: string | undefined
+
+  constructor(message: string, cause?: unknown, sqlState?: string) {
+    super('datastore-error', message, { cause, hint: sqlState === '25006' ? hints['read-only'] : undefined })
+    this.sqlState = sqlState
+  }
+}
+
+/** The server answers, but all connections of this node are in use. */
+export class NoFreeConnection extends DatastoreError {}
+
+/** A process has waited in vain for its first connection. */
+export class ServerFull extends NoFreeConnection {
+  constructor(cause?: unknown) {
+    super('the datastore has no connection left', cause)
+  }
+}
+
+/** SQLSTATEs of a server that has too much to do, or of a node that was too slow for it. */
+const busyStates: ReadonlySet<string | undefined> = new Set([
+  '57014', // query_canceled: statement_timeout
+  '25P03', // idle_in_transaction_session_timeout
+  '25P04', // transaction_timeout
+  '40P01', // deadlock_detected
+  '53000', // insufficient_resources
+  '53200', // out_of_memory
+])
+
+/** Returns true if the server answers, but a statement got no connection or no result in time. */
+export function isBusy(error: unknown): error is DatastoreError {
+  return (
+    error instanceof NoFreeConnection || (error instanceof DatastoreError && busyStates.has(error.sqlState))
+  )
+}
+
+/** Whether a statement had a character that the encoding of the database lacks. */
+export function isUntranslatable(error: unknown): boolean {
+  return error instanceof DatastoreError && error.sqlState === '22P05'
+}
+
+/** The connection ended after COMMIT was sent, so the write may or may not have happened. */
+export class OutcomeUnknown extends TroopError {
+  constructor(cause: unknown) {
+    super(
+      'outcome-unknown',
+      'the connection was lost during the commit: the change may or may not have happened',
+      {
+        cause,
+        expose: true,
+        hint: 'read it again before repeating the request',
+      },
+    )
+  }
+}
+
+/** This platform has no Postgres binaries, or the server cannot run in its directory. */
+export class NoEmbeddedPostgres extends TroopError {
+  constructor(message: string, hint: string, cause?: unknown) {
+    super('no-embedded-postgres', message, { cause, hint })
+  }
+}
+
+export class EmbeddedPostgresFailed extends TroopError {
+  constructor(message: string, options: { cause?: unknown; hint?: string } = {}) {
+    super('embedded-postgres-failed', message, options)
+  }
+}
+
+/** A wait was cancelled. Opened resources are closed. */
+export class WaitInterrupted extends TroopError {
+  /** @param what  e.g. `the embedded Postgres in /var/lib/troop/postgres` */
+  constructor(what: string) {
+    super('wait-interrupted', `stopped while waiting for ${what}`)
+  }
+}
+
+/** The module's transaction was rolled back. Earlier modules stay migrated. */
+export class MigrationFailed extends TroopError {
+  constructor(message: string, options: { cause?: unknown; hint?: string } = {}) {
+    super('migration-failed', message, options)
+  }
+}
+
+/** Another session has held the lock for migrations, or a table, for too long. A later attempt can succeed. */
+export class MigrationBlocked extends MigrationFailed {}
+
+/** The datastore contains rows that only newer versions can serve. */
+export class DatastoreTooNew extends TroopError {
+  constructor(required: string, own: string) {
+    super('datastore-too-new', `the datastore requires troop ${required} or newer, and this is ${own}`)
+  }
+}
+
+export class PostgresTooOld extends TroopError {
+  constructor(version: string) {
+    super('postgres-too-old', `troop needs Postgres 15 or newer, and the server is ${version}`, {
+      hint: 'older servers are out of support, and a newer image cannot read their volume. Start a new server on a new volume, and name it in KONG_PG_HOST or postgres.host. "troop config import-kong --from <URL of the old server>" then brings the data of Kong over (docs/reference/postgres.md)',
+    })
+  }
+}

@@ -1,0 +1,62 @@
+// A pool whose connections begin each transaction by passing the gate.
+import type { PostgresPool } from 'kysely'
+import { systemClock } from '../../base/clock.ts'
+import type { Connection } from './connection.ts'
+import type { ConnectionPool } from './connection-pool.ts'
+import { guardOf, type Scope } from './fingerprint.ts'
+import type { Gate } from './gate.ts'
+import { inspect, type NeededMigrations } from './inspection.ts'
+import type { Purpose } from './session-pool.ts'
+import { opening } from './session-settings.ts'
+import { createKysely } from './tables.ts'
+import { TransactionScope } from './transaction-scope.ts'
+
+/** Bounds how late a node without writes notices a missing trigger. */
+const countIntervalMs = 1000
+
+export class GatedPool implements PostgresPool {
+  /** Required by kysely's type, but unused. */
+  readonly options = {}
+  readonly #pool: ConnectionPool
+  readonly #gate: Gate
+  readonly #needed: () => NeededMigrations
+  #nextCountMs = 0
+
+  /** @param needed  called for each inspection, since a reload can bring plugins */
+  constructor(pool: ConnectionPool, gate: Gate, needed: () => NeededMigrations) {
+    this.#pool = pool
+    this.#gate = gate
+    this.#needed = needed
+  }
+
+  connect(): Promise<Connection> {
+    return this.connectFor('read')
+  }
+
+  async connectFor(purpose: Purpose): Promise<Connection> {
+    return this.#gated(await this.#pool.connectFor(purpose))
+  }
+
+  end(): Promise<void> {
+    return this.#pool.end()
+  }
+
+  #gated(connection: Connection): Connection {
+    // The inspection uses the same connection, since the pool may have no other.
+    const ungated = () => createKysely(new TransactionScope({ query: connection.queryUngated }))
+    connection.passGate = (text, send) =>
+      this.#gate.pass({
+        inspect: () => inspect(ungated(), this.#needed()),
+        send: (fingerprint) => send(guardOf(fingerprint, this.#scopeOf(text))),
+      })
+    return connection
+  }
+
+  /** Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is noticed. */
+  #scopeOf(text: string): Scope {
+    const nowMs = systemClock.monotonic()
+    if (!opening.test(text) && nowMs < this.#nextCountMs) return 'tables'
+    this.#nextCountMs = nowMs + countIntervalMs
+    return opening.test(text) ? 'transaction' : 'triggers'
+  }
+}

@@ -1,0 +1,47 @@
+// Hints for connection errors, which name the setting to check.
+import { codeOf } from '../../base/errors.ts'
+import { poolerLoginTexts } from './failure.ts'
+
+const address = 'check postgres.host and postgres.port, or the hosts of postgres.url'
+const authority =
+  'set postgres.ssl.certificate_authority to the PEM file of the authority that signed its certificate'
+
+/** By SQLSTATE or Node's error code. */
+const byCode: Readonly<Record<string, string>> = {
+  '28000': 'check postgres.user and postgres.ssl.enabled, and the pg_hba.conf of the server',
+  '28P01': 'check postgres.user and postgres.password',
+  '3D000': 'create the database, or check postgres.database',
+  '42501': 'let postgres.user connect: grant connect on database',
+  '53300': 'raise max_connections of the server, or lower postgres.pool_size',
+  ECONNREFUSED: address,
+  EHOSTUNREACH: address,
+  ENETUNREACH: address,
+  ENOTFOUND: address,
+  EAI_AGAIN: address,
+  ETIMEDOUT: address,
+  DEPTH_ZERO_SELF_SIGNED_CERT: authority,
+  SELF_SIGNED_CERT_IN_CHAIN: authority,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: authority,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: authority,
+  ERR_TLS_CERT_ALTNAME_INVALID:
+    'set postgres.host to a name in the certificate, or postgres.ssl.verify to false',
+}
+
+/** pg's own errors have no code. */
+const byText: readonly (readonly [RegExp, string])[] = [
+  [/ is (a standby|read-only)$/, 'promote a standby, or add the primary to the hosts of postgres.url'],
+  [
+    /does not support SSL/,
+    'set postgres.ssl.enabled to false or change the sslmode of the URL, or enable TLS on the server',
+  ],
+  [poolerLoginTexts, 'check postgres.user, postgres.password and postgres.database, also in the pooler'],
+  [/timeout/, `${address}, or raise postgres.connect_timeout`],
+]
+
+/** Also searches the causes of the error. */
+export function remedyFor(error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined
+  const text = byText.find(([pattern]) => pattern.test(error.message))?.[1]
+  const causes = error instanceof AggregateError ? error.errors : [error.cause]
+  return byCode[codeOf(error) ?? ''] ?? text ?? causes.map(remedyFor).find((remedy) => remedy !== undefined)
+}

@@ -1,0 +1,91 @@
+// One way to log in to one server, and the checks of a new session.
+import type { Socket } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import pg from 'pg'
+import type { PostgresUrl } from '../../base/net/postgres-url.ts'
+import { LoginRefused, WrongRole } from './errors.ts'
+
+/** The values of libpq's `target_session_attrs`. */
+export type Role = 'any' | 'read-write' | 'read-only' | 'primary' | 'standby'
+
+export interface Route {
+  /** `host:port`, the same for all routes to a server. */
+  readonly name: string
+  readonly host: string
+  readonly port: number
+  readonly user: string
+  readonly password: string | undefined
+  readonly database: string
+  readonly ssl: false | ConnectionOptions
+  readonly isTlsDirect: boolean
+  readonly channelBinding: PostgresUrl['channel_binding']
+  /** The startup parameter with server settings. */
+  readonly options: string | undefined
+  readonly role: Role
+}
+
+/** @param socket  not connected yet */
+export function clientConfig(route: Route, socket: Socket): pg.ClientConfig {
+  const { host, port, user, password, database, options, channelBinding = 'disable' } = route
+  // pg hides the key by changing the object, and routes are compared.
+  const ssl = route.ssl && { ...route.ssl }
+  const sslNegotiation = ssl && route.isTlsDirect ? 'direct' : 'postgres'
+  const keepAlive = { keepAlive: true, keepAliveInitialDelayMillis: 10_000 }
+  const connection = new pg.Connection({ stream: () => socket, ssl, sslNegotiation, ...keepAlive } as never)
+  if (channelBinding === 'require') requireChannelBinding(connection)
+  const enableChannelBinding = ssl !== false && channelBinding !== 'disable'
+  const login = { host, port, user, password, database, options }
+  return {
+    ...login,
+    ssl,
+    sslnegotiation: sslNegotiation,
+    enableChannelBinding,
+    connection,
+  } as pg.ClientConfig
+}
+
+/** pg can only prefer channel binding. These listeners run before those of pg, so that no password is sent without it. */
+function requireChannelBinding(connection: pg.Connection): void {
+  let isBound = false
+  const refuse = () => {
+    connection.stream.destroy()
+    const message = 'the datastore offers no channel binding, which the URL requires'
+    connection.emit('error', new LoginRefused(undefined, message))
+  }
+  connection.once('authenticationCleartextPassword', refuse)
+  connection.once('authenticationMD5Password', refuse)
+  connection.once('authenticationSASL', ({ mechanisms }: { mechanisms: string[] }) => {
+    if (!('encrypted' in connection.stream && mechanisms.includes('SCRAM-SHA-256-PLUS'))) refuse()
+  })
+  connection.once('authenticationSASLFinal', () => {
+    isBound = true
+  })
+  connection.once('readyForQuery', () => isBound || refuse())
+}
+
+interface SessionFacts {
+  readonly isStandby: boolean
+  readonly isReadOnly: boolean
+}
+
+/** Costs one round trip, unless any role will do. @throws {WrongRole} */
+export async function requireRole(client: pg.Client, { role, name }: Route): Promise<void> {
+  if (role === 'any') return
+  const { rows } = await client.query<SessionFacts>(
+    `select pg_is_in_recovery() as "isStandby", current_setting('transaction_read_only')::boolean as "isReadOnly"`,
+  )
+  const facts = rows[0] as SessionFacts
+  if (!fits[role](facts)) throw new WrongRole(name, describe(facts))
+}
+
+const fits: Readonly<Record<Exclude<Role, 'any'>, (facts: SessionFacts) => boolean>> = {
+  'read-write': ({ isReadOnly }) => !isReadOnly,
+  'read-only': ({ isReadOnly }) => isReadOnly,
+  primary: ({ isStandby }) => !isStandby,
+  standby: ({ isStandby }) => isStandby,
+}
+
+function describe({ isStandby, isReadOnly }: SessionFacts): string {
+  if (isStandby) return 'a standby'
+  return isReadOnly ? 'read-only' : 'the primary'
+}

@@ -1,0 +1,178 @@
+// Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run in
+// another session of the server, which other programs use too. There, settings must begin and end with a transaction.
+import pg from 'pg'
+import { codeOf } from '../../base/errors.ts'
+import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
+
+/** Null stands for the value that a new session has. */
+export type Settings = Readonly<Record<string, string | number | null>>
+
+type Scope = 'session' | 'transaction'
+
+export interface Statement {
+  /** Without values, it may consist of several statements. */
+  readonly text: string
+  readonly values: unknown[]
+  readonly query_timeout?: number
+}
+
+/** A statement that begins a transaction. It must come first, since no query may precede an isolation level. */
+export const opening = /^(begin|start transaction)\b[^;]*/
+
+const unknownSetting = '42704'
+
+const sessionSchemaQuery = 'select current_schema() as name'
+
+/** pg_dump forbids views in its session, and triggers read views. Postgres before 15.8 lacks the setting. */
+const allowViews = `case when current_setting('restrict_nonsystem_relation_kind', true) <> ''
+  then set_config('restrict_nonsystem_relation_kind', null, true) end`
+
+export class SessionSettings {
+  readonly #client: pg.Client
+  readonly #settings: Settings
+  #placement: Placement
+  #isPooled = false
+
+  /** @param schema  the only one of the search path, unless it has Kong's tables */
+  constructor(client: pg.Client, settings: Settings, schema?: string) {
+    this.#client = client
+    this.#settings = settings
+    this.#placement = { schema }
+  }
+
+  /** The schema that `apply` has chosen. */
+  get placement(): Placement {
+    return this.#placement
+  }
+
+  /** True if `apply` has found a pooler between the client and the server. */
+  get isPooled(): boolean {
+    return this.#isPooled
+  }
+
+  /**
+   * Changes the session if it belongs to this client alone. A pooler shows by the process id in its handshake, which
+   * it must invent, since it has not chosen a session yet. Only a database with Kong's tables costs a second round trip.
+   */
+  async apply(): Promise<void> {
+    if (Object.keys(this.#settings).length === 0) return
+    const { processID } = this.#client as pg.Client & { processID: number | null }
+    const change = () => `${this.#setConfig('session')} where pg_backend_pid() = ${processID}`
+    const results: unknown = await this.#client
+      .query(
+        `${sessionSchemaQuery}; ${setConfig({ search_path: null }, 'transaction')}; ${schemasQuery}; ${change()}`,
+      )
+      .catch((error) => this.#excuseOldServer(error))
+    if (results === undefined) return
+    const [session, , schemas, changed] = results as [
+      pg.QueryResult,
+      unknown,
+      pg.QueryResult<Schemas>,
+      pg.QueryResult,
+    ]
+    this.#isPooled = changed.rows.length === 0
+    const { schema: configured } = this.#placement
+    this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured, session.rows[0].name)
+    if (this.#placement.schema !== configured) await this.#client.query(change())
+  }
+
+  /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
+  beginsTransaction(text: string): boolean {
+    return this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
+  }
+
+  /**
+   * Runs a statement under the settings, in one round trip. Several statements return an array of results.
+   * @param guard  a statement that runs first in the same transaction, and whose result is dropped
+   */
+  query(statement: Statement, guard?: string): Promise<unknown> {
+    const needsSettings = this.#isPooled && this.beginsTransaction(statement.text)
+    const preludes = needsSettings ? [`${this.#setConfig('transaction')}, ${allowViews}`] : []
+    if (guard) preludes.push(guard)
+    if (preludes.length === 0) return this.#client.query(statement)
+    return statement.values.length > 0
+      ? this.#queryBound(preludes, statement)
+      : this.#queryText(preludes, statement)
+  }
+
+  /** An old server lacks some settings. Its session must open, so that `requirePostgres15` can name the real fault. */
+  async #excuseOldServer(error: unknown): Promise<undefined> {
+    if (codeOf(error) !== unknownSetting) throw error
+    const { rows } = await this.#client.query(
+      `select current_setting('server_version_num')::int < 150000 as old`,
+    )
+    if (!rows[0].old) throw error
+  }
+
+  /** Always sets the search path: pg_dump and pg_restore empty it, and a pooler hands their session on. */
+  #setConfig(scope: Scope): string {
+    const { schema } = this.#placement
+    return setConfig({ ...this.#settings, search_path: schema ? pg.escapeIdentifier(schema) : null }, scope)
+  }
+
+  /** The statements of one text share a transaction. */
+  async #queryText(preludes: readonly string[], statement: Statement): Promise<unknown> {
+    const begin = opening.exec(statement.text)?.[0] ?? ''
+    const text = `${begin}; ${preludes.join('; ')}; ${statement.text.slice(begin.length)}`
+    const all = [await this.#client.query({ ...statement, text })].flat()
+    const results = all.toSpliced(begin ? 1 : 0, preludes.length)
+    return results.length === 1 ? results[0] : results
+  }
+
+  #queryBound(preludes: readonly string[], statement: Statement): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const query = new QueryWithPreludes(statement, (error, result) =>
+        error ? reject(error) : resolve(result),
+      )
+      this.#client.query(Object.assign(query, { preludes, query_timeout: statement.query_timeout }))
+    })
+  }
+}
+
+/** Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one text. */
+export function setConfig(settings: Settings, scope: Scope): string {
+  const calls = Object.entries(settings).map(
+    ([name, value]) =>
+      `set_config('${name}', ${value === null ? 'null' : pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,
+  )
+  return `select ${calls.join(', ')}`
+}
+
+/** The methods by which pg drives a query. Its types omit them. */
+interface DrivenQuery extends pg.Submittable {
+  prepare(connection: pg.Connection): void
+  handleDataRow(message: unknown): void
+  handleCommandComplete(message: unknown, connection: pg.Connection): void
+}
+
+const Query = pg.Query as unknown as new (
+  statement: Statement,
+  callback: (error: Error | null, result: unknown) => void,
+) => DrivenQuery
+
+/**
+ * Sends other statements ahead of one with values, and drops their results. No Sync message separates them, so they
+ * share a transaction.
+ * @see https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING
+ */
+class QueryWithPreludes extends Query {
+  preludes: readonly string[] = []
+  #completed = 0
+
+  override prepare(connection: pg.Connection): void {
+    for (const text of this.preludes) {
+      connection.parse({ name: '', text, types: [] }, true)
+      connection.bind({}, true)
+      connection.execute({}, true)
+    }
+    super.prepare(connection)
+  }
+
+  override handleDataRow(message: unknown): void {
+    if (this.#completed >= this.preludes.length) super.handleDataRow(message)
+  }
+
+  override handleCommandComplete(message: unknown, connection: pg.Connection): void {
+    if (this.#completed++ >= this.preludes.length) super.handleCommandComplete(message, connection)
+  }
+}

@@ -1,0 +1,98 @@
+// Connects to Postgres with the configured settings only.
+
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import pg from 'pg'
+import { systemClock, waitAtMost } from '../../base/clock.ts'
+import { LoginRefused } from './errors.ts'
+import { type Login, readPasswordFile } from './password-file.ts'
+import { clientConfig, type Route, requireRole } from './route.ts'
+import { SessionSettings, type Settings } from './session-settings.ts'
+
+/** The way to a server, and a socket that is not connected yet. */
+export interface Link {
+  readonly route: Route
+  readonly socket: Socket
+}
+
+export interface SessionConfig extends pg.ClientConfig {
+  /** Replaces address, login and TLS of this configuration. */
+  readonly link?: Link
+  /** Server settings of the session. */
+  readonly settings?: Settings
+  /** See `DatabaseOptions`. It counts only together with `settings`. */
+  readonly schema?: string | undefined
+}
+
+type Connected = (error: Error | null, client?: Session) => void
+
+/** Time for an orderly close. A server on another continent answers within it. */
+const closeLimitMs = 500
+
+/**
+ * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores libpq's
+ * variables, which pg would use for missing options, except for those of `defaultPassword`.
+ */
+export class Session extends pg.Client {
+  readonly settings: SessionSettings
+  readonly #route: Route | undefined
+
+  constructor(config: SessionConfig = {}) {
+    using _hidden = hideVariables()
+    const { link } = config
+    super({ ...config, ...(link && clientConfig(link.route, link.socket)) })
+    this.#route = link?.route
+    if (this.password === null) Object.assign(this, { password: defaultPassword })
+    this.settings = new SessionSettings(this, config.settings ?? {}, config.schema)
+    // The current or next statement fails with the same error. Without a listener, it would end the process.
+    this.on('error', () => {})
+  }
+
+  override connect(): Promise<Session>
+  override connect(callback: Connected): void
+  override connect(callback?: Connected): Promise<Session> | undefined {
+    const connected = this.#connect()
+    if (!callback) return connected
+    connected.then((client) => callback(null, client), callback)
+    return undefined
+  }
+
+  /** Use it instead of `end`, which waits for the server: the socket to a silent one would keep the process alive. */
+  async close(): Promise<void> {
+    await waitAtMost(systemClock, closeLimitMs, this.end())
+    this.connection.stream.destroy()
+  }
+
+  async #connect(): Promise<Session> {
+    try {
+      await super.connect()
+      await this.settings.apply()
+      if (this.#route) await requireRole(this, this.#route)
+      return this
+    } catch (error) {
+      // pg keeps the socket open after a failed login, and the server waits for a minute.
+      this.connection.stream.destroy()
+      throw error
+    }
+  }
+}
+
+/** Removes libpq's variables for the rest of the block. pg reads them when a client is created. */
+export function hideVariables(): Disposable {
+  const variables = Object.entries(process.env).filter(([name]) => name.startsWith('PG'))
+  for (const [name] of variables) delete process.env[name]
+  return { [Symbol.dispose]: () => void Object.assign(process.env, Object.fromEntries(variables)) }
+}
+
+/**
+ * Called by pg if the server requires a password and the settings have none. Looks where libpq does.
+ * @param login  pg passes it, although its types do not say so
+ */
+export async function defaultPassword(login?: Login): Promise<string> {
+  const { PGPASSWORD, PGPASSFILE, HOME } = process.env
+  if (PGPASSWORD) return PGPASSWORD
+  const path = PGPASSFILE || (HOME && join(HOME, '.pgpass'))
+  const password = path && login && (await readPasswordFile(path, login))
+  if (password) return password
+  throw new LoginRefused(undefined, 'the datastore asks for a password, and postgres.password is not set')
+}

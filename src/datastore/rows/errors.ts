@@ -1,0 +1,67 @@
+// Errors of violated constraints, with the messages of the Admin API.
+
+import { TroopError } from '../../base/errors.ts'
+import type { Json, Row } from '../../base/json.ts'
+
+export class AlreadyExists extends TroopError {
+  /** The values that another row has: of one column, or of several that are unique together. */
+  readonly values: Row
+  /** Undefined if the constraint has several columns. */
+  readonly attribute: string | undefined
+  readonly value: Json
+
+  constructor(message: string, values: Row, cause: unknown) {
+    super('already-exists', message, { cause, expose: true })
+    const [only, ...others] = Object.entries(values)
+    this.values = values
+    this.attribute = others.length === 0 ? only?.[0] : undefined
+    this.value = others.length === 0 ? (only?.[1] ?? null) : null
+  }
+}
+
+export class DoesNotExist extends TroopError {
+  readonly attribute: string
+  readonly value: Json
+
+  constructor(message: string, attribute: string, value: Json, cause: unknown) {
+    super('does-not-exist', message, { cause, expose: true })
+    this.attribute = attribute
+    this.value = value
+  }
+}
+
+/** The first row that registered nodes cannot serve, as they are too old. */
+export class NodesTooOld extends TroopError {
+  constructor({ message, hint }: { readonly message: string; readonly hint: string }, cause: unknown) {
+    super('nodes-too-old', message, { cause, hint, expose: true })
+  }
+}
+
+/** Has the code of a failed connection: the primary is known to be away, and no replica stands in for it. */
+export class NoReplica extends TroopError {
+  constructor() {
+    super('datastore-away', 'no read replica answers')
+  }
+}
+
+/** A row changed after the caller read it. */
+export class RowsChanged extends TroopError {
+  /** Of the log; null if the log no longer reaches back to what the caller read. */
+  readonly event: Row | null
+
+  constructor(event: Row | null) {
+    super('rows-changed', 'a row has changed since it was read', { expose: true })
+    this.event = event
+  }
+}
+
+/** The row can't be deleted. */
+export class StillReferenced extends TroopError {
+  /** The table of the rows that refer to it. */
+  readonly table: string
+
+  constructor(table: string, cause: unknown) {
+    super('still-referenced', `rows of ${table} refer to it`, { cause, expose: true })
+    this.table = table
+  }
+}

@@ -1,0 +1,39 @@
+// Reads the pages that are requested in one tick with one statement, so that several tables cost one round trip and
+// one connection.
+import type { Kysely } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import type { Tables } from '../postgres/tables.ts'
+import { readPagesStamped, type TablePage } from './stamped.ts'
+
+interface Batch {
+  readonly pages: TablePage[]
+  readonly result: Promise<Stamped<readonly (readonly Row[])[]>>
+}
+
+export class PageBatcher {
+  readonly #db: Kysely<Tables>
+  /** Undefined once its statement is sent. */
+  #open: Batch | undefined
+
+  constructor(db: Kysely<Tables>) {
+    this.#db = db
+  }
+
+  /** @throws {DatastoreAway} {DatastoreError} also if another page of the batch fails */
+  async read(page: TablePage): Promise<Stamped<readonly Row[]>> {
+    this.#open ??= this.#begin()
+    const index = this.#open.pages.push(page) - 1
+    const { value, stamp } = await this.#open.result
+    return { value: value[index] ?? [], stamp }
+  }
+
+  #begin(): Batch {
+    const pages: TablePage[] = []
+    const result = Promise.resolve().then(() => {
+      this.#open = undefined
+      return readPagesStamped(this.#db, pages)
+    })
+    return { pages, result }
+  }
+}

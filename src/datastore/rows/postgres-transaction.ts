@@ -1,0 +1,131 @@
+// Writes rows in a transaction. Like in events, they are `to_jsonb` images.
+import assert from 'node:assert/strict'
+import { type RawBuilder, sql } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { toViolation } from './constraints.ts'
+import { isExpired } from './expiry.ts'
+import { hasValues, type Image, PostgresReader, selectOne } from './postgres-reader.ts'
+import { writeChanges } from './row-changes.ts'
+import type { Filter, RowChange, StoreTransaction, WrittenRow } from './store.ts'
+
+export class PostgresTransaction extends PostgresReader implements StoreTransaction {
+  readonly #written: WrittenRow[] = []
+  /** After it, Postgres rejects all statements without naming the reason. */
+  #failure: unknown
+
+  async insert(entity: Table, row: Row): Promise<Row> {
+    return (await this.insertMany(entity, [row]))[0] as Row
+  }
+
+  async insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]> {
+    if (rows.length === 0) return []
+    const columns = columnsOf(entity).filter((column) => rows.some((row) => row[column] !== undefined))
+    const names = sql.join(columns.map((column) => sql.ref(column)))
+    const values = columns.length
+      ? sql`(${names}) select ${names} from ${toTableRows(entity, rows)}`
+      : sql`default values`
+    const query = sql<Image>`
+      insert into ${sql.table(entity.name)} as entity ${values} returning to_jsonb(entity) as image`
+    return this.#write('create', entity, query, rows)
+  }
+
+  async update(
+    entity: Table,
+    where: Filter,
+    revise: (current: Row) => Row | Promise<Row>,
+  ): Promise<Row | null> {
+    const current = await this.#lock(entity, where)
+    if (!current) return null
+    const row = await revise(current)
+    const query = sql<Image>`
+      update ${sql.table(entity.name)} entity set ${assignments(entity, row)}
+      where entity.id = ${current.id} returning to_jsonb(entity) as image`
+    return (await this.#write('update', entity, query, [row]))[0] ?? null
+  }
+
+  async remove(
+    entity: Table,
+    where: Filter,
+    agree?: (current: Row) => void | Promise<void>,
+  ): Promise<Row | null> {
+    const current = await this.#lock(entity, where)
+    if (!current) return null
+    await agree?.(current)
+    return this.#delete(entity, sql`entity.id = ${current.id}`)
+  }
+
+  take(entity: Table, where: Filter): Promise<Row | null> {
+    return this.#delete(entity, sql`${hasValues(where)} and (${isExpired(entity, 'entity')}) is not true`)
+  }
+
+  async writeAll(changes: readonly RowChange[], since: Position): Promise<void> {
+    try {
+      await writeChanges(this.db, changes, since)
+    } catch (error) {
+      this.#failure ??= error
+      throw this.#failure
+    }
+  }
+
+  /** @throws the first error of a write, even if the caller caught it */
+  finish(): readonly WrittenRow[] {
+    if (this.#failure !== undefined) throw this.#failure
+    return this.#written
+  }
+
+  async #lock(entity: Table, where: Filter): Promise<Row | undefined> {
+    const { rows } = await sql<Image>`${selectOne(entity, where)} for update`.execute(this.db)
+    return rows[0]?.image
+  }
+
+  async #delete(entity: Table, where: RawBuilder<unknown>): Promise<Row | null> {
+    const query = sql<Image>`
+      delete from ${sql.table(entity.name)} entity where ${where} returning to_jsonb(entity) as image`
+    return (await this.#write('delete', entity, query, []))[0] ?? null
+  }
+
+  /** @param given  the rows of the caller, for the error of a violated constraint */
+  async #write(
+    operation: WrittenRow['operation'],
+    entity: Table,
+    query: RawBuilder<Image>,
+    given: readonly Row[],
+  ): Promise<readonly Row[]> {
+    try {
+      const rows = (await query.execute(this.db)).rows.map(({ image }) => image)
+      assert(operation === 'create' || rows.length <= 1, `${entity.name}: several rows match`)
+      for (const row of rows) this.#written.push({ entity: entity.name, operation, row })
+      return rows
+    } catch (error) {
+      this.#failure ??= toViolation(error, entity, given)
+      throw this.#failure
+    }
+  }
+}
+
+function isMutable({ fields }: Table, column: string): boolean {
+  return column !== 'id' && !(column === 'created_at' && fields[column]?.readOnly)
+}
+
+function columnsOf(entity: Table): string[] {
+  return Object.keys(entity.fields)
+}
+
+/** Converts `rows` to the table's row type, with Postgres' own conversions from JSON. */
+function toTableRows(entity: Table, rows: readonly Row[]): RawBuilder<unknown> {
+  for (const column of rows.flatMap((row) => Object.keys(row)))
+    assert(column in entity.fields, `${entity.name} has no ${column}`)
+  return sql`jsonb_populate_recordset(null::${sql.table(entity.name)}, ${JSON.stringify(rows)}::jsonb)`
+}
+
+function assignments(entity: Table, row: Row): RawBuilder<unknown> {
+  const columns = columnsOf(entity).filter((column) => isMutable(entity, column))
+  const given = columns.filter((column) => row[column] !== undefined).map((column) => sql.ref(column))
+  const left = columns.filter((column) => row[column] === undefined)
+  const defaults = left.map((column) => sql`${sql.ref(column)} = default`)
+  if (given.length === 0) return sql.join(defaults)
+  const names = sql.join(given)
+  return sql.join([sql`(${names}) = (select ${names} from ${toTableRows(entity, [row])})`, ...defaults])
+}

@@ -1,0 +1,67 @@
+// Searches, sorts and counts rows for people who browse them. It reads whole tables, which takes some 10 ms for 10,000 rows.
+import { type RawBuilder, sql } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { Database } from '../postgres/database.ts'
+import { hasTags, hasValues } from './postgres-reader.ts'
+import type { Listing, RowSearch, SearchRequest, TagCounts } from './store.ts'
+
+export class PostgresRowSearch implements RowSearch {
+  readonly #database: Database
+
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  async search({ name }: Table, request: SearchRequest): Promise<Listing> {
+    const { ranked = [], sort, skipped, size } = request
+    const order = sql`rank nulls last, sorted ${sql.raw(sort.isDescending ? 'desc' : 'asc')} nulls last, id`
+    const query = sql<{ total: number; image: Row | null }>`
+      with matching as materialized (
+        select entity.id, rank, ${sql.ref(`entity.${sort.column}`)} as sorted
+        from ${sql.table(name)} entity left join unnest(${ranked}::uuid[]) with ordinality ranks(id, rank) using (id)
+        where ${conditionOf(request)}
+      )
+      select total, to_jsonb(entity) as image from (select count(*) as total from matching) counted
+      left join (select * from matching order by ${order} limit ${size} offset ${skipped}) page on true
+      left join ${sql.table(name)} entity using (id)
+      order by ${order}`
+    const { rows } = await query.execute(this.#database.primary)
+    return { rows: rows.flatMap(({ image }) => (image ? [image] : [])), total: rows[0]?.total ?? 0 }
+  }
+
+  async countTags({ name }: Table, size: number): Promise<TagCounts> {
+    const query = sql<{ tag: string; rows: number }>`
+      select tag, count(*) as rows from ${sql.table(name)} entity, jsonb_array_elements_text(entity.tags) tag
+      where jsonb_typeof(entity.tags) = 'array' group by tag order by rows desc, tag limit ${size}`
+    return (await query.execute(this.#database.primary)).rows
+  }
+}
+
+function conditionOf(request: SearchRequest): RawBuilder<unknown> {
+  const { where, tags, oneOf, words } = request
+  const choices = Object.entries(oneOf).map(([name, ids]) => {
+    const column = sql.ref(`entity.${name}`)
+    return ids === null ? sql`${column} is null` : sql`${column} = any(${ids}::uuid[])`
+  })
+  return sql.join(
+    [hasValues(where), hasTags(tags), ...choices, ...words.map((word) => hasWord(request, word))],
+    sql` and `,
+  )
+}
+
+function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<unknown> {
+  // Columns have the collation "C", in which `lower` knows ASCII alone.
+  const contains = (text: RawBuilder<unknown>) =>
+    sql`strpos(lower(${text} collate "default"), lower(${word})) > 0`
+  const values = columns.map((column) => sql.ref(`entity.${column}`))
+  const own = values.length > 0 ? sql`concat_ws(' ', ${sql.join(values)})` : sql`''`
+  const others = related.map(
+    ({ own, entity, other, column }) => sql`${sql.ref(`entity.${own}`)} in (
+      select ${sql.ref(`other.${other}`)} from ${sql.table(entity.name)} other
+      where ${contains(sql.ref(`other.${column}`))})`,
+  )
+  // Short words are part of many ids.
+  const id = /^[\da-f-]{8,}$/i.test(word) ? [contains(sql`entity.id::text`)] : []
+  return sql`(${sql.join([contains(own), ...id, ...others], sql` or `)})`
+}

@@ -1,0 +1,228 @@
+// The interface to stored entities. Reads for caches return a stamp, and writes their position.
+import type { Row } from '../../base/json.ts'
+import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
+import type { Lookup, Table } from '../../model/tables/define.ts'
+import type { RegistrationRef } from '../postgres/database.ts'
+
+/** Equality on columns; null matches unset ones. Callers must validate ids. */
+export type Filter = { readonly [column: string]: string | number | boolean | null }
+
+export interface PageRequest {
+  /** Rows per page. */
+  readonly size: number
+  /** Starts at 1. */
+  readonly page: number
+}
+
+export interface KeyPage {
+  /** Must include `id`. Default: all. */
+  readonly columns?: readonly string[]
+  /** Last id of the previous page; null for the first. */
+  readonly after: string | null
+  /** Limit of rows. Only the last page has fewer. */
+  readonly size: number
+}
+
+/** A page of rows in the order of their ids. */
+export interface IdPage {
+  readonly where?: Filter
+  /** All or some of the tags that a row must have, in its column `tags`. */
+  readonly tags?: { readonly every: readonly string[] } | { readonly some: readonly string[] } | undefined
+  /** Last id of the previous page; null for the first. */
+  readonly after: string | null
+  /** Limit of rows. */
+  readonly size: number
+}
+
+export interface Listing {
+  readonly rows: readonly Row[]
+  /** Matching rows on all pages. */
+  readonly total: number
+}
+
+export interface SearchRequest extends Pick<IdPage, 'tags' | 'size'> {
+  readonly where: Filter
+  /** By column, the ids of which it must have one; null if it must be unset. */
+  readonly oneOf: Readonly<Record<string, readonly string[] | null>>
+  /** Each must be part of one of `columns`, or of the `column` of a related row, in any letter case. */
+  readonly words: readonly string[]
+  readonly columns: readonly string[]
+  /** Rows of other entities whose column `other` equals the column `own`. */
+  readonly related: readonly {
+    readonly own: string
+    readonly entity: Table
+    readonly other: string
+    readonly column: string
+  }[]
+  /** Ids of the rows that come first, in this order. */
+  readonly ranked?: readonly string[]
+  readonly sort: { readonly column: string; readonly isDescending: boolean }
+  readonly skipped: number
+}
+
+/** The most frequent first. */
+export type TagCounts = readonly { readonly tag: string; readonly rows: number }[]
+
+/** All methods throw {DatastoreAway} or {DatastoreError}. */
+export interface RowSearch {
+  search(entity: Table, request: SearchRequest): Promise<Listing>
+  countTags(entity: Table, size: number): Promise<TagCounts>
+}
+
+/** `row` is the image after the write, or before a removal. */
+export interface WrittenRow {
+  readonly entity: string
+  readonly operation: 'create' | 'update' | 'delete'
+  readonly row: Row
+}
+
+/** A row to create (no `before`), to delete (no `after`), to update, or to replace by one with another id. */
+export interface RowChange {
+  readonly entity: Table
+  readonly before?: Row | undefined
+  /** With all columns. */
+  readonly after?: Row | undefined
+}
+
+export interface WriteOptions {
+  /** The reason for the change, which its history shows. */
+  readonly message?: string | undefined
+  /** Time per statement, the commit included. Default: that of the connection. */
+  readonly timeoutMs?: number
+  /** Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret. */
+  readonly subject?: string | undefined
+  /** True if the transaction may write many more rows than the datastore has, as an import does. */
+  readonly fillsTables?: boolean
+  /** True if one statement may change many rows. The log then gets their events at once (migrations/gateway/0003_bulk_changes.ts). */
+  readonly isBulk?: boolean
+  /** Called with the written rows right before the commit, which can still fail. */
+  readonly beforeCommit?: (rows: readonly WrittenRow[]) => void
+}
+
+export interface WriteResult {
+  /** In the order of the writes, without rows that the database deleted by a cascade. */
+  readonly rows: readonly WrittenRow[]
+  /** Newest event of the transaction, or the head of the log if it has none. */
+  readonly stamp: Stamp
+  /** Nodes that must apply the change, as of the commit. */
+  readonly nodes: readonly RegistrationRef[]
+}
+
+/** Takes some rows of one entity. */
+export type TakeRows = (entity: Table, rows: readonly Row[]) => void
+
+/**
+ * A replica may lag, as its stamp shows. If no replica answers, `replica` reads from the primary, and `replica-only` fails
+ * as an unreachable datastore does.
+ */
+export type ReadSource = 'primary' | 'replica' | 'replica-only'
+
+/** Leads from a row to the rows of a lookup by one column, whose key is the value of the row's `column`. */
+export interface Relation {
+  readonly column: string
+  readonly entity: Table
+  readonly lookup: Lookup
+  /** Relations of the rows that it leads to. */
+  readonly next: readonly Relation[]
+}
+
+/** All rows of a lookup under one key, in the order of `find`. */
+export interface RelatedRows {
+  readonly entity: Table
+  readonly lookup: Lookup
+  readonly key: string
+  readonly rows: readonly Row[]
+}
+
+export interface FoundRows extends Stamped<readonly Row[]> {
+  /** From the same snapshot. A store may leave out any of them. */
+  readonly related?: readonly RelatedRows[]
+}
+
+/** Reads for caches: rows with the head of the log, from one snapshot. */
+export interface StampedReader {
+  /**
+   * Returns the rows under any of the keys of one lookup, in a stable order.
+   * @param keys  distinct; a few hundred at most, since each adds a condition to the query
+   * @param relations  to follow from the rows, in the same round trip
+   * @throws {DatastoreAway} {DatastoreError}
+   */
+  find(
+    entity: Table,
+    lookup: Lookup,
+    keys: readonly (readonly (string | null)[])[],
+    source: ReadSource,
+    relations?: readonly Relation[],
+  ): Promise<FoundRows>
+  /**
+   * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those that
+   * `Table.whole` describes. Rows come in no order and in small batches, so that no thread is blocked for long. If it
+   * fails, the batches are useless.
+   * @param take  called with each batch
+   * @returns the number of rows
+   */
+  scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>>
+  /** Returns a page of rows, by id, from the primary. Each page has its own snapshot. */
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
+}
+
+/** Reads for the Admin API. Each has its own snapshot, and no stamp, so caches must not store the rows. */
+export interface RowReader {
+  read(entity: Table, where: Filter): Promise<Row | null>
+  /** Ordered by creation time and id, so that pages neither repeat nor skip rows. */
+  list(entity: Table, where: Filter, page: PageRequest): Promise<Listing>
+  /** Other rows may come and go between pages: no row that stays is repeated or skipped. */
+  listById(entity: Table, page: IdPage): Promise<readonly Row[]>
+  /** Returns the number of rows of these entities together. */
+  count(...entities: readonly Table[]): Promise<number>
+  /** Returns the sorted distinct values of a column. */
+  distinct(entity: Table, column: string): Promise<readonly string[]>
+}
+
+/**
+ * The rows as a transaction sees them: its own writes, and what others committed before each call. Calls run one after
+ * the other. After a violated constraint, all further calls and the commit fail with the same error.
+ */
+export interface StoreTransaction extends RowReader {
+  /** Missing columns get the table's defaults. */
+  insert(entity: Table, row: Row): Promise<Row>
+  /** Inserts rows by one statement. Columns that no row has get the table's defaults. */
+  insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]>
+  /**
+   * Locks the matching row and replaces all columns by the result of `revise`, except `id` and a `created_at` that is
+   * `readOnly`. `revise` may use this transaction. Returns null if no row matches.
+   */
+  update(entity: Table, where: Filter, revise: (current: Row) => Row | Promise<Row>): Promise<Row | null>
+  /** Locks the matching row and deletes it, unless `agree` throws. Returns null if no row matches. */
+  remove(entity: Table, where: Filter, agree?: (current: Row) => void | Promise<void>): Promise<Row | null>
+  /**
+   * Deletes the matching, unexpired row without reading it first. Of several concurrent callers, only one gets the row.
+   * The others get null.
+   */
+  take(entity: Table, where: Filter): Promise<Row | null>
+  /**
+   * Writes thousands of rows, which may exchange unique values. `WriteResult.rows` does not have them.
+   * @param changes  rows that others refer to come first
+   * @param since    position at which the caller read the rows
+   * @throws {RowsChanged}
+   */
+  writeAll(changes: readonly RowChange[], since: Position): Promise<void>
+}
+
+/** All methods throw {DatastoreAway} or {DatastoreError}. */
+export interface Store extends StampedReader, RowReader {
+  /**
+   * Runs `work` in one transaction, whose events every node applies as one step. Any error in `work` rolls back.
+   *
+   * @param actor  recorded in the events
+   * @param work   must await its calls; the transaction is invalid afterwards
+   * @throws {AlreadyExists} {DoesNotExist} {StillReferenced} a constraint is violated
+   * @throws {NodesTooOld} for the first row that a registered node cannot serve
+   * @throws {OutcomeUnknown} the answer to the commit was lost
+   */
+  write(
+    actor: string | null,
+    work: (transaction: StoreTransaction) => Promise<unknown>,
+    options?: WriteOptions,
+  ): Promise<WriteResult>
+}

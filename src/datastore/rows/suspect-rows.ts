@@ -1,0 +1,50 @@
+// Reads the few rows of large tables that a node may be unable to run.
+import { type RawBuilder, sql } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import { type Table, wholeFilter } from '../../model/tables/define.ts'
+import type { Database } from '../postgres/database.ts'
+import { hasValues } from './postgres-reader.ts'
+
+/** A row is suspect if it meets one of the conditions. */
+export interface Suspects {
+  /** One of these columns contains one of the texts. */
+  readonly columns: readonly string[]
+  readonly texts: readonly string[]
+  /** The column `name` has another value than these. */
+  readonly otherNameThan?: readonly string[]
+}
+
+export interface SuspectTable {
+  readonly table: Table
+  readonly suspects: Suspects
+}
+
+/** Of each table. They arrive in one reply, which the main thread parses at once. */
+const rowsMax = 5000
+
+/**
+ * Returns the rows by the name of their table, from one statement. Rows that every node has in memory are left out.
+ * @throws {DatastoreAway} {DatastoreError}
+ */
+export async function readSuspects(
+  database: Database,
+  tables: readonly SuspectTable[],
+): Promise<ReadonlyMap<string, readonly Row[]>> {
+  const parts = tables.map(({ table, suspects }) => {
+    const isInMemory = table.whole ? hasValues(wholeFilter(table)) : sql`false`
+    return sql`(select ${table.name}::text as name, to_jsonb(entity) as image from ${sql.table(table.name)} entity
+      where (${conditionOf(suspects)}) and not (${isInMemory}) limit ${rowsMax})`
+  })
+  const query = sql<{ name: string; image: Row }>`${sql.join(parts, sql` union all `)}`
+  const { rows } = await query.execute(database.primary)
+  const byTable = Map.groupBy(rows, ({ name }) => name)
+  return new Map([...byTable].map(([name, found]) => [name, found.map(({ image }) => image)]))
+}
+
+function conditionOf({ columns, texts, otherNameThan: names }: Suspects): RawBuilder<unknown> {
+  const conditions = columns.flatMap((column) =>
+    texts.map((text) => sql`strpos(${sql.ref(`entity.${column}`)}::text, ${text}) > 0`),
+  )
+  if (names) conditions.push(sql`entity.name <> all(${names}::text[])`)
+  return sql.join(conditions, sql` or `)
+}

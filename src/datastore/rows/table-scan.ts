@@ -1,0 +1,164 @@
+// Reads whole tables, as the same images that `to_jsonb` makes of their rows. Asking Postgres for these would take it five
+// times as long, and this thread twice as long.
+import { type RawBuilder, sql } from 'kysely'
+import { nextTurn } from '../../base/event-loop.ts'
+import type { Json } from '../../base/json.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import { type Table, wholeFilter } from '../../model/tables/define.ts'
+import type { ReadBatch } from '../postgres/database.ts'
+import { hasValues } from './postgres-reader.ts'
+import { headOf, selectHead } from './stamped.ts'
+import type { TakeRows } from './store.ts'
+
+/** Rows per turn of the event loop. Processing them takes a few milliseconds. Higher blocks the thread for longer. */
+const scanRows = 200
+
+/**
+ * Rows per round trip, which the unfinished tables share. Higher saves far nodes round trips, and holds more rows in
+ * memory before they are taken.
+ */
+const fetchRows = 4000
+
+/**
+ * Reads the rows of some entities, table after table. A table's rows come in no order, since sorting a large one could
+ * exceed the statement timeout. Small tables take two round trips together.
+ *
+ * @param read  from `Database.readTransaction`, so that the head and all tables come from one snapshot
+ * @param take  called with up to `scanRows` rows
+ * @returns the number of rows
+ * @throws {DatastoreAway} {DatastoreError}
+ */
+export async function scanStamped(
+  read: ReadBatch,
+  entities: readonly Table[],
+  take: TakeRows,
+): Promise<Stamped<number>> {
+  const [head = [], ...columns] = await read([selectHead(), ...entities.map(selectColumns)])
+  const stamp = headOf(head)
+  const cursors = entities.map((entity, i) => new Cursor(`scanned_${i}`, entity, columns[i] as Column[]))
+  let count = 0
+  for (const cursor of cursors) {
+    while (!cursor.isDone) {
+      if (cursor.needsRows) await fetchAhead(read, cursors)
+      const rows = cursor.next()
+      if (rows.length === 0) continue
+      take(cursor.entity, rows)
+      count += rows.length
+      await nextTurn()
+    }
+  }
+  return { value: count, stamp }
+}
+
+/** Fetches for all cursors that have run out of rows, in one round trip. */
+async function fetchAhead(read: ReadBatch, cursors: readonly Cursor[]): Promise<void> {
+  const empty = cursors.filter(({ needsRows }) => needsRows)
+  const size = scanRows * Math.max(1, Math.floor(fetchRows / scanRows / empty.length))
+  const declarations = empty.flatMap((cursor) => cursor.declare())
+  const results = await read([...declarations, ...empty.map((cursor) => cursor.fetch(size))])
+  for (const [i, cursor] of empty.entries()) cursor.fill(results[declarations.length + i] as Fetched[], size)
+}
+
+type Fetched = Record<string, Json>
+
+/** A cursor over one table, with the rows that were fetched and not yet taken. It ends with the transaction. */
+class Cursor {
+  readonly entity: Table
+  readonly #name: RawBuilder<unknown>
+  readonly #columns: readonly Column[]
+  readonly #texts: readonly TextColumn[]
+  #state: 'new' | 'open' | 'exhausted' = 'new'
+  #rows: Fetched[] = []
+
+  constructor(name: string, entity: Table, columns: readonly Column[]) {
+    this.entity = entity
+    this.#name = sql.id(name)
+    this.#columns = columns
+    this.#texts = columns.filter(({ type }) => !valueTypes.has(type)).map((column) => new TextColumn(column))
+  }
+
+  get needsRows(): boolean {
+    return this.#rows.length === 0 && this.#state !== 'exhausted'
+  }
+
+  get isDone(): boolean {
+    return this.#rows.length === 0 && this.#state === 'exhausted'
+  }
+
+  /** Returns the statement that must precede the first fetch, and nothing after it. */
+  declare(): RawBuilder<unknown>[] {
+    if (this.#state !== 'new') return []
+    const declaration = sql`
+      declare ${this.#name} no scroll cursor for select ${sql.join(this.#columns.map(selectColumn))}
+      from ${sql.table(this.entity.name)} entity where ${hasValues(wholeFilter(this.entity))}`
+    return [declaration]
+  }
+
+  fetch(size: number): RawBuilder<unknown> {
+    return sql`fetch ${sql.lit(size)} from ${this.#name}`
+  }
+
+  /** Takes the result of `fetch(size)`. */
+  fill(rows: Fetched[], size: number): void {
+    this.#rows = rows
+    this.#state = rows.length < size ? 'exhausted' : 'open'
+  }
+
+  /** Removes up to `scanRows` rows, and returns their images. */
+  next(): Fetched[] {
+    const rows = this.#rows.splice(0, scanRows)
+    for (const row of rows) for (const column of this.#texts) column.parse(row)
+    return rows
+  }
+}
+
+interface Column {
+  readonly name: string
+  readonly type: string
+}
+
+/** Column types for which pg and `to_jsonb` give the same JSON value. */
+const valueTypes: ReadonlySet<string> = new Set(['uuid', 'boolean', 'integer', 'bigint'])
+
+/** Selects the columns as `to_jsonb` orders them, since images are compared as text. */
+function selectColumns({ name }: Table): RawBuilder<Column> {
+  return sql<Column>`
+    select attname::text as name, format_type(atttypid, null) as type from pg_attribute
+    where attrelid = to_regclass(${sql.lit(`"${name}"`)}) and attnum > 0 and not attisdropped
+    order by octet_length(attname::text), attname::text collate "C"`
+}
+
+function selectColumn({ name, type }: Column): RawBuilder<unknown> {
+  const column = sql.ref(`entity.${name}`)
+  // A query fails if pg finds an integer beyond the safe range. JSON rounds it.
+  if (type === 'bigint') return sql`${column}::double precision as ${sql.ref(name)}`
+  if (type === 'text' || valueTypes.has(type)) return column
+  return sql`${type === 'jsonb' ? column : sql`to_jsonb(${column})`}::text as ${sql.ref(name)}`
+}
+
+/** Values of one column that rows share. If there are more, most rows have one of their own. */
+const sharedMax = 1000
+
+/** A column that is read as text. Rows share equal values, which saves parsing and half of the memory. */
+class TextColumn {
+  readonly #name: string
+  readonly #isJson: boolean
+  readonly #values = new Map<string, Json>()
+
+  constructor({ name, type }: Column) {
+    this.#name = name
+    this.#isJson = type !== 'text'
+  }
+
+  /** Replaces the text in the row by its value. */
+  parse(row: Record<string, Json>): void {
+    const text = row[this.#name]
+    if (typeof text !== 'string') return
+    let value = this.#values.get(text)
+    if (value === undefined) {
+      value = this.#isJson ? (JSON.parse(text) as Json) : text
+      if (this.#values.size < sharedMax) this.#values.set(text, value)
+    }
+    row[this.#name] = value
+  }
+}

@@ -1,0 +1,336 @@
+// Counts calls in memory that all threads of a node share: a hash table of fixed size with a lock per bucket. Checking
+// and counting are one step for all periods, which takes about a microsecond.
+import { hash } from 'node:crypto'
+import QuickLRU from 'quick-lru'
+import { type PerPeriod, periods, windowEndsAt, windowsAt } from '../../base/calendar.ts'
+import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { usedOf, type WindowCount, withAdded } from '../../base/window-count.ts'
+import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
+import type { LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
+import { CountersAway } from '../../plugins/kit/limits/errors.ts'
+
+/** Clients that can be counted at once, in 8.5 MB. The system allocates memory when it is first used. */
+const identifiersMax = 2 ** 17
+
+/** Entries per bucket. More make evictions rarer and lookups slower. */
+const bucketEntries = 8
+
+/** All locks, then all entries. Each entry fills one CPU cache line. */
+const lockBytes = Int32Array.BYTES_PER_ELEMENT
+const entryWords = 16
+const bucketBytes = lockBytes + bucketEntries * entryWords * Uint32Array.BYTES_PER_ELEMENT
+
+/**
+ * Layout of an entry in 32-bit words. `key`: 64 bits of a hash, 0 if the entry is free. `expires`: end of its longest
+ * window, in seconds since 1970. `windows` and `counts`: one word per period.
+ */
+const word = { key: 0, expires: 2, windows: 4, counts: 4 + periods.length } as const
+
+/** An entry for one window size has these words after `expires`. Evictions read `sum` in place of the count of the year. */
+const sized = {
+  number: word.windows,
+  current: word.counts,
+  previous: word.counts + 1,
+  sum: entryWords - 1,
+} as const
+
+/** Counts stop here, so a higher limit is never reached. */
+const countMax = 2 ** 32 - 1
+
+/** Cached hashes, at about 200 bytes each. Each saves a microsecond. */
+const keysMax = 5000
+
+const free = 0
+/** About 100 µs. A lock is only held longer by a thread that was preempted or has ended. */
+const triesMax = 5000
+const waitMs = 1
+/** After 2 s the lock's owner counts as blocked. Locks of ended threads are freed sooner by `releaseLocks`. */
+const waitsMax = 2000
+
+export function localCountersBuffer(identifiers = identifiersMax): SharedArrayBuffer {
+  return new SharedArrayBuffer(Math.ceil(identifiers / bucketEntries) * bucketBytes)
+}
+
+/** Frees the locks of a thread that has ended. */
+export function releaseLocks(buffer: SharedArrayBuffer, owner: number): void {
+  const { locks } = viewsOf(buffer)
+  for (let bucket = 0; bucket < locks.length; bucket++) Atomics.compareExchange(locks, bucket, owner, free)
+}
+
+export interface LocalCountersOptions {
+  readonly buffer: SharedArrayBuffer
+  /** From 1, unique among the threads. */
+  readonly owner: number
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+export class LocalCounters implements Counting, LocalWindowCounting {
+  readonly #locks: Int32Array
+  readonly #words: Uint32Array
+  readonly #keys = new QuickLRU<string, Key>({ maxSize: keysMax })
+  /** Cached windows of `#second`. */
+  #windows: readonly number[] = []
+  #second = Number.NaN
+  readonly #owner: number
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #logThrottle: LogThrottle
+
+  constructor({ buffer, owner, clock, logger }: LocalCountersOptions) {
+    const { locks, words } = viewsOf(buffer)
+    this.#locks = locks
+    this.#words = words
+    this.#owner = owner
+    this.#clock = clock
+    this.#logger = logger
+    this.#logThrottle = new LogThrottle(clock)
+  }
+
+  take(ask: Ask): Tally | Promise<never> {
+    return (
+      this.#withEntry(nameOf(ask), (entry, nowMs) => this.#count(entry, ask.limits, nowMs)) ??
+      Promise.reject(lockTimeout())
+    )
+  }
+
+  read(ask: Ask): PerPeriod<number> | Promise<never> {
+    return (
+      this.#withEntry(nameOf(ask), (entry, nowMs) => this.#used(entry, nowMs)) ??
+      Promise.reject(lockTimeout())
+    )
+  }
+
+  add(ask: Ask, times: number): void {
+    const added = this.#withEntry(nameOf(ask), (entry, nowMs) => {
+      this.#resetWindows(entry, nowMs)
+      this.#add(entry, times, ask.limits, nowMs)
+      return true
+    })
+    if (!added) this.#logger.warn('requests could not be counted', { error: lockTimeout() })
+  }
+
+  /**
+   * Each size has an entry and a lock of its own. So the call is counted in one after the other, and taken back if a later
+   * one refuses it. No limit is ever exceeded.
+   */
+  takeWindows(ask: WindowAsk): WindowTally {
+    const taken: { seconds: number; number: number }[] = []
+    let counted = true
+    const counts = ask.windows.map(({ seconds, limit }) =>
+      this.#withWindow(ask, seconds, (count, entry) => {
+        counted &&= usedOf(count) < limit
+        if (!counted) return count
+        this.#addToWindow(entry, seconds, 1)
+        taken.push({ seconds, number: this.#at(entry + sized.number) })
+        return count
+      }),
+    )
+    if (counted) return { counted, counts: withAdded(counts, 1) }
+    for (const { seconds, number } of taken)
+      this.#withWindow(ask, seconds, (count, entry) => {
+        if (count.current > 0 && this.#at(entry + sized.number) === number)
+          this.#addToWindow(entry, seconds, -1)
+        return count
+      })
+    return { counted, counts }
+  }
+
+  readWindows(ask: WindowAsk): readonly WindowCount[] {
+    return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds, (count) => count))
+  }
+
+  /** Moves the entry of one size to the current window, and runs `act` under its lock. @throws {CountersAway} */
+  #withWindow(
+    { key, slides }: WindowAsk,
+    seconds: number,
+    act: (count: WindowCount, entry: number) => WindowCount,
+  ): WindowCount {
+    const result = this.#withEntry(`${key}:${seconds}`, (entry, nowMs) => {
+      const number = Math.floor(nowMs / 1000 / seconds)
+      const age = number - this.#at(entry + sized.number)
+      if (age !== 0) {
+        this.#words[entry + sized.previous] = age === 1 ? this.#at(entry + sized.current) : 0
+        this.#words[entry + sized.current] = 0
+        this.#words[entry + sized.number] = number
+      }
+      const previous = slides ? this.#at(entry + sized.previous) : 0
+      const leftMs = (number + 1) * seconds * 1000 - nowMs
+      return act({ seconds, current: this.#at(entry + sized.current), previous, leftMs }, entry)
+    })
+    if (!result) throw lockTimeout()
+    return result
+  }
+
+  #addToWindow(entry: number, seconds: number, times: number): void {
+    const current = Math.min(this.#at(entry + sized.current) + times, countMax)
+    this.#words[entry + sized.current] = current
+    this.#words[entry + sized.sum] = Math.min(current + this.#at(entry + sized.previous), countMax)
+    this.#words[entry + word.expires] = (this.#at(entry + sized.number) + 2) * seconds
+  }
+
+  /** Runs `act` on the entry of a client. Returns undefined if its lock is blocked. */
+  #withEntry<T>(name: string, act: (entry: number, nowMs: number) => T): T | undefined {
+    const key = this.#keyOf(name)
+    const { bucket } = key
+    if (!this.#lock(bucket)) return undefined
+    let hasEvicted = false
+    try {
+      // Read under the lock, so that no thread returns to a previous window.
+      const nowMs = this.#clock.now()
+      const found = this.#findEntry(key, nowMs / 1000)
+      hasEvicted = found.hasEvicted
+      return act(found.entry, nowMs)
+    } finally {
+      Atomics.store(this.#locks, bucket, free)
+      if (hasEvicted) this.#logEviction()
+    }
+  }
+
+  /** SHA-256, so that clients can neither choose a bucket nor find a collision. */
+  #keyOf(text: string): Key {
+    const cached = this.#keys.get(text)
+    if (cached) return cached
+    const digest = hash('sha256', text, 'buffer')
+    const bucket = digest.readUInt32LE(8) % this.#locks.length
+    const key = { a: digest.readUInt32LE(0), b: digest.readUInt32LE(4), bucket }
+    this.#keys.set(text, key)
+    return key
+  }
+
+  /** Returns false after the maximum wait. */
+  #lock(bucket: number): boolean {
+    for (let tries = 0; tries < triesMax; tries++) if (this.#tryLock(bucket)) return true
+    for (let waits = 0; waits < waitsMax; waits++) {
+      const holder = Atomics.load(this.#locks, bucket)
+      if (holder !== free) Atomics.wait(this.#locks, bucket, holder, waitMs)
+      if (this.#tryLock(bucket)) return true
+    }
+    return false
+  }
+
+  #tryLock(bucket: number): boolean {
+    // Reading first is cheaper: a failed exchange takes the cache line from the lock's owner.
+    if (Atomics.load(this.#locks, bucket) !== free) return false
+    return Atomics.compareExchange(this.#locks, bucket, free, this.#owner) === free
+  }
+
+  /** Finds the entry of `key`, or frees one for it. */
+  #findEntry({ a, b, bucket }: Key, nowSeconds: number): FoundEntry {
+    const first = bucket * bucketEntries * entryWords
+    let least = first
+    for (let entry = first; entry < first + bucketEntries * entryWords; entry += entryWords) {
+      if (this.#at(entry + word.key) === a && this.#at(entry + word.key + 1) === b) {
+        return { entry, hasEvicted: false }
+      }
+      if (this.#evictionCost(entry, nowSeconds) < this.#evictionCost(least, nowSeconds)) least = entry
+    }
+    const hasEvicted = this.#evictionCost(least, nowSeconds) > 0
+    // In this order: if the thread ends in between, the entry is free instead of having another client's counts.
+    this.#words.fill(0, least, least + entryWords)
+    this.#words[least + word.key] = a
+    this.#words[least + word.key + 1] = b
+    return { entry: least, hasEvicted }
+  }
+
+  /**
+   * Calls that are lost if an entry is evicted. The lowest count goes first, so that many one-time clients evict each
+   * other and not clients near their limit.
+   */
+  #evictionCost(entry: number, nowSeconds: number): number {
+    return this.#at(entry + word.expires) <= nowSeconds
+      ? 0
+      : this.#at(entry + word.counts + periods.length - 1)
+  }
+
+  #count(entry: number, limits: Ask['limits'], nowMs: number): Tally {
+    const used = this.#used(entry, nowMs)
+    for (const period of periods)
+      if (used[period] >= (limits[period] ?? Infinity)) return { counted: false, used }
+    this.#add(entry, 1, limits, nowMs)
+    return { counted: true, used: this.#read(entry) }
+  }
+
+  #used(entry: number, nowMs: number): PerPeriod<number> {
+    this.#resetWindows(entry, nowMs)
+    return this.#read(entry)
+  }
+
+  #read(entry: number): PerPeriod<number> {
+    const at = entry + word.counts
+    return {
+      second: this.#at(at),
+      minute: this.#at(at + 1),
+      hour: this.#at(at + 2),
+      day: this.#at(at + 3),
+      month: this.#at(at + 4),
+      year: this.#at(at + 5),
+    }
+  }
+
+  /** Resets counts whose window has ended. */
+  #resetWindows(entry: number, nowMs: number): void {
+    const windows = this.#windowsAt(nowMs)
+    for (let i = 0; i < windows.length; i++) {
+      const window = windows[i] as number
+      if (this.#at(entry + word.windows + i) === window) continue
+      this.#words[entry + word.counts + i] = 0
+      this.#words[entry + word.windows + i] = window
+    }
+  }
+
+  #windowsAt(nowMs: number): readonly number[] {
+    const second = Math.floor(nowMs / 1000)
+    if (second !== this.#second) this.#windows = windowsAt(nowMs)
+    this.#second = second
+    return this.#windows
+  }
+
+  #add(entry: number, times: number, limits: Ask['limits'], nowMs: number): void {
+    for (let i = entry + word.counts; i < entry + word.counts + periods.length; i++) {
+      this.#words[i] = Math.min(this.#at(i) + times, countMax)
+    }
+    const longest = periods.findLast((period) => limits[period] !== undefined)
+    if (longest) this.#words[entry + word.expires] = windowEndsAt(longest, nowMs) / 1000
+  }
+
+  #at(index: number): number {
+    return this.#words[index] as number
+  }
+
+  #logEviction(): void {
+    this.#logThrottle.log('forgotten', (keptBack) =>
+      this.#logger.warn('too many callers to count, lowest counts evicted', {
+        keptBack,
+      }),
+    )
+  }
+}
+
+function nameOf({ table, api, identifier }: Ask): string {
+  return `${table} ${api} ${identifier}`
+}
+
+function lockTimeout(): CountersAway {
+  return new CountersAway('another thread blocks the counter')
+}
+
+interface Key {
+  /** 64 bits of the hash. */
+  readonly a: number
+  readonly b: number
+  readonly bucket: number
+}
+
+interface FoundEntry {
+  readonly entry: number
+  /** True if counts of another client were evicted. */
+  readonly hasEvicted: boolean
+}
+
+function viewsOf(buffer: SharedArrayBuffer): { locks: Int32Array; words: Uint32Array } {
+  const buckets = buffer.byteLength / bucketBytes
+  return { locks: new Int32Array(buffer, 0, buckets), words: new Uint32Array(buffer, buckets * lockBytes) }
+}

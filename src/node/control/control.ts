@@ -1,0 +1,211 @@
+// Commands from the command line to a running node, and their client.
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { z } from 'zod'
+import { type Clock, withTimeout } from '../../base/clock.ts'
+import { parseAddress } from '../../base/net/address.ts'
+import { RpcConnection } from '../../base/rpc/rpc.ts'
+import { copyState } from '../../reports/copy-state.ts'
+import {
+  type ClusterPositions,
+  type ConsistencyReport,
+  clusterPositions,
+  consistencyReport,
+  type KeyHolders,
+  keyHolders,
+  type NodeReachability,
+  type NodeReply,
+  nodeReachability,
+} from '../../reports/node-reports.ts'
+import { reach } from '../../reports/reach.ts'
+import {
+  type RequestExplanation,
+  type RequestQuestion,
+  requestExplanation,
+} from '../../reports/request-explanation.ts'
+import { rowProblem } from '../../reports/row-problem.ts'
+import { ControlAway } from './errors.ts'
+import { readControlAccess } from './token.ts'
+
+/** Wire format: members are only ever added. */
+const nodeStatus = z.object({
+  pid: z.int(),
+  version: z.string(),
+  name: z.string(),
+  uptimeMs: z.number(),
+  /** False while the node starts or stops. */
+  ready: z.boolean(),
+  /** Why the start does not go on; missing unless the node waits for the datastore. */
+  waitsFor: z.string().exactOptional(),
+  /** Last applied position of the log; null before the first load. */
+  position: z.int().nullable(),
+  /** Threads that are `hanging` can't be terminated and keep their connections. */
+  workers: z.object({ running: z.int(), wanted: z.int(), hanging: z.int().exactOptional() }),
+  /** Bound addresses by setting. */
+  listeners: z.record(z.string(), z.string()),
+  /** Description without secrets. */
+  datastore: z.string(),
+  datastoreAnswers: z.boolean(),
+  /** Why the node cannot use a server that answers, or can only read it. */
+  datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
+  /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
+  freshnessMs: z.number().nullable().exactOptional(),
+  copy: copyState.exactOptional(),
+  /** Missing until the datastore has told it. */
+  history: reach.exactOptional(),
+  /** Stored rows that the node can't run, and certificates that end. */
+  problems: z.array(rowProblem).readonly().exactOptional(),
+  /** Environment variables that a restart keeps. */
+  variables: z.record(z.string(), z.string()).exactOptional(),
+})
+export type NodeStatus = z.infer<typeof nodeStatus>
+
+/** Settings that changed: `applied` by the reload, or waiting for a `restart`. */
+const reloaded = z.object({
+  applied: z.array(z.string()),
+  restart: z.array(z.string()),
+  /** Custom plugins whose code changed. */
+  plugins: z.array(z.string()).exactOptional(),
+  /** The file of settings that the node has read; null if it was started without one. */
+  path: z.string().nullable().exactOptional(),
+})
+export type Reloaded = z.infer<typeof reloaded>
+
+/** Versions up to 0.2.0 reply with nothing. */
+const stopping = z
+  .object({
+    /** True if the node announces no leave. */
+    pauses: z.boolean(),
+    /** Time for which the node still accepts requests. */
+    delayMs: z.number().exactOptional(),
+  })
+  .catch({ pauses: false })
+export type Stopping = z.infer<typeof stopping>
+
+/** With `triesLogin`, the node first tries whether Postgres accepts its login. Probes of health do without. */
+export const statusParams = z.object({ triesLogin: z.boolean().optional() }).nullish()
+
+export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
+
+export const forceLeaveParams = z.object({ name: z.string().min(1), prune: z.boolean() })
+
+/** First message on every connection. */
+export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
+
+/** Commands that a node executes for the command line. */
+export interface ControlMethods {
+  status(params?: z.infer<typeof statusParams>): Promise<NodeStatus>
+  /** Changes nothing if it fails. */
+  reload(): Promise<Reloaded>
+  /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
+  stop(): Promise<Stopping>
+  /** Like `stop`, after `proxy.drain_delay` has passed and open requests have finished. */
+  quit(): Promise<Stopping>
+  /** Says what `stop` would decide now. */
+  wouldPause(): Promise<boolean>
+  positions(): Promise<ClusterPositions>
+  /** Measures each pair of nodes in both directions. */
+  reachability(): Promise<readonly NodeReachability[]>
+  /** Says what would happen to a request. */
+  explain(question: RequestQuestion): Promise<RequestExplanation>
+  /** Compares the cached data of every node with the datastore. */
+  verify(limitMs: number): Promise<Readonly<Record<string, NodeReply>>>
+  /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
+  forceLeave(name: string, prune: boolean): Promise<boolean>
+  /** Replaces the cluster key in the datastore, and on all nodes. */
+  rotateKey(): Promise<KeyHolders>
+}
+
+/** Report of each node, or the reason why there is none. */
+export type VerifyReports = Readonly<
+  Record<string, { readonly value: ConsistencyReport } | { readonly error: string }>
+>
+
+export interface ControlClient extends ControlMethods {
+  verify(limitMs: number): Promise<VerifyReports>
+  close(): Promise<void>
+}
+
+/** The node is on this machine: one that takes longer hangs or is gone. */
+const connectTimeoutMs = 5000
+const replyTimeoutMs = 5000
+/** Every worker loads and checks new plugins. */
+const reloadTimeoutMs = 60_000
+/** For replies of all nodes. The test of reachability takes the longest: up to 20 s beside a silent node. */
+const clusterTimeoutMs = 25_000
+/** The steps of a rotation take up to 42 s, after the datastore has stored the key. */
+const rotateTimeoutMs = 90_000
+
+/** Fits the reachability of about 270 nodes, the largest reply. */
+export const replyBytesMax = 8 << 20
+
+/**
+ * Connects to a node and authenticates.
+ * @param file  address and token, written by the node
+ * @throws {ControlAway} if the node does not answer
+ * @throws {ControlRefused} if this user may not read the token; a RemoteError with the same code if it is wrong
+ */
+export async function connectControl(file: string, clock: Clock): Promise<ControlClient> {
+  const access = await readControlAccess(file)
+  if (!access) throw new ControlAway(file, new Error('the node does not accept commands yet'))
+  const { address, token } = access
+  const connection = new RpcConnection(await dial(address, clock), {
+    clock,
+    frameBytesMax: replyBytesMax,
+    handle: () => {
+      throw new Error('the command line has no methods')
+    },
+  })
+  const call = (method: string, timeoutMs = replyTimeoutMs, params?: unknown) =>
+    connection.call(method, params, timeoutMs)
+  try {
+    await call('hello', replyTimeoutMs, { token, protocol: 1 })
+  } catch (error) {
+    await connection.stop()
+    throw error
+  }
+  return {
+    status: async (params) => nodeStatus.parse(await call('status', replyTimeoutMs, params)),
+    reload: async () => reloaded.parse(await call('reload', reloadTimeoutMs)),
+    stop: async () => stopping.parse(await call('stop')),
+    quit: async () => stopping.parse(await call('quit')),
+    wouldPause: async () => z.boolean().parse(await call('wouldPause')),
+    positions: async () => clusterPositions.parse(await call('positions', clusterTimeoutMs)),
+    reachability: async () => z.array(nodeReachability).parse(await call('reachability', clusterTimeoutMs)),
+    explain: async (question) => requestExplanation.parse(await call('explain', clusterTimeoutMs, question)),
+    verify: async (limitMs) => parseReports(await call('verify', limitMs + clusterTimeoutMs, { limitMs })),
+    forceLeave: async (name, prune) =>
+      z.boolean().parse(await call('forceLeave', replyTimeoutMs, { name, prune })),
+    rotateKey: async () => keyHolders.parse(await call('rotateKey', rotateTimeoutMs)),
+    close: () => connection.stop(),
+  }
+}
+
+const nodeReplies = z.record(
+  z.string(),
+  z.union([z.object({ error: z.string() }), z.object({ value: z.unknown() })]),
+)
+
+/** An invalid report of one node, perhaps of another version, does not hide the others. */
+function parseReports(replies: unknown): VerifyReports {
+  const reports = Object.entries(nodeReplies.parse(replies)).map(([name, reply]) => {
+    if ('error' in reply) return [name, reply]
+    const { data } = consistencyReport.safeParse(reply.value)
+    return [name, data ? { value: data } : { error: 'it answers what this version does not understand' }]
+  })
+  return Object.fromEntries(reports)
+}
+
+async function dial(text: string, clock: Clock): Promise<Socket> {
+  const address = parseAddress(text)
+  if (!address) throw new ControlAway(text, new Error('this is not an address'))
+  const socket = connect(address)
+  const timeout = () => new Error(`no answer within ${connectTimeoutMs} ms`)
+  try {
+    await withTimeout(clock, connectTimeoutMs, once(socket, 'connect'), timeout)
+  } catch (cause) {
+    socket.destroy()
+    throw new ControlAway(text, cause)
+  }
+  return socket.setNoDelay(true)
+}

@@ -1,9 +1,0 @@
-// Decides whether log plugins verify the certificates of their receivers.
-import type { ConnectionOptions } from 'node:tls'
-import type { NodeHost } from '../../plugin-api/shipped.ts'
-import { trustedContext } from '../trusted-context.ts'
-
-/** By default they do not, as in Kong: receivers often have self-signed certificates. */
-export function receiverTls(host: NodeHost): ConnectionOptions {
-  return host.verifiesLogReceivers ? { secureContext: trustedContext(host) } : { rejectUnauthorized: false }
-}

@@ -1,0 +1,72 @@
+// The memory of a body, counted against the worker's budget (docs/reference/overload.md, "Bodies in memory"). For shipped plugins only.
+import { TroopError } from '../../base/errors.ts'
+
+/**
+ * A hold of this size is not counted, and always has room. One read from a socket takes as much, so the bound on connections
+ * is the bound on such bodies.
+ */
+export const smallBodyBytes = 64 * 1024
+
+/** Each method sets the whole size of the hold, and replaces the size before. The hold ends with its request at the latest. */
+export interface BodyHold {
+  /** For a body that the request can do without. Returns false, and keeps the size before, if there is no room. */
+  keep(bytes: number): boolean
+  /**
+   * For a body that the request needs.
+   * @returns  undefined if there is room; otherwise a promise that resolves when there is, or rejects with {BodyBudgetSpent}
+   */
+  need(bytes: number): Promise<void> | undefined
+  /** Like `need`, but returns false rather than wait: for a body that would take its memory during the wait. */
+  needNow(bytes: number): boolean
+  /** For a copy that exists already. It counts whether there is room or not. */
+  count(bytes: number): void
+  /** Returns the bytes to the budget, and fails a wait. The hold can be used again. */
+  release(): void
+}
+
+/** For requests that no client has sent. */
+export const uncountedHold: BodyHold = {
+  keep: () => true,
+  need: () => undefined,
+  needNow: () => true,
+  count() {},
+  release() {},
+}
+
+/** This is no `Refusal`: plugins take that for a body that is too large to search, and may let the request pass. */
+export class BodyBudgetSpent extends TroopError {
+  constructor() {
+    super('body-budget', 'the worker has no memory left for the bodies of this route', {
+      hint: 'look for stalled clients or a slow service, or raise proxy.body_budget',
+    })
+  }
+}
+
+/**
+ * Reads `chunks` no faster than `hold` gets room for them.
+ * @throws {RangeError} beyond `bytesMax`, {BodyBudgetSpent}, and the errors of `chunks`
+ */
+export async function collectChunks(
+  chunks: AsyncIterable<Buffer>,
+  bytesMax: number,
+  hold: BodyHold,
+): Promise<Buffer> {
+  const collected: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of chunks) {
+    bytes += chunk.length
+    if (bytes > bytesMax) throw new RangeError(`the result is larger than ${bytesMax} bytes`)
+    await hold.need(bytes)
+    collected.push(chunk)
+  }
+  return Buffer.concat(collected)
+}
+
+/**
+ * Adds `chunk` to `chunks`, and joins them if they are many and small. Each chunk takes some 200 bytes besides its content, so a
+ * body that is sent byte by byte would otherwise take far more memory than its hold counts.
+ * @param bytes  length of all chunks
+ */
+export function appendChunk(chunks: Uint8Array[], chunk: Uint8Array, bytes: number): void {
+  if (chunks.push(chunk) > 128 + bytes / 1024) chunks.splice(0, chunks.length, Buffer.concat(chunks))
+}

@@ -1,0 +1,67 @@
+// Bounds the calls to other services that the plugins of one worker have open, so that a callee that hangs leaves room for the others.
+import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { Refusal } from './plugin.ts'
+import type { PluginCounters } from './plugin-counters.ts'
+
+/** A callee may hold this many times the places that are still free: four fifths if it is alone, and four fifths of the rest for the next. */
+const heldPerFree = 4
+
+export interface CallBudgetOptions {
+  readonly callsMax: number
+  readonly counters: PluginCounters
+  readonly logger: Logger
+  readonly clock: Clock
+}
+
+/** The call was not sent. That says nothing about the callee, so no setting for an outage may let the request pass. */
+export class TooManyCalls extends Refusal {
+  constructor() {
+    super(503, 'Too many calls to another service are open', { 'Retry-After': '1' })
+  }
+}
+
+export class CallBudget {
+  readonly #options: CallBudgetOptions
+  readonly #byCallee = new Map<string, number>()
+  readonly #logThrottle: LogThrottle
+  #open = 0
+
+  constructor(options: CallBudgetOptions) {
+    this.#options = options
+    this.#logThrottle = new LogThrottle(options.clock)
+  }
+
+  /**
+   * Holds a place while `call` runs.
+   * @param callee  its host and port
+   * @throws {TooManyCalls}
+   */
+  async run<T>(callee: string, call: () => Promise<T>): Promise<T> {
+    const held = this.#byCallee.get(callee) ?? 0
+    if (held >= heldPerFree * (this.#options.callsMax - this.#open)) throw this.#refuse(callee, held)
+    this.#count(callee, 1)
+    try {
+      return await call()
+    } finally {
+      this.#count(callee, -1)
+    }
+  }
+
+  #count(callee: string, change: 1 | -1): void {
+    const held = (this.#byCallee.get(callee) ?? 0) + change
+    if (held === 0) this.#byCallee.delete(callee)
+    else this.#byCallee.set(callee, held)
+    this.#open += change
+    this.#options.counters.add('callsOpen', change)
+  }
+
+  #refuse(callee: string, open: number): TooManyCalls {
+    const { counters, logger } = this.#options
+    const sentence = 'requests answered 503: plugins have too many calls open to one server'
+    counters.add('callsRefused')
+    this.#logThrottle.log(sentence, (keptBack) => logger.warn(sentence, { callee, open, keptBack }))
+    return new TooManyCalls()
+  }
+}

@@ -1,0 +1,38 @@
+// Checks the metrics that a custom plugin declares: a single wrong name makes Prometheus reject a whole scrape.
+import { isObject } from '../../base/json.ts'
+import { declaredMetrics } from './declared-parts.ts'
+import type { Plugin } from './plugin.ts'
+
+const namePattern = /^[a-zA-Z]\w*$/
+
+/** Troop can add metrics with these prefixes in any version. */
+const reservedPattern = /^(troop|kong)_/
+
+/** Returns the first error in the member `metrics` of a plugin. @param others  the plugins that are loaded already */
+export function faultOfMetrics(metrics: readonly unknown[], others: readonly Plugin[]): string | undefined {
+  const taken = others.flatMap(declaredMetrics).map(({ name }) => name)
+  for (const metric of metrics) {
+    if (!isObject(metric) || !isName(metric.name)) return 'each metric needs a name of letters, digits and _'
+    const fault = taken.includes(metric.name) ? 'exists already' : faultOfMetric(metric.name, metric)
+    if (fault) return `the metric ${metric.name} ${fault}`
+    taken.push(metric.name)
+  }
+  return undefined
+}
+
+function faultOfMetric(name: string, { help, labels, bounds }: Record<string, unknown>): string | undefined {
+  if (reservedPattern.test(name)) return "must not begin with troop_ or kong_, as Troop's own do"
+  if (typeof help !== 'string') return 'needs a help text'
+  if (!Array.isArray(labels) || !labels.every(isName) || labels.includes('le'))
+    return 'needs a list of labels, each of letters, digits and _, and none called le'
+  return bounds === undefined || isRising(bounds) ? undefined : 'needs rising numbers as its bounds'
+}
+
+function isName(name: unknown): name is string {
+  return typeof name === 'string' && namePattern.test(name)
+}
+
+function isRising(bounds: unknown): boolean {
+  if (!Array.isArray(bounds)) return false
+  return bounds.every((bound, i) => Number.isFinite(bound) && (i === 0 || bound > bounds[i - 1]))
+}

@@ -1,0 +1,27 @@
+// Counts what the plugins of one worker hold and lose, in memory that the main thread reads for `GET /metrics`.
+import { SharedCounters } from '../../base/threads/shared-counters.ts'
+
+/** metric-families.ts explains each of these. */
+export const pluginCounterNames = [
+  'callsOpen',
+  'callsRefused',
+  'uncountedRequests',
+  'recordsQueued',
+  'recordsDropped',
+  'unhandledErrors',
+] as const
+
+export type PluginCounter = (typeof pluginCounterNames)[number]
+
+export class PluginCounters extends SharedCounters<PluginCounter> {
+  constructor(numbers?: Float64Array) {
+    super(pluginCounterNames, numbers)
+  }
+
+  /** Resets the counts that end with a thread. Its queued records are lost. */
+  resetGauges(): void {
+    this.add('recordsDropped', this.get('recordsQueued'))
+    this.clear('recordsQueued')
+    this.clear('callsOpen')
+  }
+}

@@ -1,0 +1,72 @@
+// Plugins as Kong 3's model knows them. One without a `schema` has its field table, which also has the last word: it
+// checks and converts what the schema made from it has let pass.
+import type { JsonObject } from '../../base/json.ts'
+import { systemRandom } from '../../base/random.ts'
+import type { PluginType } from '../../model/entities/plugins.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import { notForConsumers, record, required, text } from '../../model/fields.ts'
+import { isForRoutes, refersToApis } from '../../model/tables/define.ts'
+import { ValidationError } from '../../model/tables/errors.ts'
+import { validate } from '../../model/tables/validate.ts'
+import { declaredAbout } from './declared-parts.ts'
+import type { ShippedPlugin } from './shipped.ts'
+import { entitiesOfTables } from './table-entities.ts'
+import { faultsOf, fieldsOf } from './table-fields.ts'
+
+export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
+  const { name, priority, streams, schema, checkFiles, gatewayEntities = [] } = plugin
+  const entities = [...gatewayEntities, ...entitiesOfTables(plugin.entities)]
+  return {
+    name,
+    about: declaredAbout(plugin),
+    priority,
+    streams,
+    entities,
+    ...(checkFiles && { checkFiles }),
+    ...(schema ?? derivedSchema(plugin)),
+  }
+}
+
+function derivedSchema(plugin: ShippedPlugin): Omit<PluginType, 'name'> {
+  return {
+    fields: {
+      ...(isForApisAlone(plugin) && {
+        name: text({ ...required, check: () => new Fault('plugin', forApis) }),
+      }),
+      ...(plugin.perConsumer ? {} : notForConsumers),
+      config: record(fieldsOf(plugin.config), {
+        check(config: JsonObject) {
+          const result = convert(plugin, config)
+          return result instanceof RecordFaults ? result : undefined
+        },
+      }),
+    },
+    normalize(config) {
+      const result = convert(plugin, config)
+      return result instanceof RecordFaults ? config : { ...config, ...result }
+    },
+  }
+}
+
+function isForApisAlone({ entities }: ShippedPlugin): boolean {
+  return entities.some(refersToApis) && !entities.some(isForRoutes)
+}
+
+const forApis = 'this plugin stores data for the consumers of APIs, so it works for APIs alone'
+
+function convert(
+  { config: fields, checkConfig }: ShippedPlugin,
+  config: JsonObject,
+): JsonObject | RecordFaults {
+  const check = (value: unknown) => {
+    const error = checkConfig?.(value as JsonObject)
+    return error === undefined ? undefined : { error }
+  }
+  try {
+    const shape = { fields: { config: { type: 'table', fields, check } } } as const
+    return validate(shape, { config }, { mode: 'create' }, systemRandom).config as JsonObject
+  } catch (error) {
+    if (!(error instanceof ValidationError)) throw error
+    return faultsOf(error, 'config')
+  }
+}

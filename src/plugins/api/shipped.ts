@@ -1,0 +1,240 @@
+// The members that only shipped plugins and Lua use. The package does not export these types, so a new member belongs here
+// unless docs/reference/writing-plugins.md explains it. The public types repeat the members that 0.3.0 had, as deprecated.
+
+import type { ErrorTemplates } from '../../base/http/error-templates.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { WriteLines } from '../../base/logs/line-buffer.ts'
+import type { SharedCache } from '../../base/threads/shared-cache.ts'
+import type { WindowCount, WindowLimit } from '../../base/window-count.ts'
+import type { RecordFaults } from '../../model/fault.ts'
+import type { Entity, Shape } from '../../model/schema.ts'
+import type { Table, TableFields } from '../../model/tables/define.ts'
+import type { AdminHost } from './admin.ts'
+import type { BodyHold } from './body-hold.ts'
+import type { CallBudget } from './call-budget.ts'
+import type { ConfigOf } from './config-type.ts'
+import type { LuaOptions, PluginHost } from './host.ts'
+import {
+  type AccessTools,
+  type ConfigOfSchema,
+  type Definition,
+  definePlugin,
+  type Phases,
+  type Plugin,
+} from './plugin.ts'
+import type { PluginCounters } from './plugin-counters.ts'
+import { scopedSignal } from './plugin-scope.ts'
+import type { LogRecord, PluginHeaders, PluginRequest } from './request.ts'
+import type { PluginResponse } from './response.ts'
+
+/** Every `Plugin` is also one of these, since the added members are optional. */
+export interface ShippedPlugin extends Plugin {
+  /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
+  readonly addsToRecord?: boolean
+  /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
+  readonly isLua?: boolean
+  /** True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has no route in that phase. */
+  readonly rewritesFirst?: (config: JsonObject) => boolean
+  /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
+  readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
+  /** True if `access` reads `NotedRequest.variantKey`. */
+  readonly needsVariant?: boolean
+  /** A valid configuration, if the defaults alone are not one. */
+  readonly example?: JsonObject
+  /**
+   * How configurations for routes and services are checked: the field `config`, and what differs from other plugins in
+   * `consumer`, `protocols` … (plugin-type.ts). Default: made from `config` and `checkConfig`.
+   */
+  readonly schema?: Shape
+  /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
+  readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
+  /**
+   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order that references
+   * need. Those of `entities` that have `credentialFields` join them.
+   */
+  readonly gatewayEntities?: readonly Entity[]
+  readonly open: (host: NodeHost) => Phases
+}
+
+export interface ShippedPhases extends Phases {
+  /** Sets `NotedRequest.variantKey` ahead of this plugin's turn, for an earlier plugin with `needsVariant`. */
+  readonly noteVariant?:
+    | ((request: NotedRequest, config: JsonObject, tools: AccessTools) => void | Promise<void>)
+    | undefined
+}
+
+/** All services of a worker thread. */
+export interface NodeHost extends PluginHost {
+  /** The tables of the `gatewayEntities` of all plugins that run beside this one. */
+  readonly tables?: readonly Table[]
+  /** Undefined outside of a node. */
+  readonly pluginCounters?: PluginCounters | undefined
+  /** Bounds the calls to other services. Default: there is no bound. */
+  readonly calls?: CallBudget | undefined
+  /** Responses that proxy-cache stores, for all threads of the node. Default: it has memory of its own. */
+  readonly responseCache?: SharedCache
+  /** The setting `proxy.log_receiver_verify`. */
+  readonly verifiesLogReceivers?: boolean
+  /** The setting `proxy.trace_sampling_rate`. */
+  readonly traceSamplingRate?: number
+  /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
+  readonly writeLines?: WriteLines
+  /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
+  readonly hasUpstream?: (name: string) => boolean
+  /** True if an upstream has this name, and too few healthy targets to take a request. */
+  readonly isUpstreamDown?: (name: string) => boolean
+  /** Counts a response for the page and for `--watch`, by the id of its route. */
+  readonly countVariant?: (variant: 'canary' | 'original', route: string, status: number, ms: number) => void
+  /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
+  readonly publicPorts?: ReadonlyMap<number, number>
+  /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
+  readonly lua?: LuaOptions
+  /** Undefined if errors have their usual bodies. Plugins need it only for errors in the phase `headers`. */
+  readonly errorTemplates?: ErrorTemplates | undefined
+  /** For limit-conn; undefined outside of a node. */
+  readonly places?: Places
+  /** The stores of `counters`, for windows of any size; undefined outside of a node. */
+  readonly windowCounters?: { readonly local: LocalWindowCounting; readonly cluster: WindowCounting }
+}
+
+/** Asks with the same key share the count of each size that they both have. */
+export interface WindowAsk {
+  /** A hash in base64url. */
+  readonly key: string
+  /** Each size appears once. */
+  readonly windows: readonly WindowLimit[]
+  readonly slides: boolean
+  /** As in `Ask`. */
+  readonly ahead?: boolean
+}
+
+export interface WindowTally {
+  readonly counted: boolean
+  /** In the order of `windows`, including this request if `counted`. */
+  readonly counts: readonly WindowCount[]
+}
+
+/** Like `Counting`. Both methods fail if the store is away. */
+export interface WindowCounting {
+  takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally>
+  readWindows(ask: WindowAsk): readonly WindowCount[] | Promise<readonly WindowCount[]>
+}
+
+export interface LocalWindowCounting extends WindowCounting {
+  takeWindows(ask: WindowAsk): WindowTally
+  readWindows(ask: WindowAsk): readonly WindowCount[]
+}
+
+/** Bounds the requests that are open at once, for each key. */
+export interface Places {
+  claim(ask: PlaceAsk): Place
+}
+
+export interface PlaceLimits {
+  /** Claims that may hold a place. */
+  readonly conn: number
+  /** Claims that may wait for one. */
+  readonly burst: number
+}
+
+export interface PlaceAsk extends PlaceLimits {
+  /** At most 64 characters. */
+  readonly key: string
+  readonly policy: 'local' | 'cluster'
+  /** Longest wait in the queue. */
+  readonly waitMs: number
+}
+
+/** `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released before its verdict. */
+export type PlaceOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
+
+export interface Place {
+  /** Never rejects. */
+  readonly outcome: Promise<PlaceOutcome>
+  /** Gives the place back, or leaves the queue. Further calls change nothing. */
+  readonly release: () => void
+}
+
+/** All services of the main thread. */
+export interface NodeAdminHost extends AdminHost {
+  /** The memory that the workers have as `NodeHost.responseCache`. */
+  readonly responseCache: SharedCache
+}
+
+/** A request with the notes that shipped plugins leave on it. */
+export interface NotedRequest extends PluginRequest {
+  /** Change the request's log record before the first plugin gets it. */
+  recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
+  /** The token that the plugin jwt has accepted. */
+  verifiedJwt?: string | undefined
+  /** Names the canary that the request will go to; undefined for the service itself. */
+  variantKey?: string
+}
+
+/** The request that the phases of a node get. */
+export interface NodeRequest extends NotedRequest {
+  /** Aborts when the client has left or the response has ended. The first read creates it, so read it only before a wait. */
+  readonly abortSignal: AbortSignal
+  /** Makes the client of a WebSocket handshake count as gone if it closes its side before the response. */
+  endOnHalfClose(): void
+  /** Returns an empty hold in the worker's budget, for a body or a copy that the plugin collects itself. */
+  holdBody(): BodyHold
+}
+
+/** Returns a signal that aborts when the client of the request has left, or its response has ended. */
+export function abortSignalOf(request: PluginRequest): AbortSignal {
+  return scopedSignal((request as NodeRequest).abortSignal)
+}
+
+/** Calls `NodeRequest.endOnHalfClose` of the request that a phase has got. */
+export function endOnHalfClose(request: PluginRequest): void {
+  const nodeRequest = request as NodeRequest
+  nodeRequest.endOnHalfClose()
+}
+
+/** Calls `NodeRequest.holdBody` of the request that a phase has got. */
+export function holdBodyOf(request: PluginRequest): BodyHold {
+  return (request as NodeRequest).holdBody()
+}
+
+export type Coding = 'zstd' | 'br' | 'gzip'
+
+/** Says which responses the gateway compresses, and how. */
+export interface CompressionRule {
+  /** Media types in lower case. One `*` in a type stands for any text. */
+  readonly types: readonly string[]
+  /** Applies only to a body of known length. */
+  readonly bytesMin: number
+  /** The preferred coding comes first. */
+  readonly codings: readonly Coding[]
+  /** From 1 to 9. Undefined: each coding has its own default. */
+  readonly level: number | undefined
+  readonly addsVary: boolean
+  /** A further condition on the client's request and the headers of the response. */
+  readonly allows?: (request: PluginRequest['incoming'], response: PluginHeaders) => boolean
+}
+
+/** The response that the phases of a node get. */
+export interface NodeResponse extends PluginResponse {
+  /** Applies after all plugins have changed the response, in place of the node's own rule. */
+  compression: CompressionRule | undefined
+}
+
+/** Sets `NodeResponse.compression` of the response that a phase has got. */
+export function compressBy(response: PluginResponse, rule: CompressionRule): void {
+  const nodeResponse = response as NodeResponse
+  nodeResponse.compression = rule
+}
+
+type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>
+
+/** Like `definePlugin`. TypeScript infers the type of the configuration if `schema` or `config` stands before the phases. */
+export function defineShippedPlugin<const Schema extends Shape>(
+  definition: ShippedDefinition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
+): ShippedPlugin
+export function defineShippedPlugin<const C extends TableFields>(
+  definition: ShippedDefinition<ConfigOf<C>> & { readonly config?: C },
+): ShippedPlugin
+export function defineShippedPlugin(definition: ShippedDefinition<never>): ShippedPlugin {
+  return definePlugin(definition)
+}

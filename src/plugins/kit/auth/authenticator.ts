@@ -1,0 +1,170 @@
+// What the authentication plugins of routes share: whom a request is from, and what happens if none of its credentials is
+// right.
+
+import type { Clock } from '../../../base/clock.ts'
+import { withErrorText } from '../../../base/http/error-templates.ts'
+import type { JsonObject, Row } from '../../../base/json.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { described, flag, text } from '../../../model/fields.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import { lookupBy, type Table } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { FailureLog } from '../failure-log.ts'
+import { PerRequest } from '../per-request.ts'
+import { identifyConsumer, identifyOnRoute } from './identity.ts'
+
+export const authenticationFields = {
+  anonymous: described(
+    text(),
+    'The id or username of a consumer. Requests without valid credentials pass as this consumer, and are not refused.',
+  ),
+  hide_credentials: described(
+    flag(false),
+    'Removes the credentials from the request, so that neither the service nor logs get them.',
+  ),
+  realm: described(text({ required: false }), 'The realm in the header `WWW-Authenticate` of refusals.'),
+}
+
+export const runOnPreflight = described(
+  flag(true),
+  'Demands credentials for `OPTIONS` requests, too. Otherwise these pass unchecked.',
+)
+
+/** An earlier plugin can give a request another method, with which it must not reach the service unchecked. */
+export function staysPreflight({ incoming, method }: PluginRequest): boolean {
+  return incoming.method === 'OPTIONS' && method === 'OPTIONS'
+}
+
+export interface AuthenticationConfig {
+  /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */
+  readonly anonymous: string | null
+  readonly realm: string | null
+}
+
+/** A refusal with a JSON body, regardless of the client's `Accept`. */
+export class Denial {
+  readonly body: JsonObject
+  /** Added to the challenge, e.g. `error="invalid_token"`. */
+  readonly parameter: string | undefined
+  /** The message for an error template, if `body` has no `message`. */
+  readonly errorText: string | undefined
+
+  constructor(body: JsonObject, parameter?: string, errorText?: string) {
+    this.body = body
+    this.parameter = parameter
+    this.errorText = errorText
+  }
+}
+
+/** The credential, or the reason why there is none. */
+type Found = Row | string | Denial
+
+export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger'> {
+  /** Of the challenge. */
+  readonly scheme: string
+  /** Attribute of credentials that the upstream gets. */
+  readonly identifier: string
+  /** Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find theirs. */
+  readonly table?: Table
+}
+
+const { consumers } = gatewayTables
+const byId = lookupBy(consumers, 'id')
+const byUsername = lookupBy(consumers, 'username')
+
+export class Authenticator {
+  readonly #clock: Clock
+  readonly #scheme: string
+  readonly #identifier: string
+  readonly #table: Table | undefined
+  readonly #failures: FailureLog
+
+  constructor({ scheme, identifier, table, ...host }: AuthenticatorOptions) {
+    this.#clock = host.clock
+    this.#scheme = scheme
+    this.#identifier = identifier
+    this.#table = table
+    this.#failures = new FailureLog(host, 'anonymous consumer not found', (requests) => ({ requests }))
+  }
+
+  /**
+   * Identifies the request by the credential that `find` returns. With `anonymous`, one that another plugin has found is
+   * enough; without, each plugin demands its own.
+   * @throws {Refusal} 401 with a challenge
+   */
+  authenticate(
+    request: PluginRequest,
+    config: AuthenticationConfig,
+    catalog: View,
+    find: () => Found | Promise<Found>,
+  ): undefined | Promise<undefined> {
+    if (config.anonymous !== null && request.credential) return undefined
+    return andThen(find(), (found) => {
+      if (typeof found === 'string' || found instanceof Denial)
+        return this.#refuse(request, config, catalog, found)
+      if (hasExpired(found, this.#clock.now())) return this.#refuse(request, config, catalog, unauthorized)
+      // Users of a directory have no consumer.
+      const owner = found.consumer ? catalog.one(consumers, byId, found.consumer as string) : undefined
+      return andThen(owner, (consumer) => {
+        // It was deleted between the two lookups.
+        if (consumer === null) return this.#refuse(request, config, catalog, unauthorized)
+        identifyConsumer(request, consumer ?? null)
+        identifyOnRoute(request, found, found[this.#identifier])
+        accepted.set(request, { credential: found, table: this.#table })
+        return undefined
+      })
+    })
+  }
+
+  #refuse(
+    request: PluginRequest,
+    { anonymous, realm }: AuthenticationConfig,
+    catalog: View,
+    reason: string | Denial,
+  ): undefined | Promise<undefined> {
+    if (anonymous === null) {
+      const { body, parameter, errorText } = reason instanceof Denial ? reason : { body: reason }
+      const quoted = realm === null ? undefined : `realm="${realm.replaceAll(/["\\]/g, '\\$&')}"`
+      const parameters = [quoted, parameter].filter((part) => part !== undefined).join(', ')
+      const refusal = new Refusal(401, body, {
+        'WWW-Authenticate': `${this.#scheme} ${parameters}`.trimEnd(),
+      })
+      if (errorText) withErrorText(refusal.answer, errorText)
+      throw refusal
+    }
+    return andThen(findConsumer(catalog, anonymous), (consumer) => {
+      if (!consumer) {
+        this.#failures.add(1, anonymous)
+        throw new Refusal(500, 'An unexpected error occurred')
+      }
+      identifyConsumer(request, consumer)
+      request.credential = null
+      request.headers.remove('X-Credential-Identifier')
+      request.headers.set('X-Anonymous-Consumer', 'true')
+      return undefined
+    })
+  }
+}
+
+export const unauthorized = 'Unauthorized'
+
+const accepted = new PerRequest<{ readonly credential: Row; readonly table: Table | undefined }>()
+
+/** Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has set that. */
+export function credentialTableOf(request: PluginRequest): Table | undefined {
+  const found = accepted.get(request)
+  return found?.credential.id === request.credential?.id ? found?.table : undefined
+}
+
+export function hasExpired({ expires_at }: Row, nowMs: number): boolean {
+  return Boolean(expires_at) && Number(expires_at) <= nowMs
+}
+
+/** @param name  id or username; an id wins */
+export function findConsumer(catalog: View, name: string): Row | null | Promise<Row | null> {
+  const byName = () => catalog.one(consumers, byUsername, name)
+  return isUuid(name) ? andThen(catalog.one(consumers, byId, name), (found) => found ?? byName()) : byName()
+}

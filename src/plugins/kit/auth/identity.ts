@@ -1,0 +1,100 @@
+// Passes the identity of the caller to later plugins and to the upstream.
+
+import type { Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import { consumer as consumerEntity } from '../../../model/tables/consumer.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { andThen, type Refusal } from '../../api/plugin.ts'
+import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
+
+const consumerById = lookupBy(consumerEntity, 'id')
+const { consumers: routeConsumers } = gatewayTables
+const routeConsumerById = lookupBy(routeConsumers, 'id')
+
+/**
+ * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has `credentialFields`, or
+ * the consumer of APIs in its `consumer_id`.
+ *
+ * @param gone  makes the refusal for a consumer that was deleted between the two lookups
+ */
+export function identifyOwner(
+  request: PluginRequest,
+  credential: Row,
+  catalog: View,
+  gone: () => Refusal,
+): undefined | Promise<undefined> {
+  const isOfRoutes = !('consumer_id' in credential) && typeof credential.consumer === 'string'
+  const found = isOfRoutes
+    ? catalog.one(routeConsumers, routeConsumerById, credential.consumer as string)
+    : catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
+  return andThen(found, (consumer) => {
+    if (!consumer) throw gone()
+    identifyConsumer(request, consumer)
+    if (isOfRoutes) identifyOnRoute(request, credential, credential.id)
+    else identifyByCredential(request, credential)
+    return undefined
+  })
+}
+
+/** @param identifier  what the upstream is told of the credential */
+export function identifyOnRoute(request: PluginRequest, credential: Row, identifier: unknown): void {
+  request.credential = credential
+  request.headers.remove('X-Anonymous-Consumer')
+  setIdentityHeader(request.headers, 'X-Credential-Identifier', identifier)
+}
+
+export function identifyByCredential(request: PluginRequest, credential: Row): void {
+  request.credential = credential
+  setIdentityHeader(request.headers, 'X-Credential-Username', credential.username)
+}
+
+/** Attributes without a value have no header. */
+export function identifyConsumer(request: PluginRequest, consumer: Row | null): void {
+  request.consumer = consumer
+  const { id, customId, username } = consumerHeaders(consumer ?? nobody)
+  put(request.headers, 'X-Consumer-ID', id)
+  put(request.headers, 'X-Consumer-Custom-ID', customId)
+  put(request.headers, 'X-Consumer-Username', username)
+}
+
+const nobody: Row = {}
+
+const consumerHeaders = memoize(({ id, custom_id, username }: Row) => ({
+  id: spelled(id),
+  customId: spelled(custom_id),
+  username: spelled(username),
+}))
+
+/** Removes the header if `value` is not a string. */
+export function setIdentityHeader(headers: PluginHeaders, name: string, value: unknown): void {
+  put(headers, name, spelled(value))
+}
+
+/** Removes a client's headers of names that a plugin sets. To CGI and its heirs, `Remote_User` is `Remote-User`. */
+export function removeOwnCopies(headers: PluginHeaders, names: readonly string[]): void {
+  const plain = (name: string) => name.toLowerCase().replaceAll('_', '-')
+  const removed = names.map(plain)
+  for (const name in headers.toObject()) if (removed.includes(plain(name))) headers.remove(name)
+}
+
+function put(headers: PluginHeaders, name: string, value: string | undefined): void {
+  if (value === undefined) headers.remove(name)
+  else headers.set(name, value)
+}
+
+function spelled(value: unknown): string | undefined {
+  return typeof value === 'string' ? headerValue(value) : undefined
+}
+
+/**
+ * Encodes text as a header value: UTF-8, one character per byte. Control characters are percent-encoded, since dropping
+ * them could turn one name into another.
+ */
+export function headerValue(text: string): string {
+  if (/^[\x20-\x7e]*$/.test(text)) return text
+  const bytes = Buffer.from(text, 'utf8').toString('latin1')
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not pass
+  return bytes.replace(/[\x00-\x1f\x7f]/g, (char) => encodeURIComponent(char))
+}

@@ -1,0 +1,41 @@
+import QuickLRU from 'quick-lru'
+import { detachText } from '../../../base/detach-text.ts'
+import { isSigned, parseToken, type Token, type TokenRules } from './token.ts'
+import type { Verify } from './token-algorithms.ts'
+
+/** The cache of a thread holds up to twice as many tokens. A usual one takes about 2 KB with its claims. */
+const tokensMax = 2500
+
+/** Longer tokens are rare, and are verified each time, so that the cache stays small. */
+const tokenCharsMax = 4096
+
+interface Known extends Token {
+  /** Verifier of the row whose key matched. A changed row has another one, so it verifies the token again. */
+  readonly verifiedBy?: Verify
+}
+
+/** Caches verified tokens, so that they are parsed and verified once. Each request checks the time claims itself. */
+export class TokenCache {
+  readonly #known = new QuickLRU<string, Known>({ maxSize: tokensMax })
+  readonly #rules: TokenRules
+
+  constructor(rules: TokenRules) {
+    this.#rules = rules
+  }
+
+  /** @throws {BadToken} with the reason */
+  read(text: string): Known {
+    return this.#known.get(text) ?? parseToken(text, this.#rules)
+  }
+
+  /** @param token  result of `read` */
+  isSigned(token: Known, verify: Verify): boolean {
+    if (token.verifiedBy === verify) return true
+    if (!isSigned(token, verify)) return false
+    if (token.text.length <= tokenCharsMax) {
+      const text = detachText(token.text)
+      this.#known.set(text, { ...token, text, verifiedBy: verify })
+    }
+    return true
+  }
+}

@@ -1,0 +1,71 @@
+// The lists of both transformers, as Kong's schema documents have them.
+
+import { Fault } from '../../../model/fault.ts'
+import { list, required, text } from '../../../model/fields.ts'
+import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
+import type { Format } from '../../../model/schema.ts'
+import { maskValues } from '../../../model/tables/masks.ts'
+import { isFieldName } from '../header-field.ts'
+import { faultOfHeader, isIgnored, pairOf } from './edits.ts'
+
+const optional = { ...required, default: [] } as const
+/** Values can be credentials for the upstream. */
+const withValues = { ...optional, redact: maskValues } as const
+
+const withColon = new LuaPattern('^[^:]+:.*$')
+
+export const names = list(text(), optional)
+
+export const headerNames = list(text({ format: (pair) => headerName(pairOf(pair)[0]) }), optional)
+
+/** `name:value` for members of JSON objects. */
+export const memberPairs = list(text({ match: withColon }), withValues)
+
+/** `old:new` for members of JSON objects. */
+export const memberRenames = list(text({ match: withColon }), optional)
+
+/** Checks of the value in `name:value`. */
+interface ValueChecks {
+  readonly format?: Format
+  readonly warn?: (value: string) => string | undefined
+}
+
+/** `name:value` */
+export function pairs(value: ValueChecks = {}) {
+  const format: Format = (pair) =>
+    pair.includes(':') ? value.format?.(pairOf(pair)[1]) : new Fault('plugin', `key '${pair}' has no value`)
+  return list(text({ format, warn: warningOf(value) }), withValues)
+}
+
+/** `name:value` for headers. */
+export function headerPairs(value: ValueChecks = {}) {
+  const format: Format = (pair) => header(pair) ?? value.format?.(pairOf(pair)[1])
+  return list(text({ match: withColon, format, warn: warningOf(value) }), withValues)
+}
+
+function warningOf({ warn }: ValueChecks) {
+  return (pair: string) => warn?.(pairOf(pair)[1])
+}
+
+/** `old:new` */
+export const headerRenames = list(
+  text({
+    match: withColon,
+    format(pair) {
+      const [name, to] = pairOf(pair)
+      return headerName(name) ?? header(`${to}:`)
+    },
+  }),
+  optional,
+)
+
+/** @param pair  `name:value` */
+function header(pair: string): Fault | undefined {
+  const [name] = pairOf(pair)
+  const fault = isIgnored(name) ? undefined : (headerName(name) ?? faultOfHeader(pair))
+  return typeof fault === 'string' ? new Fault('plugin', fault) : fault
+}
+
+function headerName(name: string): Fault | undefined {
+  return isFieldName(name) ? undefined : new Fault('plugin', `'${name}' is not a valid header`)
+}

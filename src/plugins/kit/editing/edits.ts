@@ -1,0 +1,111 @@
+// Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add, append.
+import type { JsonObject } from '../../../base/json.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import { isFieldName, isFieldValue } from '../header-field.ts'
+
+export interface Editable<Value = string> {
+  has(name: string): boolean
+  /** Replaces all values of that name, or adds one. */
+  set(name: string, value: Value): void
+  append(name: string, value: Value): void
+  remove(name: string): void
+  /** Replaces values that already have the new name. */
+  rename(name: string, to: string): void
+}
+
+export interface Edits<Value = string> {
+  readonly remove: readonly string[]
+  readonly rename: readonly Pair[]
+  readonly replace: readonly Pair<Value>[]
+  readonly add: readonly Pair<Value>[]
+  readonly append: readonly Pair<Value>[]
+}
+
+export type Pair<Value = string> = readonly [name: string, value: Value]
+
+export function edit<Value>(
+  values: Editable<Value>,
+  { remove, rename, replace, add, append }: Edits<Value>,
+): void {
+  for (const name of remove) values.remove(name)
+  for (const [name, to] of rename) if (values.has(name)) values.rename(name, to)
+  for (const [name, value] of replace) if (values.has(name)) values.set(name, value)
+  for (const [name, value] of add) if (!values.has(name)) values.set(name, value)
+  for (const [name, value] of append) values.append(name, value)
+}
+
+export function isEmpty({ remove, rename, replace, add, append }: Edits<unknown>): boolean {
+  return [remove, rename, replace, add, append].every((list) => list.length === 0)
+}
+
+/** @param kind  e.g. `headers` */
+export function editsOf(config: JsonObject, kind: string): Edits {
+  const list = (action: string) => {
+    const table = config[action] as JsonObject | undefined | null
+    return (table?.[kind] ?? []) as readonly string[]
+  }
+  return {
+    remove: list('remove'),
+    rename: list('rename').map(pairOf),
+    replace: list('replace').map(pairOf),
+    add: list('add').map(pairOf),
+    append: list('append').map(pairOf),
+  }
+}
+
+/** Returns the edits of headers for a route. A value can follow the name of one to remove, and does not count. */
+export function headerEditsOf(config: JsonObject): Edits {
+  const edits = editsOf(config, 'headers')
+  const effective = (pairs: readonly Pair[]) => pairs.filter(([name]) => !isIgnored(name))
+  return {
+    remove: edits.remove.map((text) => pairOf(text)[0]),
+    rename: edits.rename.filter(([, to]) => !isIgnored(to)),
+    replace: effective(edits.replace),
+    add: effective(edits.add),
+    append: effective(edits.append),
+  }
+}
+
+/** Files set these for WebSockets, as nginx would need it. The gateway sets them itself. */
+export function isIgnored(header: string): boolean {
+  return /^(?:connection|upgrade)$/i.test(header)
+}
+
+export function mapValues<From, To>(edits: Edits<From>, change: (value: From) => To): Edits<To> {
+  const mapped = (pairs: readonly Pair<From>[]) =>
+    pairs.map(([name, value]): Pair<To> => [name, change(value)])
+  const { remove, rename, replace, add, append } = edits
+  return { remove, rename, replace: mapped(replace), add: mapped(add), append: mapped(append) }
+}
+
+/** The value starts after the first colon. */
+export function pairOf(text: string): Pair {
+  const colon = text.indexOf(':')
+  return colon < 0 ? [text, ''] : [text.slice(0, colon), text.slice(colon + 1)]
+}
+
+export function editableHeaders(headers: PluginHeaders): Editable {
+  return {
+    has: (name) => headers.has(name),
+    set: (name, value) => headers.set(name, value),
+    append: (name, value) => headers.append(name, value),
+    remove: (name) => headers.remove(name),
+    rename(name, to) {
+      const values = headers.all(name)
+      headers.remove(name)
+      headers.remove(to)
+      // As Kong sends it.
+      for (const value of values) headers.append(to.toLowerCase(), value)
+    },
+  }
+}
+
+/** @param text  `name:value` */
+export function faultOfHeader(text: string): string | undefined {
+  const [name, value] = pairOf(text)
+  if (!isFieldName(name) || !isFieldValue(value)) return `'${text}' is not a valid header`
+  return framing.has(name.toLowerCase()) ? `${name} is set by the gateway` : undefined
+}
+
+/** Wrong values would allow request smuggling. */
+const framing = new Set(['content-length', 'transfer-encoding', 'connection', 'upgrade', 'trailer', 'te'])

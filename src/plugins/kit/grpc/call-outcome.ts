@@ -1,0 +1,118 @@
+// Follows the response to a call of gRPC, for clients that cannot read its trailers.
+
+import { describeError } from '../../../base/errors.ts'
+import { BodyBudgetSpent, type BodyHold } from '../../api/body-hold.ts'
+import type { PluginHeaders, ResponseObserver } from '../../api/request.ts'
+import { InvalidResponse } from '../../api/response.ts'
+import { readMessages } from './frames.ts'
+import type { JsonMethod } from './json-methods.ts'
+
+const statusNames = ['grpc-status', 'grpc-message'] as const
+
+/** These fields belong to HTTP. Scripts must not read cookies, which can be `HttpOnly`. */
+const notMetadata = /^(?:content-.*|date|server|set-cookie|trailer|grpc-(?:accept-)?encoding)$/
+
+export class CallOutcome implements ResponseObserver {
+  readonly #hold: BodyHold
+  #hasResponse = false
+  #coding: string | undefined
+  readonly #trailers = new Map<string, string>(statusNames.map((name) => [name, '']))
+
+  /** @param hold  counts the message that is being translated */
+  constructor(hold: BodyHold) {
+    this.#hold = hold
+  }
+
+  /** A response without messages can have its status here. */
+  onHead(status: number, headers: PluginHeaders): void {
+    // A proxy in front of the service sends plain errors. Clients make a status of gRPC from theirs.
+    this.#hasResponse =
+      status === 200 && /^application\/grpc/i.test(headers.get('content-type') ?? 'application/grpc')
+    this.#coding = headers.get('grpc-encoding')
+    // In a call that ends at once, the head is the trailers.
+    const names = headers.has('grpc-status') ? Object.keys(headers.toObject()) : []
+    for (const name of names)
+      if (!notMetadata.test(name)) this.#trailers.set(name, headers.all(name).join(','))
+  }
+
+  onData(): void {}
+
+  onEnd(trailers: readonly string[]): void {
+    for (let i = 0; i + 1 < trailers.length; i += 2)
+      this.#trailers.set((trailers[i] as string).toLowerCase(), trailers[i + 1] as string)
+    // Clients would read an empty status as 0, which is success. 2 is UNKNOWN.
+    if (this.#trailers.get('grpc-status') === '')
+      this.#trailers.set('grpc-status', '2').set('grpc-message', 'the service sent no status')
+  }
+
+  /** True once, for a response of gRPC. If that breaks off before its head is sent, the next one is the gateway's. */
+  takeResponse(): boolean {
+    const hasResponse = this.#hasResponse
+    this.#hasResponse = false
+    return hasResponse
+  }
+
+  /** Complete when the body has ended. */
+  get trailers(): ReadonlyMap<string, string> {
+    return this.#trailers
+  }
+
+  /** @throws {InvalidResponse} for a message that cannot be read, {BodyBudgetSpent} */
+  async *jsonMessages(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<string, void> {
+    try {
+      for await (const message of readMessages(body, this.#coding, this.#hold))
+        yield method.decodeResponse(message)
+    } catch (cause) {
+      if (cause instanceof BodyBudgetSpent) throw cause
+      throw new InvalidResponse(`a message of gRPC cannot be translated: ${describeError(cause)}`, { cause })
+    }
+  }
+
+  /**
+   * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded before the end
+   * of the call, or before the first message of a stream.
+   *
+   * @returns  the `grpc-status` of a call that has failed in time, which is then in `headers` and has no body
+   */
+  async *asJson(
+    body: AsyncIterable<Buffer>,
+    method: JsonMethod,
+    headers: PluginHeaders,
+  ): AsyncGenerator<Uint8Array, string | undefined> {
+    const texts = lines(this.jsonMessages(body, method))
+    const first = await texts.next()
+    const second = first.done || method.isStream ? undefined : await texts.next()
+    const hasEnded = first.done || second?.done
+    if (hasEnded && this.#trailers.get('grpc-status') !== '0') {
+      for (const name of statusNames) headers.set(name, this.#trailers.get(name) ?? '')
+      exposeStatus(
+        headers,
+        [...this.#trailers.keys()].filter((name) => headers.has(name)),
+      )
+      return this.#trailers.get('grpc-status')
+    }
+    for (const held of [first, second]) if (held?.value) yield held.value
+    yield* texts
+    return undefined
+  }
+}
+
+/** Gives the head of a response of gRPC the type of its translation. */
+export function translateHead(headers: PluginHeaders, type: string, isJson: boolean): void {
+  headers.set('Content-Type', type)
+  if (isJson) headers.remove('grpc-encoding')
+  for (const name of ['trailer', ...statusNames]) headers.remove(name)
+}
+
+/** Scripts of other origins only see the headers that a response lists. */
+export function exposeStatus(headers: PluginHeaders, names: readonly string[] = statusNames): void {
+  if (headers.has('grpc-status')) headers.append('Access-Control-Expose-Headers', names.join(','))
+}
+
+async function* lines(texts: AsyncIterable<string>): AsyncGenerator<Buffer, void> {
+  let separator = ''
+  for await (const text of texts) {
+    yield Buffer.from(separator + text)
+    separator = '\n'
+  }
+}

@@ -1,0 +1,60 @@
+// A worker's copy of one cluster counter: the last result from the datastore, plus calls that have passed since.
+import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
+import { type WindowCount, withAdded } from '../../../base/window-count.ts'
+import type { CountRequest, CountResult } from './batch.ts'
+import { windowCountsOf } from './window-batch.ts'
+
+export class CachedCounts {
+  readonly #requestedAtMs: number
+  readonly #endsAtMs: readonly number[]
+  readonly #used: readonly number[]
+  #since: number
+
+  /**
+   * @param requestedAtMs  monotonic time of the request. Windows are measured from here instead of the response, so that
+   * they may seem to end too early but never too late.
+   * @param since      calls that have passed and are not part of the result
+   */
+  constructor({ used, leftMs }: CountResult, requestedAtMs: number, since: number) {
+    this.#requestedAtMs = requestedAtMs
+    this.#endsAtMs = leftMs.map((left) => requestedAtMs + left)
+    this.#used = used
+    this.#since = since
+  }
+
+  ageMs(nowMs: number): number {
+    return nowMs - this.#requestedAtMs
+  }
+
+  /** True if a limit is reached. It stays reached until the window ends. */
+  isLimitReached(limits: CountRequest['limits'], nowMs: number): boolean {
+    return limits.some((limit, i) => limit !== null && this.#usedIn(i, nowMs) >= limit)
+  }
+
+  /** True if no limited window has ended since. */
+  covers(limits: CountRequest['limits'], nowMs: number): boolean {
+    return limits.every((limit, i) => limit === null || this.#isCurrent(i, nowMs))
+  }
+
+  used(nowMs: number): PerPeriod<number> {
+    return perPeriod(periods.map((_, i) => this.#usedIn(i, nowMs)))
+  }
+
+  /** For a counter with `sizes`. */
+  windowCounts(sizes: readonly number[], nowMs: number): WindowCount[] {
+    const leftMs = this.#endsAtMs.map((endsAtMs) => endsAtMs - nowMs)
+    return withAdded(windowCountsOf(sizes, { used: this.#used, leftMs }), this.#since)
+  }
+
+  add(times = 1): void {
+    this.#since += times
+  }
+
+  #usedIn(i: number, nowMs: number): number {
+    return this.#isCurrent(i, nowMs) ? (this.#used[i] as number) + this.#since : 0
+  }
+
+  #isCurrent(i: number, nowMs: number): boolean {
+    return nowMs < (this.#endsAtMs[i] as number)
+  }
+}

@@ -1,0 +1,42 @@
+// Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
+import type { Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { Counting } from '../../api/host.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import { countInRedis, type RedisKey } from './redis-batch.ts'
+import { type RedisConfig, RedisCounters } from './redis-counters.ts'
+
+export interface PolicyConfig extends RedisConfig {
+  readonly policy: 'local' | 'cluster' | 'redis' | null
+}
+
+const everywhere = '00000000-0000-0000-0000-000000000000'
+
+const redisPlace = memoize(({ route, service }: Row) => `${route ?? everywhere}:${service ?? everywhere}`)
+
+export class PolicyCounters {
+  readonly #host: NodeHost
+  readonly #redis: RedisCounters
+
+  constructor(host: NodeHost, redisKey: RedisKey) {
+    this.#host = host
+    this.#redis = new RedisCounters(host, (connection) => countInRedis(connection, redisKey, host.clock))
+  }
+
+  of(config: PolicyConfig): Counting {
+    if (config.policy === 'redis') return this.#redis.of(config)
+    return this.#host.counters[config.policy ?? 'local']
+  }
+
+  /**
+   * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all routes, counts
+   * their requests together.
+   */
+  placeOf(plugin: Row, { policy }: PolicyConfig): string {
+    return policy === 'redis' ? redisPlace(plugin) : String(plugin.route ?? plugin.service ?? everywhere)
+  }
+
+  stop(): Promise<void> {
+    return this.#redis.stop()
+  }
+}

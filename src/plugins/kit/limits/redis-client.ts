@@ -1,0 +1,97 @@
+// Opens one connection to a Redis server.
+import { isIP } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import type { Redis, RedisOptions } from 'ioredis'
+import type { Clock } from '../../../base/clock.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { trustedContext } from '../trusted-context.ts'
+import { type RedisSettings, usualTimeoutMs } from './redis-fields.ts'
+
+type Trust = Pick<PluginHost, 'authorities'>
+type Host = Pick<PluginHost, 'authorities' | 'clock'>
+
+/**
+ * Resolves once the server has accepted the login and the database. The client does not connect again by itself.
+ * @param onError  gets the error that ends the connection
+ * @throws {Error} with the reason of the system or of the server
+ */
+export async function openClient(
+  settings: RedisSettings,
+  host: Host,
+  onError: (error: Error) => void,
+): Promise<Redis> {
+  // Takes 20 MB per thread, which only users of Redis should pay.
+  const { Redis } = await import('ioredis')
+  const client = new Redis({ ...fixedOptions, ...optionsOf(settings, host) })
+  const ready = new Promise<Redis>((resolve, reject) => {
+    client.once('ready', () => resolve(client))
+    client.once('end', () => reject(new Error('the server closed the connection')))
+    // ioredis reports a database that does not exist as an error, and would then go on with database 0.
+    client.on('error', (error) => {
+      reject(error)
+      onError(error)
+      client.disconnect()
+    })
+  })
+  // The login has a time limit of its own, after that of the connection.
+  client.once('connect', () => replyInTime(ready, client, settings, host.clock).catch(() => undefined))
+  return ready
+}
+
+/** Ends the connection if the reply is late. The limit of ioredis begins again with each byte, which a dripping server defeats. */
+export async function replyInTime<T>(
+  reply: Promise<T>,
+  client: Redis,
+  settings: RedisSettings,
+  clock: Clock,
+): Promise<T> {
+  const limitMs = timeoutOf(settings)
+  const timer = clock.after(limitMs, () =>
+    client.stream.destroy(new Error(`Socket timeout. No complete reply within ${limitMs} ms`)),
+  )
+  try {
+    return await reply
+  } finally {
+    timer.cancel()
+  }
+}
+
+/** As in Kong, 0 stands for a default. ioredis would wait for 0 ms. */
+function timeoutOf({ timeout }: RedisSettings): number {
+  return timeout || usualTimeoutMs
+}
+
+const fixedOptions = {
+  // Version 3 needs Redis 6.
+  protocol: 2,
+  // The reply to it shows that the server works; its port may be open even if it hangs.
+  connectionName: 'troop',
+  disableClientInfo: true,
+  enableReadyCheck: false,
+  // They may have run, and would count twice.
+  autoResendUnfulfilledCommands: false,
+  retryStrategy: null,
+} as const satisfies RedisOptions
+
+function optionsOf(settings: RedisSettings, trust: Trust) {
+  const { host, port, username, password, database, ssl } = settings
+  const timeoutMs = timeoutOf(settings)
+  return {
+    host: String(host),
+    port: Number(port),
+    db: database ?? 0,
+    connectTimeout: timeoutMs,
+    socketTimeout: timeoutMs,
+    ...(password && { password, ...(username && { username }) }),
+    ...(ssl && { tls: tlsOf(settings, trust) }),
+  }
+}
+
+/** Hosted servers share an address, and find the database by the name in the handshake. */
+function tlsOf({ host, ssl_verify, server_name }: RedisSettings, trust: Trust): ConnectionOptions {
+  const servername = server_name ?? (isIP(String(host)) === 0 ? host : null)
+  return {
+    ...(servername && { servername }),
+    ...(ssl_verify ? { secureContext: trustedContext(trust) } : { rejectUnauthorized: false }),
+  }
+}

@@ -1,0 +1,49 @@
+// The settings of a Redis server, and the names that they had before Kong 3.6.
+import { described, integer, record, required, text, when } from '../../../model/fields.ts'
+import type { EntityCheck, Field } from '../../../model/schema.ts'
+import type { ValuesOf } from '../../../model/values.ts'
+
+const off = { type: 'boolean', required: false, default: false } as const
+
+export const usualTimeoutMs = 2000
+
+const fields = {
+  host: described(text(), 'The name or address of the Redis server, which the policy `redis` needs.'),
+  port: described(integer(0, 65_535, { default: 6379 }), 'The port of the Redis server.'),
+  timeout: described(
+    integer(0, 2 ** 31 - 2, { default: usualTimeoutMs }),
+    'Milliseconds to wait for Redis. 0 stands for the default.',
+  ),
+  username: described(text({ referenceable: true }), 'The user that Troop logs in to Redis as.'),
+  password: described(
+    text({ referenceable: true, encrypted: true, len_min: 0 }),
+    'The password that Troop logs in to Redis with.',
+  ),
+  database: described({ type: 'integer', default: 0 }, 'The number of the Redis database.'),
+  ssl: described(off, 'Connects to Redis with TLS.'),
+  ssl_verify: described(off, 'Verifies the certificate of the Redis server.'),
+  server_name: described(
+    text({ required: false }),
+    'The name in the certificate of the Redis server, if it is not `redis.host`.',
+  ),
+} as const
+
+export const redis = record(fields)
+
+export type RedisSettings = ValuesOf<typeof fields>
+
+/** Required fields of `policy: redis`. */
+export const redisChecks: readonly EntityCheck[] = ['host', 'port', 'timeout'].map((name) =>
+  when('config.policy', { eq: 'redis' }, `config.redis.${name}`, required),
+)
+
+export const formerRedisFields: Readonly<Record<string, Field>> = Object.fromEntries(
+  Object.entries<Field>(fields).map(([name, { type, len_min }]) => [
+    `redis_${name}`,
+    {
+      type,
+      ...(len_min !== undefined && { len_min }),
+      deprecation: { replaced_with: [{ path: ['redis', name] }], removal_in_version: '4.0' },
+    },
+  ]),
+)

@@ -1,0 +1,27 @@
+// Translates between windows of any size and the batches of batch.ts.
+import type { WindowCount } from '../../../base/window-count.ts'
+import type { WindowAsk } from '../../api/shipped.ts'
+import type { Counter, CountResult } from './batch.ts'
+
+/** Selects the SQL function of migrations/gateway/0020_window_limits.ts. */
+const table = 'ratelimiting_windows'
+
+/** The key alone identifies a counter, so all rows have the same `api_id`. */
+const api = '00000000-0000-0000-0000-000000000000'
+
+export function windowCounterOf({ key, windows, slides }: WindowAsk): Required<Counter> {
+  const limits = windows.map(({ limit }) => limit)
+  return { table, api, identifier: key, limits, sizes: windows.map(({ seconds }) => seconds), slides }
+}
+
+export function windowCountsOf(
+  sizes: readonly number[],
+  { used, leftMs }: Omit<CountResult, 'granted'>,
+): WindowCount[] {
+  return sizes.map((seconds, i) => ({
+    seconds,
+    current: used[i] as number,
+    previous: used[sizes.length + i] as number,
+    leftMs: leftMs[i] as number,
+  }))
+}

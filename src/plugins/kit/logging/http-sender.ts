@@ -1,0 +1,131 @@
+// Sends each record as the body of an HTTP request, over persistent connections.
+import { isIP } from 'node:net'
+import { unescape as decode } from 'node:querystring'
+import type { ConnectionOptions } from 'node:tls'
+import type { Clock } from '../../../base/clock.ts'
+import { unbracketed } from '../../../base/net/address.ts'
+import { type Exchange, HttpTransport } from '../http-transport.ts'
+import { retryAfterMs } from '../retry-after.ts'
+import type { QueueOptions } from './queue-fields.ts'
+import { NotSent, type RecordSender, Rejected, RejectedForGood, Throttled } from './record-queue.ts'
+import type { ConnectionTimes } from './record-queues.ts'
+
+export interface HttpSenderOptions extends ConnectionTimes {
+  readonly endpoint: string
+  readonly method: string
+  /** Names and values, one after the other, besides `Content-Length` and the credentials of the endpoint. */
+  readonly headers: readonly string[]
+  /** Default: each record is a request, and up to 32 are open at once. */
+  readonly queue?: QueueOptions
+  /** The statuses after which `queue` sends the records again. Default: all but 2xx. */
+  readonly retriedStatuses?: readonly number[]
+  readonly clock: Clock
+}
+
+/** Higher values help with distant receivers; each is a connection from every worker of every node. */
+const requestsMax = 32
+
+/** Makes the body of one request. */
+export type BodyOf = (records: readonly string[]) => Buffer
+
+export const jsonList: BodyOf = (records) => Buffer.from(`[${records.join(',')}]`)
+
+const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
+
+/** Reads the body of a response with the status 2xx. @throws {Rejected} if the body says that records were refused */
+export type ResponseCheck = (body: Buffer) => void
+
+/** Limit of the body that is kept for a check. It holds a receiver's reason, and a wrong endpoint cannot fill the memory. */
+const checkedBytesMax = 64 * 1024
+
+export class HttpSender implements RecordSender {
+  readonly receiver: { readonly receiver: string }
+  readonly concurrency: number
+  readonly recordsPerSend: number
+  readonly charsAtOnce = Number.POSITIVE_INFINITY
+  readonly charsKept: number | undefined
+  readonly policy: QueueOptions | undefined
+  readonly #options: HttpSenderOptions
+  readonly #endpoint: URL
+  readonly #transport: HttpTransport
+  readonly #tls: () => ConnectionOptions
+  readonly #bodyOf: BodyOf
+  readonly #check: ResponseCheck | undefined
+  #closed = false
+
+  /**
+   * @param tls     is only called for an encrypted endpoint
+   * @param bodyOf  default: the record itself; with batches a JSON list, also of one record
+   * @param check   default: the bodies of responses are not read
+   */
+  constructor(
+    options: HttpSenderOptions,
+    tls: () => ConnectionOptions,
+    bodyOf?: BodyOf,
+    check?: ResponseCheck,
+  ) {
+    const { endpoint, keepaliveMs, queue } = options
+    this.#options = options
+    this.#tls = tls
+    this.#check = check
+    this.policy = queue
+    this.charsKept = queue?.bytesMax
+    this.concurrency = !queue || queue.isConcurrent ? requestsMax : 1
+    this.recordsPerSend = queue?.batch ?? 1
+    this.#bodyOf = bodyOf ?? (this.recordsPerSend === 1 ? singleRecord : jsonList)
+    this.#endpoint = new URL(endpoint)
+    // The path can contain a token, which must not be logged.
+    this.receiver = { receiver: this.#endpoint.origin }
+    this.#transport = new HttpTransport(options.clock, keepaliveMs)
+  }
+
+  /**
+   * Resolves once the response has ended, or at the time limit if its head has come.
+   * @throws {Rejected} for any status but 2xx, and as the check does; redirects are not followed
+   */
+  async send(records: readonly string[]): Promise<void> {
+    if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
+    const { head, body } = await this.#transport.send(this.#exchangeOf(this.#bodyOf(records)))
+    const status = head.statusCode ?? 0
+    if (status < 200 || status > 299) throw this.#refusalOf(status, head.headers['retry-after'])
+    this.#check?.(body)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#transport.close()
+  }
+
+  #refusalOf(status: number, retryAfter: string | undefined): Rejected {
+    const { clock, retriedStatuses } = this.#options
+    const message = `the receiver answered with status ${status}`
+    if (retriedStatuses?.includes(status) === false) return new RejectedForGood(message)
+    const isBusy = status === 429 || status === 503
+    return isBusy ? new Throttled(message, retryAfterMs(retryAfter, clock.now())) : new Rejected(message)
+  }
+
+  #exchangeOf(body: Buffer): Exchange {
+    const { method, headers: own, timeoutMs } = this.#options
+    const { protocol, hostname, port, pathname, search } = this.#endpoint
+    const host = unbracketed(hostname)
+    const headers = [...own, 'Content-Length', String(body.length), ...authorizationOf(this.#endpoint)]
+    return {
+      request: { host, port, method, path: pathname + search, headers, setHost: false },
+      body,
+      tls: protocol === 'https:' ? { ...this.#tls(), servername: isIP(host) === 0 ? host : '' } : undefined,
+      // A record that arrives twice does less harm than one that is lost.
+      isRepeatable: true,
+      timeout: { attemptMs: timeoutMs },
+      bodyBytesMax: this.#check ? checkedBytesMax : 0,
+      acceptsPartialBody: true,
+      wrapUnsent: (cause) => new NotSent(cause),
+    }
+  }
+}
+
+/** Returns the header for the credentials of the URL. */
+function authorizationOf({ username, password }: URL): string[] {
+  if (username === '' && password === '') return []
+  const credentials = Buffer.from(`${decode(username)}:${decode(password)}`)
+  return ['Authorization', `Basic ${credentials.toString('base64')}`]
+}

@@ -1,0 +1,38 @@
+// Fields of plugins for routes that send records to a server.
+
+import { parseHost } from '../../../base/net/address.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, integer, text } from '../../../model/fields.ts'
+import type { Format } from '../../../model/schema.ts'
+import { defaultKeepaliveMs, defaultTimeoutMs } from './record-queues.ts'
+
+const hostAlone: Format = (value) =>
+  parseHost(value) === undefined
+    ? new Fault('plugin', `expected a name or an address alone, got '${value}'; the port goes into port`)
+    : undefined
+
+export function host<const Given extends object>(attributes: Given) {
+  return text({ format: hostAlone, ...attributes })
+}
+
+/** Kong takes 0 as well, and then sends nothing. */
+export function port<const Given extends object>(attributes: Given) {
+  return integer(0, 65_535, { check: positive, ...attributes })
+}
+
+export const timeout = described(
+  { type: 'number', default: defaultTimeoutMs, check: positive },
+  'Milliseconds to wait for the server.',
+)
+
+export const connectionTimeFields = {
+  timeout,
+  keepalive: described(
+    { type: 'number', default: defaultKeepaliveMs },
+    'Milliseconds for which an idle connection to the server stays open.',
+  ),
+} as const
+
+export function positive(value: number): Fault | undefined {
+  return value > 0 ? undefined : new Fault('greater-than', 0)
+}

@@ -1,0 +1,300 @@
+// Sends records to a remote receiver in the background. Appending never blocks and never throws.
+import { type BackoffOptions, backoffMs } from '../../../base/backoff.ts'
+import type { Timer } from '../../../base/clock.ts'
+import { describeError } from '../../../base/errors.ts'
+import type { LogFields } from '../../../base/logs/logger.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import { FailureLog } from '../failure-log.ts'
+
+/** Queued text while a receiver is slow or unreachable: some 10,000 records. Further records are dropped. */
+const charsKeptByDefault = 16 * 1024 * 1024
+
+/** Pause after a failure. Constant retries would also delay other DNS lookups. */
+const pause: BackoffOptions = { initialMs: 100, maxMs: 5000 }
+
+/** Bounds the pause that a receiver asks for, so that a wrong header cannot stop the records for days. */
+const askedPauseMsMax = 300_000
+
+/** Interval between log lines about a backlog. */
+const logIntervalMs = 10_000
+
+const closeWithinMs = 5000
+
+/** Time in which `close` goes on trying a receiver that fails, if the queue retries. It is part of `closeWithinMs`. */
+const retryAtCloseMs = 1000
+
+/** Part of a full queue that makes room at once: removing single records from the beginning would cost too much. */
+const roomPart = 0.01
+
+export const droppedSentence = 'log records dropped: receiver does not accept them'
+
+const fullEntries = 'the queue is full: see queue.max_entries, and queue.max_batch_size to send faster'
+const fullBytes = 'the queue is full: see queue.max_bytes'
+
+/** Transport to one receiver. */
+export interface RecordSender {
+  /** Log fields that name the receiver. */
+  readonly receiver: LogFields
+  /** Sends in progress at once. */
+  readonly concurrency: number
+  readonly recordsPerSend: number
+  /** Text per send, including one separator per record. A longer record goes alone. */
+  readonly charsAtOnce: number
+  /** Text queued while the receiver is slow or unreachable. Default 16 Mi characters. */
+  readonly charsKept?: number | undefined
+  readonly policy?: QueuePolicy | undefined
+  /**
+   * Resolves once the records are sent, as far as the protocol tells.
+   * @throws {NotSent} if no record left this machine; {Rejected} if the receiver refused them; any other error if they
+   * may have arrived
+   */
+  send(records: readonly string[]): Promise<void>
+  /** Closes all connections; pending and later sends fail. */
+  close(): void
+}
+
+/**
+ * What users configure for a queue (queue-fields.ts). With it, the oldest records make room when the queue is full, and every
+ * failed send is repeated, so the receiver may get records twice.
+ */
+export interface QueuePolicy {
+  readonly recordsMax: number
+  /** A send waits for so many records, at most `gatherMs`. */
+  readonly batch: number
+  readonly gatherMs: number
+  readonly pause: BackoffOptions
+  /** Time after the first failure of a send in which it is repeated; not at all if it is negative. */
+  readonly retryMs: number
+}
+
+/** No record left this machine. */
+export class NotSent extends Error {
+  constructor(cause: unknown) {
+    super(describeError(cause), { cause })
+    this.name = 'NotSent'
+  }
+}
+
+/** The receiver refused the records. */
+export class Rejected extends Error {
+  override readonly name = 'Rejected'
+}
+
+/** The receiver asks for a pause. */
+export class Throttled extends Rejected {
+  readonly pauseMs: number
+
+  constructor(message: string, pauseMs: number) {
+    super(message)
+    this.pauseMs = Math.min(pauseMs, askedPauseMsMax)
+  }
+}
+
+/** The receiver would refuse the records again, so even a queue with a policy drops them. */
+export class RejectedForGood extends Rejected {}
+
+/** The receiver has kept all records but `count`, so the send must not be repeated. */
+export class PartlyRejected extends RejectedForGood {
+  readonly count: number
+
+  constructor(message: string, count: number) {
+    super(message)
+    this.count = count
+  }
+}
+
+export class RecordQueue {
+  readonly #sender: RecordSender
+  readonly #host: NodeHost
+  readonly #dropped: FailureLog
+  readonly #charsKept: number
+  readonly #policy: QueuePolicy | undefined
+  readonly #waiting: Throttle
+  #queued: string[] = []
+  /** Text queued and being sent. */
+  #chars = 0
+  #sending = 0
+  /** After a failure, a single send probes the receiver before the others follow. */
+  #isAccepting = false
+  #failure: unknown
+  /** Consecutive pauses. */
+  #pauses = 0
+  #pause: Timer | undefined
+  /** By the monotonic clock; set while sends fail. */
+  #retryUntil: number | undefined
+  /** Runs while records wait for a full batch. */
+  #gathering: Timer | undefined
+  #isGathered = false
+  #usedAt = 0
+  #closing: PromiseWithResolvers<void> | undefined
+
+  constructor(sender: RecordSender, host: NodeHost) {
+    const { receiver, charsKept = charsKeptByDefault, policy } = sender
+    this.#charsKept = charsKept
+    this.#policy = policy
+    this.#sender = sender
+    this.#host = host
+    this.#dropped = new FailureLog(host, droppedSentence, (dropped) => ({ ...receiver, dropped }))
+    this.#waiting = new Throttle(host.clock, logIntervalMs, () => {
+      const fields = { ...receiver, waiting: this.#queued.length, error: this.#failure }
+      if (this.#queued.length > 0) host.logger.warn('log records queued: receiver failed', fields)
+    })
+  }
+
+  /** Time since the last append; 0 while records are pending. */
+  get idleMs(): number {
+    return this.#chars > 0 ? 0 : this.#host.clock.monotonic() - this.#usedAt
+  }
+
+  /** Never throws. Records appended together are sent together if they fit. */
+  append(...records: readonly string[]): void {
+    this.#usedAt = this.#host.clock.monotonic()
+    for (const record of records) this.#enqueue(record)
+    this.#dispatch()
+  }
+
+  /** Flushes the queue for up to `closeWithinMs`, then closes the transport. */
+  async close(): Promise<void> {
+    const { clock } = this.#host
+    this.#closing ??= Promise.withResolvers()
+    this.#pause?.cancel()
+    this.#pause = undefined
+    this.#pauses = 0
+    this.#retryUntil = clock.monotonic() + retryAtCloseMs
+    const late = clock.after(closeWithinMs, () => this.#sender.close())
+    this.#dispatch()
+    await this.#closing.promise
+    late.cancel()
+    this.#sender.close()
+    this.#dropped.log()
+  }
+
+  #enqueue(record: string): void {
+    if (this.#policy) this.#makeRoom(record, this.#policy)
+    if (this.#closing || this.#chars + record.length > this.#charsKept) {
+      this.#host.pluginCounters?.add('recordsDropped')
+      this.#dropped.add(1, this.#policy && !this.#closing ? fullBytes : undefined)
+      return
+    }
+    this.#queued.push(record)
+    this.#chars += record.length
+    this.#host.pluginCounters?.add('recordsQueued')
+  }
+
+  #makeRoom({ length }: string, { recordsMax }: QueuePolicy): void {
+    while (this.#queued.length > 0) {
+      const hasMany = this.#queued.length >= recordsMax
+      if (!hasMany && this.#chars + length <= this.#charsKept) return
+      const oldest = this.#queued.splice(0, Math.ceil(this.#queued.length * roomPart))
+      this.#drop(oldest, hasMany ? fullEntries : fullBytes)
+    }
+  }
+
+  #dispatch(): void {
+    const concurrency = this.#isAccepting ? this.#sender.concurrency : 1
+    while (!this.#pause && this.#sending < concurrency && this.#isBatchDue()) void this.#send(this.#take())
+    if (this.#sending === 0 && this.#queued.length === 0) this.#closing?.resolve()
+  }
+
+  #isBatchDue(): boolean {
+    if (this.#queued.length === 0) return false
+    if (!this.#policy || this.#closing || this.#isGathered) return true
+    const { batch, gatherMs } = this.#policy
+    if (this.#queued.length >= batch) return true
+    this.#gathering ??= this.#host.clock.after(gatherMs, () => {
+      this.#isGathered = true
+      this.#dispatch()
+    })
+    return false
+  }
+
+  /** Takes at least one record. */
+  #take(): string[] {
+    this.#gathering?.cancel()
+    this.#gathering = undefined
+    this.#isGathered = false
+    const { recordsPerSend, charsAtOnce } = this.#sender
+    let [count, chars] = [1, this.#queued[0]?.length ?? 0]
+    while (count < recordsPerSend && count < this.#queued.length) {
+      chars += 1 + (this.#queued[count] as string).length
+      if (chars > charsAtOnce) break
+      count++
+    }
+    return this.#queued.splice(0, count)
+  }
+
+  async #send(records: string[]): Promise<void> {
+    this.#sending++
+    try {
+      await this.#sender.send(records)
+      this.#onSuccess()
+      this.#release(records)
+    } catch (error) {
+      if (error instanceof (this.#policy ? RejectedForGood : Rejected)) {
+        // The receiver works, so the next records need no pause.
+        this.#onSuccess()
+        this.#drop(records, error)
+      } else this.#onFailure(records, error)
+    }
+    this.#sending--
+    this.#dispatch()
+  }
+
+  #onSuccess(): void {
+    this.#isAccepting = true
+    this.#endRetries()
+  }
+
+  #endRetries(): void {
+    this.#pauses = 0
+    if (!this.#closing) this.#retryUntil = undefined
+  }
+
+  #onFailure(records: string[], error: unknown): void {
+    // A single failure between successes needs no pause.
+    const isFailing = this.#policy || error instanceof NotSent || !this.#isAccepting
+    this.#isAccepting = false
+    this.#failure = error
+    if (this.#canRetry(error)) {
+      this.#queued = [...records, ...this.#queued]
+      this.#isGathered = true
+    } else {
+      this.#drop(this.#closing ? [...records, ...this.#queued.splice(0)] : records, error)
+      if (this.#policy) this.#endRetries()
+    }
+    if (isFailing) this.#startPause(error instanceof Throttled ? error.pauseMs : 0)
+  }
+
+  /** Without a policy, records that may have arrived are not sent again, since metrics would count twice. */
+  #canRetry(error: unknown): boolean {
+    if (!this.#policy) return error instanceof NotSent && !this.#closing
+    const now = this.#host.clock.monotonic()
+    this.#retryUntil ??= now + this.#policy.retryMs
+    return now < this.#retryUntil
+  }
+
+  #startPause(askedMs: number): void {
+    this.#waiting.call()
+    if (this.#pause || (this.#closing && this.#queued.length === 0)) return
+    const { clock, random } = this.#host
+    const ms = Math.max(askedMs, backoffMs(this.#pauses++, this.#policy?.pause ?? pause, random))
+    const leftMs = this.#closing ? (this.#retryUntil as number) - clock.monotonic() : ms
+    this.#pause = clock.after(Math.min(ms, leftMs), () => {
+      this.#pause = undefined
+      this.#dispatch()
+    })
+  }
+
+  #drop(records: readonly string[], error: unknown): void {
+    this.#release(records)
+    const count = error instanceof PartlyRejected ? Math.min(error.count, records.length) : records.length
+    this.#host.pluginCounters?.add('recordsDropped', count)
+    this.#dropped.add(count, error)
+  }
+
+  #release(records: readonly string[]): void {
+    for (const { length } of records) this.#chars -= length
+    this.#host.pluginCounters?.add('recordsQueued', -records.length)
+  }
+}

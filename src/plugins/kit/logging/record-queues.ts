@@ -1,0 +1,81 @@
+// What logging plugins share: the times of their connections, and the queues of one worker.
+
+import type { Clock } from '../../../base/clock.ts'
+import type { Json, JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { parseHost } from '../../../base/net/address.ts'
+import type { PluginHost } from '../../api/host.ts'
+import type { Phases } from '../../api/plugin.ts'
+import type { LogRecord, PluginRequest, RequestTimes } from '../../api/request.ts'
+import { RecordQueue, type RecordSender } from './record-queue.ts'
+
+export const defaultTimeoutMs = 10_000
+export const defaultKeepaliveMs = 60_000
+
+export interface ConnectionTimes {
+  readonly timeoutMs: number
+  readonly keepaliveMs: number
+}
+
+/** Null stands for the default. */
+export function connectionTimes({ timeout, keepalive }: JsonObject): ConnectionTimes {
+  return {
+    timeoutMs: boundedMs(timeout ?? defaultTimeoutMs),
+    keepaliveMs: boundedMs(keepalive ?? defaultKeepaliveMs),
+  }
+}
+
+/** Without blanks and the brackets of an IPv6 address. */
+export function receiverHost(value: Json | undefined): string {
+  return parseHost(String(value)) ?? String(value)
+}
+
+/** Clamps to the range of a timer: 0 to 24 days. */
+export function boundedMs(ms: Json | undefined): number {
+  return Math.min(Math.max(Number(ms), 0), 2 ** 31 - 1)
+}
+
+/** Idle queues are closed when a new one opens, as configurations change. */
+const forgottenAfterMs = 60_000
+
+/**
+ * Returns the phases of a plugin that sends the records of requests to a receiver.
+ *
+ * @param optionsOf  options of the sender; configurations with equal ones share a queue
+ * @param textsOf    what is sent for a record; default: its JSON
+ */
+export function sendRecords<Config extends object, Options extends object>(
+  host: PluginHost,
+  optionsOf: (config: Config) => Options,
+  open: (options: Options & { readonly clock: Clock }) => RecordSender,
+  textsOf: (
+    record: LogRecord,
+    config: NoInfer<Config>,
+    request?: PluginRequest,
+    times?: RequestTimes,
+  ) => string | readonly string[] = (record) => JSON.stringify(record),
+): Phases<Config> {
+  const queues = new Map<string, RecordQueue>()
+  const keyOf = memoize((config: Config) => JSON.stringify(optionsOf(config)))
+  const openFor = (config: Config) => {
+    for (const [key, queue] of queues) {
+      if (queue.idleMs < forgottenAfterMs) continue
+      queues.delete(key)
+      void queue.close()
+    }
+    const queue = new RecordQueue(open({ ...optionsOf(config), clock: host.clock }), host)
+    queues.set(keyOf(config), queue)
+    return queue
+  }
+  return {
+    log(record, config, request, times) {
+      const queue = queues.get(keyOf(config)) ?? openFor(config)
+      const texts = textsOf(record, config, request, times)
+      if (typeof texts === 'string') queue.append(texts)
+      else queue.append(...texts)
+    },
+    async stop() {
+      await Promise.all([...queues.values()].map((queue) => queue.close()))
+    },
+  }
+}

@@ -1,0 +1,109 @@
+// Sends records over one TCP connection, one per line, and reconnects after a failure.
+import { once } from 'node:events'
+import { connect, isIP, type Socket } from 'node:net'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import { type Clock, type Timer, withTimeout } from '../../../base/clock.ts'
+import { type Address, formatAddress } from '../../../base/net/address.ts'
+import type { QueueOptions } from './queue-fields.ts'
+import { NotSent, type RecordSender } from './record-queue.ts'
+import type { ConnectionTimes } from './record-queues.ts'
+
+export interface TcpSenderOptions extends ConnectionTimes {
+  readonly host: string
+  readonly port: number
+  readonly lineEnd: '\n' | '\r\n'
+  /** Encrypts the connection. Default of `servername`: the host. */
+  readonly tls?: ConnectionOptions | undefined
+  readonly queue?: QueueOptions
+  readonly clock: Clock
+}
+
+export class TcpSender implements RecordSender {
+  readonly receiver: { readonly receiver: string }
+  readonly concurrency = 1
+  readonly recordsPerSend = 1000
+  /** Text lost with a broken connection. */
+  readonly charsAtOnce = 64 * 1024
+  readonly charsKept: number | undefined
+  readonly policy: QueueOptions | undefined
+  readonly #options: TcpSenderOptions
+  /** Undefined without a usable connection. */
+  #socket: Socket | undefined
+  #idle: Timer | undefined
+  #closed = false
+
+  constructor(options: TcpSenderOptions) {
+    this.receiver = { receiver: formatAddress(options) }
+    this.charsKept = options.queue?.bytesMax
+    this.policy = options.queue
+    this.#options = options
+  }
+
+  async send(records: readonly string[]): Promise<void> {
+    this.#idle?.cancel()
+    const { lineEnd } = this.#options
+    const socket = this.#socket ?? (await this.#open())
+    await this.#inTime(socket, write(socket, records.map((record) => record + lineEnd).join('')))
+    this.#idle = this.#options.clock.after(this.#options.keepaliveMs, () => {
+      this.#dropSocket(socket)
+      socket.destroySoon()
+    })
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#idle?.cancel()
+    this.#socket?.destroy(new Error('the send was cancelled'))
+  }
+
+  async #open(): Promise<Socket> {
+    if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
+    const { tls } = this.#options
+    const socket = tls ? this.#connectTls(tls) : connect(this.#address)
+    this.#socket = socket
+    for (const event of ['end', 'error', 'close']) socket.on(event, () => this.#dropSocket(socket))
+    // Incoming data must be consumed to notice that the receiver closes.
+    socket.resume()
+    try {
+      await this.#inTime(socket, once(socket, tls ? 'secureConnect' : 'connect'))
+    } catch (error) {
+      throw new NotSent(error)
+    }
+    return socket
+  }
+
+  #connectTls(tls: ConnectionOptions): Socket {
+    const { host } = this.#options
+    const servername = tls.servername ?? (isIP(host) === 0 ? host : '')
+    return connectTls({ ...this.#address, ...tls, servername })
+  }
+
+  get #address(): Address {
+    const { host, port } = this.#options
+    return { host, port }
+  }
+
+  /** Closes the connection if the step fails or times out. */
+  async #inTime(socket: Socket, step: Promise<unknown>): Promise<void> {
+    const { clock, timeoutMs } = this.#options
+    const late = () => new Error(`no progress within ${timeoutMs} ms`)
+    try {
+      await withTimeout(clock, timeoutMs, step, late)
+    } catch (error) {
+      this.#dropSocket(socket)
+      socket.destroy()
+      throw error
+    }
+  }
+
+  #dropSocket(socket: Socket): void {
+    if (this.#socket === socket) this.#socket = undefined
+  }
+}
+
+/** Resolves once the system has taken the text; TCP reports no more. */
+function write(socket: Socket, text: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    socket.write(text, (error) => (error ? reject(error) : resolve()))
+  })
+}

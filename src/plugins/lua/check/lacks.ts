@@ -1,0 +1,114 @@
+// Compares the names that Lua uses with the ones that Troop has.
+import { once } from '../../../base/packages.ts'
+import { luaLibraries } from '../libraries.ts'
+import { faultOfRegex } from '../pdk/ngx-re.ts'
+import { variableNames } from '../pdk/ngx-variables.ts'
+import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
+import { NameTree } from './name-tree.ts'
+import type { Use } from './uses.ts'
+
+export interface Lack {
+  readonly line: number
+  readonly message: string
+}
+
+export interface Surroundings {
+  /** The uses in all code that shares its globals with the checked code. Default: the checked uses. */
+  readonly allUses?: readonly Use[]
+  readonly hasModule?: (name: string) => boolean
+  /** Also reports globals that are nil in Kong too, which are usually misspelt. */
+  readonly isStrict?: boolean
+}
+
+/** Kong has these globals, so code that names one expects it. Any other unknown global is nil in Kong too. */
+const globalsOfKong = new Set([
+  ...['io', 'debug', 'package', 'jit', 'ndk', 'module', 'newproxy', 'gcinfo', 'collectgarbage'],
+  ...['dofile', 'loadfile', 'getfenv', 'setfenv'],
+])
+
+/** Kong has these modules, so code that tries one with `pcall` works there, and does less here without a word. */
+const modulesOfKong =
+  /^(?:kong\.(?!plugins\.|enterprise)|resty\.|ngx\.|pl\.|socket\b|ssl\b|lfs$|lpeg$|lyaml$)/
+
+/** Kong and its plugins set these members of a request's tables. In Troop they are nil. */
+const setByKong =
+  /^(?:ngx\.ctx\.(?:KONG_\w+|balancer_data|buffered_\w+|delay(?:ed)?_response|host_port|plugin_id|router_matches\.(?!uri_captures)\w+|workspace)|kong\.ctx\.shared\.(?:authenticated_session|proxy_cache_hit))\b/
+
+/** Kong reads these members after a plugin has assigned them. Troop does not. */
+const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(?:route|service)\b)/
+
+/** Code for older versions of Kong has these names, and fails in Kong 3 as well. */
+const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
+
+const declared = once(() => {
+  const names = NameTree.of([...standardLibraries, ...luaLibraries])
+  for (const name of variableNames) names.globals.add(['ngx', 'var', name])
+  return names
+})
+
+/** True for the modules that Troop has or refuses. */
+export function isBuiltIn(module: string): boolean {
+  return treeOf(module) !== undefined || Object.hasOwn(refusedModules, module)
+}
+
+/** Reports each missing name once, at its first line. */
+export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack[] {
+  const writes = (around.allUses ?? uses).filter(({ kind }) => kind === 'write')
+  const defined = new Set(writes.map(({ module, names }) => pathOf(module, names)))
+  const lines = new Map<string, number>()
+  for (const use of uses) {
+    const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
+    const fault = use.regex ? faultOfRegex(use.regex.pattern, use.regex.options) : faultOfWrite(use)
+    const message = name === undefined || defined.has(name) ? fault : describeLack(name)
+    if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
+  }
+  return [...lines].map(([message, line]) => ({ line, message }))
+}
+
+function faultOfWrite({ kind, module, names }: Use): string | undefined {
+  if (kind !== 'write' || module !== undefined) return undefined
+  const path = names.join('.')
+  if (readByKong.test(path)) return `Troop ignores an assignment to ${path}`
+  const isOfPdk = /^kong\.(?!ctx\b)\w+\./.test(path) && !declared().globals.findMissing(names)
+  return isOfPdk ? `Troop's own plugins do not call a replacement of ${path}` : undefined
+}
+
+function findUnsetMember({ module, names }: Use): string | undefined {
+  return setByKong.exec(pathOf(module, names))?.[0]
+}
+
+function isNeeded({ kind, module = '' }: Use): boolean {
+  return kind === 'read' || (kind === 'try' && modulesOfKong.test(module))
+}
+
+function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundings): string | undefined {
+  const tree = module === undefined ? declared().globals : treeOf(module)
+  if (module !== undefined && !tree) {
+    return !isBuiltIn(module) && hasModule?.(module) ? undefined : `the module ${module}`
+  }
+  // Only plugins have modules of their own, and only plugins can read the environment.
+  if (!hasModule && pathOf(module, names) === 'os.getenv') return 'os.getenv'
+  const missing = tree?.findMissing(names)
+  if (!missing) return undefined
+  const isNilInKong = module === undefined && missing.length === 1 && !globalsOfKong.has(names[0] as string)
+  return isNilInKong && !isStrict ? undefined : pathOf(module, missing)
+}
+
+/** The tables of the standard library are modules too. */
+function treeOf(module: string): NameTree | undefined {
+  const { globals, modules } = declared()
+  const isStandard = standardLibraries.some(({ name }) => name === module)
+  return modules.get(module) ?? (isStandard ? globals.get(module) : undefined)
+}
+
+function pathOf(module: string | undefined, names: readonly string[]): string {
+  return (module === undefined ? names : [module, ...names]).join('.')
+}
+
+function describeLack(name: string): string {
+  if (name === 'os.getenv')
+    return 'Troop lacks os.getenv here: only installed plugins can read the environment'
+  const module = name.replace('the module ', '')
+  if (goneFromKong.has(module)) return `Troop lacks ${name}, and so does Kong 3`
+  return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`
+}

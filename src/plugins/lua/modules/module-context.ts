@@ -1,0 +1,31 @@
+import type { NodeHost } from '../../api/shipped.ts'
+import { LuaFault } from '../runtime/errors.ts'
+
+/** Lua also runs in the main thread and in commands, which have no more than this. */
+export type ModuleHost = Pick<NodeHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls'>
+
+export interface CallIdentity {
+  /** Everything that is sent, and its address. */
+  readonly content: string
+  /** The address and the kind of the call, without its data. Undefined if the call only reads. */
+  readonly effect: string | undefined
+}
+
+/** The part of a call's context that the modules use. */
+export interface ModuleContext {
+  readonly host: ModuleHost
+  /** False in the phases in which Kong forbids calls to the network. */
+  readonly mayWait: boolean
+  /** If `access` runs again, a call receives the promise of the equal call in the first run. */
+  once<T>(call: CallIdentity, act: () => Promise<T>): Promise<T>
+}
+
+/** Call this before anything is sent. */
+export function checkMayWait({ mayWait }: ModuleContext): void {
+  if (!mayWait) throw new LuaFault('API disabled in this phase: it cannot wait for the network')
+}
+
+/** Counts the call towards the bound of the worker. Its refusal ends the whole run of Lua, so `pcall` cannot let the request pass. */
+export function withinBound<T>({ calls }: ModuleHost, callee: string, call: () => Promise<T>): Promise<T> {
+  return calls ? calls.run(callee, call) : call()
+}

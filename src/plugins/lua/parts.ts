@@ -1,0 +1,16 @@
+// The parts of this folder that need the runtime. A thread loads each at its first use, by `require`, since checks of
+// fields and phases are synchronous.
+import { createRequire } from 'node:module'
+import { extname } from 'node:path'
+import { once } from '../../base/packages.ts'
+
+export const loadExpressions = part<typeof import('./fields/expressions.ts')>('./fields/expressions')
+export const loadLuaPlugins = part<typeof import('./plugins/lua-plugin.ts')>('./plugins/lua-plugin')
+export const loadPluginCheck = part<typeof import('./plugins/plugin-check.ts')>('./plugins/plugin-check')
+export const loadSnippets = part<typeof import('./snippets/snippets.ts')>('./snippets/snippets')
+export const loadSourceCheck = part<typeof import('./check/source-check.ts')>('./check/source-check')
+
+/** The files end with `.js` in the built package. */
+function part<Module>(path: string): () => Module {
+  return once(() => createRequire(import.meta.url)(path + extname(import.meta.url)))
+}

@@ -1,0 +1,114 @@
+// The situation of one call of Lua: the code's owner, the phase and the request. Each function of the PDK receives it.
+import type { Clock } from '../../../base/clock.ts'
+import type { Logger } from '../../../base/logs/logger.ts'
+import type { SharedDictionary } from '../../../base/threads/shared-dictionary.ts'
+import type { LuaOptions } from '../../api/host.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import type { HostFunction } from '../runtime/library.ts'
+import type { LuaRuntime } from '../runtime/runtime.ts'
+import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
+import type { CallerTables } from './caller-tables.ts'
+import type { RequestState } from './request-state.ts'
+
+export type RequestPhase = 'rewrite' | 'access' | 'response' | 'header_filter' | 'body_filter' | 'log'
+export type LuaPhase = RequestPhase | 'init_worker' | 'configure'
+
+export interface LuaOwner {
+  /** The name of the plugin. */
+  readonly name: string
+  /** Default: the logger of the thread. */
+  readonly logger?: Logger
+  /** Finds the modules of a plugin in Lua. Code without it is part of a configuration, which `lua.*` restricts. */
+  readonly modules?: ((name: string) => { source: string; chunk: string } | undefined) | undefined
+}
+
+export interface ThreadServices {
+  readonly host: ModuleHost & Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates'>
+  readonly options: LuaOptions
+  readonly dictionary: SharedDictionary
+  readonly runtime: LuaRuntime<PdkContext>
+}
+
+export const beforeUpstream: readonly LuaPhase[] = ['rewrite', 'access']
+export const withBody: readonly LuaPhase[] = [...beforeUpstream, 'response']
+export const beforeHead: readonly LuaPhase[] = [...withBody, 'header_filter']
+export const withResponse: readonly LuaPhase[] = ['response', 'header_filter', 'body_filter', 'log']
+export const withRoute: readonly LuaPhase[] = ['access', ...withResponse]
+export const withRequest: readonly LuaPhase[] = ['rewrite', ...withRoute]
+
+export class PdkContext implements ModuleContext {
+  readonly thread: ThreadServices
+  readonly owner: LuaOwner
+  readonly phase: LuaPhase
+  /** Undefined outside of a request. */
+  readonly state: RequestState | undefined
+  /** The whole call stays with this runtime, also if the thread replaces it while the call waits. */
+  readonly runtime: LuaRuntime<PdkContext>
+  sleptMs = 0
+
+  constructor(
+    thread: ThreadServices,
+    owner: LuaOwner,
+    phase: LuaPhase,
+    state: RequestState | undefined,
+    runtime = (state?.runtime as LuaRuntime<PdkContext> | undefined) ?? thread.runtime,
+  ) {
+    this.thread = thread
+    this.owner = owner
+    this.phase = phase
+    this.state = state
+    this.runtime = runtime
+  }
+
+  get host(): ThreadServices['host'] {
+    return this.thread.host
+  }
+
+  get clock(): Clock {
+    return this.host.clock
+  }
+
+  get modules(): LuaOwner['modules'] {
+    return this.owner.modules
+  }
+
+  /** `response` can wait for every response but a switch of protocols, whose head goes out at once. */
+  get mayWait(): boolean {
+    return this.phase === 'response'
+      ? this.state?.response.isHeld === true
+      : beforeUpstream.includes(this.phase)
+  }
+
+  /** Returns a promise only in the phases that can wait. */
+  call(fn: LuaRef, args: readonly HostValue[] = []): LuaValue[] | Promise<LuaValue[]> {
+    return this.mayWait ? this.runtime.call(fn, args, this) : this.runtime.callSync(fn, args, this)
+  }
+
+  once<T>(call: CallIdentity, start: () => Promise<T>): Promise<T> {
+    this.requireWaiting()
+    return this.state?.calls?.once(call, start) ?? start()
+  }
+
+  requireWaiting(): void {
+    if (!this.mayWait) throw new LuaFault(`API disabled in the context of ${this.phase}_by_lua*`)
+  }
+
+  /** @throws {LuaFault} in other phases, as in Kong */
+  stateIn(phases: readonly LuaPhase[]): RequestState {
+    if (this.state && phases.includes(this.phase)) return this.state
+    throw new LuaFault(`function cannot be called in ${this.phase} phase (only in: ${phases.join(', ')})`)
+  }
+}
+
+export type PdkFunction = HostFunction<PdkContext>
+
+/** Makes a function of the PDK that works on the request, and only in `phases`. */
+export function during(phases: readonly LuaPhase[], act: HostFunction<RequestState>): PdkFunction {
+  return (context, ...args) => act(context.stateIn(phases), ...args)
+}
+
+export function callerIn(context: PdkContext, phases: readonly LuaPhase[]): CallerTables {
+  return context.stateIn(phases).tablesIn(context.runtime).caller
+}

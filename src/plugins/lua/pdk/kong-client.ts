@@ -1,0 +1,96 @@
+// `kong.client` and `kong.router`: the caller, and the rows that the request has matched.
+import { gatewayTables } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import { andThen } from '../../api/plugin.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
+import { type LuaRef, type LuaValue, toText } from '../runtime/values.ts'
+import { text } from './arguments.ts'
+import { tableOfRow } from './caller-tables.ts'
+import { peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
+import { callerIn, during, type PdkContext, withRoute } from './context.ts'
+import { ofRequest } from './kong-request.ts'
+import type { RequestState } from './request-state.ts'
+import { subjectSource, tableOfSubject } from './request-tables.ts'
+
+export const kongClient: LuaLibrary<PdkContext> = {
+  name: 'kong.client',
+  kind: 'global',
+  functions: {
+    get_ip: ofRequest(peerAddressOf),
+    get_forwarded_ip: ofRequest(({ clientAddress }) => clientAddress),
+    get_port: ofRequest(peerPortOf),
+    // The gateway takes no port from the headers of a trusted proxy.
+    get_forwarded_port: ofRequest((request) =>
+      request.clientAddress === peerAddressOf(request) ? peerPortOf(request) : undefined,
+    ),
+    get_consumer: (context) => callerIn(context, withRoute).get('consumer'),
+    get_credential: (context) => callerIn(context, withRoute).get('credential'),
+    get_protocol: during(withRoute, protocolOf),
+    load_consumer: during(withRoute, loadConsumer),
+  },
+  internals: {
+    authenticate(context, consumer, credential) {
+      const caller = callerIn(context, ['access'])
+      if (consumer === undefined && credential === undefined)
+        throw new LuaFault('either credential or consumer must be provided')
+      caller.set('consumer', consumer as LuaRef | undefined)
+      caller.set('credential', credential as LuaRef | undefined)
+      caller.settle()
+    },
+  },
+  source: `local M, host = ...
+function M.authenticate(consumer, credential)
+  host.authenticate(consumer and host.hold(consumer) or nil, credential and host.hold(credential) or nil)
+end`,
+  names: ['authenticate'],
+}
+
+export const kongRouter: LuaLibrary<PdkContext> = {
+  name: 'kong.router',
+  kind: 'global',
+  internals: {
+    route: during(withRoute, ({ request }) => tableOfSubject(request.route)),
+    service: during(withRoute, ({ request }) => tableOfSubject(request.service)),
+  },
+  source: `local M, host = ...
+${subjectSource}
+function M.get_route() return with_sets(host.route()) end
+function M.get_service() return with_sets(host.service()) end`,
+  names: ['get_route', 'get_service'],
+}
+
+function protocolOf({ request }: RequestState, allowsTerminated: LuaValue): HostResult {
+  if (!request.route) return results(undefined, 'No active route found')
+  const protocols = (request.route.protocols ?? []) as readonly string[]
+  if (protocols.length === 1) return protocols[0]
+  if (request.incoming.encrypted || !allowsTerminated) return schemeOf(request)
+  const claim = request.headers.all('x-forwarded-proto').join()
+  if (claim.includes(',')) return results(undefined, 'Only one X-Forwarded-Proto header allowed')
+  return claim.toLowerCase() === 'https' ? 'https' : 'http'
+}
+
+const { consumers } = gatewayTables
+
+function loadConsumer(
+  { tools }: RequestState,
+  key: LuaValue,
+  byUsername: LuaValue,
+): HostResult | Promise<HostResult> {
+  const wanted = toText(text(key, 'consumer_id'))
+  const id = wanted.toLowerCase()
+  if (!isUuid(id) && !byUsername) throw new LuaFault('cannot load a consumer with an id that is not a uuid')
+  if (!tools)
+    return results(
+      undefined,
+      'Troop cannot load a consumer for a request that was answered before any Lua ran',
+    )
+  const find = (field: string, value: string) =>
+    tools.catalog.one(consumers, lookupBy(consumers, field), value)
+  const found = andThen(
+    isUuid(id) ? find('id', id) : null,
+    (row) => row ?? (byUsername ? find('username', wanted) : null),
+  )
+  return andThen(found, tableOfRow)
+}

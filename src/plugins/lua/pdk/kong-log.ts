@@ -1,0 +1,133 @@
+// `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log record.
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import type { LogLevel } from '../../../base/logs/logger.ts'
+import type { LogRecord } from '../../api/request.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import type { LuaLibrary } from '../runtime/library.ts'
+import { formatNumber, fromData, LuaTable, type LuaValue, toData, toText, typeOf } from '../runtime/values.ts'
+import { text } from './arguments.ts'
+import { during, type PdkContext, type PdkFunction, withRequest } from './context.ts'
+import type { RequestState } from './request-state.ts'
+
+/** In the order of their numbers in nginx. Kong hides `info` by default, as Troop hides `debug`. */
+export const logLevels: Readonly<Record<string, LogLevel>> = {
+  stderr: 'error',
+  emerg: 'error',
+  alert: 'error',
+  crit: 'error',
+  err: 'error',
+  warn: 'warn',
+  notice: 'info',
+  info: 'debug',
+  debug: 'debug',
+}
+
+/** The length of a line of nginx's error log. */
+const messageBytesMax = 4096
+
+export function writeLog(context: PdkContext, level: LogLevel, parts: readonly LuaValue[]): void {
+  const { owner, host, phase, state } = context
+  const message = toText(parts.map(shown).join('').slice(0, messageBytesMax))
+  const fields = { message, phase, route: state?.request.route?.id, requestId: state?.request.id }
+  const logger = owner.logger ?? host.logger
+  logger[level]('Lua wrote a message', fields)
+}
+
+function shown(value: LuaValue): string {
+  if (typeof value === 'number') return formatNumber(value)
+  if (value instanceof LuaTable) return Buffer.from(JSON.stringify(toData(value))).toString('latin1')
+  return value === undefined || (typeof value === 'object' && value !== null) ? typeOf(value) : String(value)
+}
+
+export function logAt(level: LogLevel): PdkFunction {
+  return (context, ...parts) => writeLog(context, level, parts)
+}
+
+const { stderr: _, ...levelsOfKong } = logLevels
+
+export const kongLog: LuaLibrary<PdkContext> = {
+  name: 'kong.log',
+  kind: 'global',
+  internals: {
+    ...Object.fromEntries(Object.entries(levelsOfKong).map(([name, level]) => [name, logAt(level)])),
+    show: (_context, value) => shown(value),
+  },
+  functions: {
+    serialize: during(['log'], ({ record }) => fromData(record, null)),
+    set_serialize_value: during(withRequest, setSerializeValue),
+  },
+  source: `local M, host = ...
+
+-- A table is written as JSON, unless it has __tostring or contains itself. A message must never fail its request.
+local function show(value)
+  if type(value) == 'string' then return value end
+  local metatable = getmetatable(value)
+  local has_own_text = type(metatable) == 'table' and metatable.__tostring
+  local ok, text = pcall(has_own_text and tostring or host.show, value)
+  if ok then return text end
+  return has_own_text and type(value) or tostring(value)
+end
+
+local function join(separator, ...)
+  local parts = table.pack(...)
+  for i = 1, parts.n do parts[i] = show(parts[i]) end
+  return table.concat(parts, separator)
+end
+
+for level in ('${Object.keys(levelsOfKong).join(' ')}'):gmatch('%a+') do
+  M[level] = function(...) host[level](join('', ...)) end
+end
+
+local inspects = true
+M.inspect = setmetatable({ on = function() inspects = true end, off = function() inspects = false end }, {
+  __call = function(_, ...)
+    if inspects then host.notice(join(' ', ...)) end
+  end,
+})
+setmetatable(M, { __call = function(_, ...) return M.notice(...) end })`,
+  names: [...Object.keys(levelsOfKong), 'inspect', 'inspect.on', 'inspect.off'],
+}
+
+function setSerializeValue(
+  { request, record }: RequestState,
+  key: LuaValue,
+  value: LuaValue,
+  options: LuaValue,
+): void {
+  const mode = (options instanceof LuaTable && options.get('mode')) || 'set'
+  if (mode !== 'set' && mode !== 'add' && mode !== 'replace')
+    throw new LuaFault("mode must be 'set', 'add' or 'replace'")
+  // A backslash keeps a dot in a name.
+  const path = toText(text(key, 'key'))
+    .split(/(?<!\\)\./)
+    .map((name) => name.replaceAll('\\.', '.'))
+  const data = toData(value) as Json | undefined
+  const edit = (record: LogRecord) => {
+    const exists = memberAt(record, path) !== undefined
+    if (mode === 'set' || exists === (mode === 'replace')) setMember(record, path, data)
+  }
+  if (record) edit(record)
+  else request.recordEdits = [...(request.recordEdits ?? []), edit]
+}
+
+function memberAt(record: JsonObject, path: readonly string[]): Json | undefined {
+  return path.reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), record)
+}
+
+/** Copies the inner objects on the way, since records of other requests can share them. */
+function setMember(
+  object: JsonObject,
+  [name = '', ...rest]: readonly string[],
+  value: Json | undefined,
+): void {
+  const members = object as Record<string, Json>
+  const inner = members[name]
+  if (rest.length > 0 && (value !== undefined || isObject(inner))) {
+    const copy = isObject(inner) ? { ...inner } : {}
+    setMember(copy, rest, value)
+    members[name] = copy
+  } else if (rest.length === 0) {
+    if (value === undefined) delete members[name]
+    else members[name] = value
+  }
+}

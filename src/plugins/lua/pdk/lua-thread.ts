@@ -1,0 +1,100 @@
+// The Lua of one thread: its runtime, and the things that the calls of all plugins share.
+import { memoize } from '../../../base/memoize.ts'
+import { SharedDictionary, sharedDictionaryBuffer } from '../../../base/threads/shared-dictionary.ts'
+import type { LuaOptions } from '../../api/host.ts'
+import type { LogRecord, PluginRequest } from '../../api/request.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import { luaLibraries } from '../libraries.ts'
+import { defaultBounds } from '../runtime/budget.ts'
+import { LuaRuntime } from '../runtime/runtime.ts'
+import { type LuaOwner, type LuaPhase, PdkContext, type ThreadServices } from './context.ts'
+import { stateOf } from './request-state.ts'
+
+export type LuaHost = ThreadServices['host']
+
+/** Each replaced runtime holds up to `lua.memory_max` until its last request ends, which a WebSocket can delay for days. */
+const retiredMax = 3
+
+export class LuaThread implements ThreadServices {
+  readonly host: LuaHost
+  readonly options: LuaOptions
+  readonly dictionary: SharedDictionary
+  #runtime: LuaRuntime<PdkContext> | undefined
+  /** The oldest comes first. */
+  #retired: WeakRef<LuaRuntime<PdkContext>>[] = []
+
+  constructor(host: LuaHost) {
+    this.host = host
+    this.options = host.lua ?? defaultOptions()
+    this.dictionary = new SharedDictionary(this.options.sharedMemory, host.clock)
+  }
+
+  /** The runtime is replaced if its memory stays full, so references must be kept by their runtime. */
+  get runtime(): LuaRuntime<PdkContext> {
+    if (this.#runtime && !this.#runtime.exhausted) return this.#runtime
+    if (this.#runtime) this.#retire(this.#runtime)
+    this.#runtime = new LuaRuntime<PdkContext>({
+      libraries: luaLibraries,
+      clock: this.host.clock,
+      bounds: this.options.bounds,
+      refusalOfModule: (name, { modules }) => (modules ? undefined : this.#refusalOf(name)),
+      findModule: (name, { modules }) => modules?.(name),
+      hasModules: ({ modules }) => modules !== undefined,
+    })
+    return this.#runtime
+  }
+
+  /** @throws {Error} if the code is part of a configuration, and `lua.enabled` is false */
+  context(owner: LuaOwner, phase: LuaPhase, request?: PluginRequest, record?: LogRecord): PdkContext {
+    this.requireEnabled(owner)
+    const state = request && stateOf(request)
+    if (state && record) state.record = record
+    return new PdkContext(this, owner, phase, state)
+  }
+
+  requireEnabled({ modules }: LuaOwner): void {
+    if (!modules && !this.options.isEnabled)
+      throw new Error('the setting lua.enabled turns Lua off on this node')
+  }
+
+  #retire(runtime: LuaRuntime<PdkContext>): void {
+    const { logger } = this.host
+    logger.warn('the memory of Lua stayed full, so its variables and caches start empty')
+    this.#retired = [...this.#retired.filter((old) => old.deref()), new WeakRef(runtime)]
+    const inUse = this.#retired.flatMap((old) => old.deref() ?? []).filter(({ tenants }) => tenants.size > 0)
+    for (const { tenants } of inUse.slice(0, -retiredMax)) {
+      logger.warn('too many old Lua runtimes are in use, so the requests in the oldest lose their tables', {
+        requests: tenants.size,
+      })
+      for (const tenant of tenants) tenant.evict()
+    }
+  }
+
+  #refusalOf(name: string): string | undefined {
+    const { modules } = this.options
+    if (modules.includes(name) || modules.includes('*')) return undefined
+    const reachesNetwork = luaLibraries.some((library) => library.name === name && library.network)
+    return reachesNetwork
+      ? `module '${name}' reaches the network: add it to the setting lua.modules`
+      : undefined
+  }
+}
+
+const threads = memoize((_key: object): { thread?: LuaThread } => ({}))
+
+/** All plugins that were opened together share one. */
+export function threadOf(host: NodeHost): LuaThread {
+  const place = threads(host.lua ?? host.counters)
+  place.thread ??= new LuaThread(host)
+  return place.thread
+}
+
+function defaultOptions(): LuaOptions {
+  return {
+    isEnabled: true,
+    modules: [],
+    bounds: defaultBounds,
+    heldBytesMax: 8 * 2 ** 20,
+    sharedMemory: sharedDictionaryBuffer(),
+  }
+}

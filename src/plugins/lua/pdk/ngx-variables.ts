@@ -1,0 +1,162 @@
+// `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+import { hostname } from 'node:os'
+import { posix } from 'node:path'
+import { memoize } from '../../../base/memoize.ts'
+import { pathAndQuery } from '../../kit/request-target.ts'
+import { LuaFault } from '../runtime/errors.ts'
+import { type LuaValue, stringArgument } from '../runtime/values.ts'
+import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
+import { type PdkContext, withRequest } from './context.ts'
+import { type Fields, inAllSpellings } from './fields.ts'
+import { responseFieldsOf, statusOf } from './kong-response.ts'
+import { serviceFieldsOf, serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
+import { knownBodyOf } from './ngx-differences.ts'
+import { isoTime, logTime } from './ngx-time.ts'
+import { workerOf } from './ngx-worker.ts'
+import type { RequestState } from './request-state.ts'
+import { unescapeComponent } from './uri-coding.ts'
+
+type Variable = (state: RequestState, context: PdkContext) => string | number | undefined
+
+/** A query that has been emptied is not nil. */
+const queryOf: Variable = ({ request }) =>
+  request.query || (/\?./.test(request.incoming.target) ? '' : undefined)
+const uriOf: Variable = ({ request, uri }) => uri ?? decodedPath(rawPathOf(request))
+const requestIdOf: Variable = ({ request }) => request.id
+
+const variables: Readonly<Record<string, Variable>> = {
+  args: queryOf,
+  binary_remote_addr: ({ request }) => addressBytes(request.clientAddress),
+  connection: (state, context) => serialsOf(state, context).connection,
+  connection_requests: (state, context) => serialsOf(state, context).request,
+  content_length: ({ fields }) => fields.all('content-length')[0],
+  content_type: ({ fields }) => fields.all('content-type')[0],
+  document_uri: uriOf,
+  host: ({ request }) => hostOf(request),
+  hostname: () => hostname().toLowerCase(),
+  https: ({ request }) => (request.incoming.encrypted ? 'on' : ''),
+  is_args: ({ request }) => (request.query ? '?' : ''),
+  kong_request_id: requestIdOf,
+  msec: (_, { clock }) => (clock.now() / 1000).toFixed(3),
+  pid: () => process.pid,
+  query_string: queryOf,
+  realip_remote_addr: ({ request }) => peerAddressOf(request),
+  realip_remote_port: ({ request }) => peerPortOf(request),
+  remote_addr: ({ request }) => request.clientAddress,
+  remote_port: ({ request }) => peerPortOf(request),
+  remote_user: ({ fields }) => basicUserOf(fields.all('authorization')[0]),
+  request: ({ request: { incoming } }) =>
+    `${incoming.method} ${incoming.target} HTTP/${incoming.httpVersion}`,
+  request_body: (_, context) => knownBodyOf(context, 'ngx.var.request_body')?.toString('latin1') || undefined,
+  request_id: requestIdOf,
+  request_method: ({ request }) => request.method,
+  request_time: ({ request }, { clock }) =>
+    (Math.max(clock.now() - request.incoming.receivedAt, 0) / 1000).toFixed(3),
+  request_uri: ({ request }) => pathAndQuery(request.incoming.target),
+  scheme: ({ request }) => schemeOf(request),
+  server_addr: ({ request }) => socketOf(request).localAddress?.replace(/^::ffff:(?=\d+\.)/, ''),
+  server_port: ({ request }) => request.incoming.localPort,
+  server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
+  ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
+  status: (state) => statusOf(state) ?? '000',
+  time_iso8601: (_, { clock }) => isoTime(clock.now()),
+  time_local: (_, { clock }) => logTime(clock.now()),
+  upstream_host: ({ request }) => request.host,
+  upstream_scheme: ({ service }) => String(service.protocol ?? ''),
+  upstream_status: serviceStatusOf,
+  upstream_uri: ({ request }) => request.path,
+  uri: uriOf,
+}
+
+/** By the beginning of their names. */
+const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
+  arg_: ({ request }, name) => findPair(request.query?.split('&') ?? [], name),
+  cookie_: ({ fields }, name) => findPair(cookiesOf(fields), name),
+  http_: ({ fields }, name) => joined(inAllSpellings(fields, name), name === 'cookie' ? '; ' : ', '),
+  sent_http_: (state, name) => joined(inAllSpellings(responseFieldsOf(state), name), ', '),
+  upstream_http_: (state, name) => joined(inAllSpellings(serviceFieldsOf(state), name), ', '),
+}
+
+const setters: Readonly<Record<string, (state: RequestState, value: string) => void>> = {
+  args: setQuery,
+  upstream_host({ request }, host) {
+    request.host = host
+  },
+  upstream_scheme: setScheme,
+  upstream_uri: setPath,
+}
+
+export const variableNames = [...Object.keys(variables), ...Object.keys(families).map((start) => `${start}*`)]
+
+export function readVariable(context: PdkContext, key: LuaValue): string | undefined {
+  const state = context.stateIn(withRequest)
+  const name = String(key).toLowerCase()
+  if (Object.hasOwn(variables, name)) return variables[name]?.(state, context)?.toString()
+  const family = Object.keys(families).find((start) => name.startsWith(start))
+  if (family === undefined) throw new LuaFault(`ngx.var.${name} does not exist in Troop`)
+  return families[family]?.(state, name.slice(family.length))
+}
+
+export function writeVariable(state: RequestState, key: LuaValue, value: LuaValue): void {
+  const name = String(key).toLowerCase()
+  if (!Object.hasOwn(setters, name)) throw new LuaFault(`ngx.var.${name} cannot be set in Troop`)
+  setters[name]?.(state, stringArgument(value ?? '', 3, 'ngx.var'))
+}
+
+interface Serials {
+  readonly connection: number
+  readonly request: number
+}
+
+const serialTables = memoize((_thread: object) => ({ count: 0, latest: new WeakMap<object, Serials>() }))
+
+/** Numbers a connection and its requests when Lua first asks, so that other requests pay nothing. No two workers give the same number. */
+function serialsOf({ request: { incoming } }: RequestState, context: PdkContext): Serials {
+  const table = serialTables(context.thread)
+  const known = table.latest.get(incoming)
+  if (known) return known
+  const { id, count } = workerOf(context)
+  const socket = incoming.connection ?? incoming
+  const before = table.latest.get(socket) ?? { connection: table.count++ * count + id + 1, request: 0 }
+  const serials = { connection: before.connection, request: before.request + 1 }
+  table.latest.set(socket, serials).set(incoming, serials)
+  return serials
+}
+
+/** nginx skips spaces before a name, and on both sides of `=`. */
+function cookiesOf(fields: Fields): string[] {
+  const cookies = fields.all('cookie').join(';').split(/; */)
+  return cookies.map((cookie) => cookie.replace(/^([^ =]+) *= */, '$1='))
+}
+
+/** Returns the value as it is written. nginx compares the name without its case. */
+function findPair(pairs: readonly string[], name: string): string | undefined {
+  return pairs.find((pair) => pair.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1)
+}
+
+/** nginx decodes first, so that `%2f..%2f` leads up too. */
+function decodedPath(path: string): string {
+  const decoded = path.replace(/%[\da-f]{2}/gi, unescapeComponent)
+  return posix.normalize(/\/\.\.?$/.test(decoded) ? `${decoded}/` : decoded || '/')
+}
+
+function basicUserOf(authorization: string | undefined): string | undefined {
+  const [, login = ''] = /^basic +(\S+)/i.exec(authorization ?? '') ?? []
+  return /^([^:]+):/.exec(Buffer.from(login, 'base64').toString('latin1'))?.[1]
+}
+
+/** Returns 4 or 16 bytes. */
+function addressBytes(address: string): string | undefined {
+  if (!address.includes(':')) return String.fromCharCode(...address.split('.').map(Number))
+  // A URL has the address in hex alone.
+  const host = URL.parse(`http://[${address.split('%')[0]}]`)?.hostname.slice(1, -1)
+  if (!host) return undefined
+  const [front = '', back = ''] = host
+    .split('::')
+    .map((half) => half.replace(/\w+:?/g, (group) => group.replace(':', '').padStart(4, '0')))
+  return Buffer.from(front + back.padStart(32 - front.length, '0'), 'hex').toString('latin1')
+}
+
+function joined(values: readonly string[], separator: string): string | undefined {
+  return values.length === 0 ? undefined : values.join(separator)
+}

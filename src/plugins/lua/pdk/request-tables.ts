@@ -1,0 +1,107 @@
+// The tables that live as long as a request: `kong.ctx.shared`, `kong.ctx.plugin` and `ngx.ctx`.
+import type { Row } from '../../../base/json.ts'
+import { workspace } from '../../../model/logged-row.ts'
+import type { NotedRequest } from '../../api/shipped.ts'
+import { pathAndQuery } from '../../kit/request-target.ts'
+import { results } from '../runtime/library.ts'
+import { type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'
+import { type CallerPart, tableOfRow } from './caller-tables.ts'
+import { schemeOf } from './client-request.ts'
+import { callerIn, during, type PdkFunction, withRequest } from './context.ts'
+
+/** The members of `ngx.ctx` and `kong.ctx.shared` that Kong and its plugins set. */
+const members: Readonly<Record<string, (request: NotedRequest) => HostValue>> = {
+  'ngx.route': ({ route }) => tableOfSubject(route),
+  'ngx.router_matches': (request) => ({ uri_captures: capturesOf(request) }),
+  'ngx.service': ({ service }) => tableOfSubject(service),
+  'ngx.scheme': schemeOf,
+  'ngx.request_uri': ({ incoming }) => pathAndQuery(incoming.target),
+  'ngx.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
+  'shared.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
+}
+
+/** Later plugins depend on these members, so they change the request. */
+const callerParts: Readonly<Record<string, CallerPart>> = {
+  'ngx.authenticated_consumer': 'consumer',
+  'ngx.authenticated_credential': 'credential',
+  'ngx.authenticated_groups': 'groups',
+  'shared.authenticated_groups': 'sharedGroups',
+}
+
+export const requestTableInternals: Readonly<Record<string, PdkFunction>> = {
+  /** Returns the table, and true if it is new. */
+  request_table(context, kind) {
+    const { runtime, state, owner } = context
+    if (!state) return undefined
+    const tables = state.tablesIn(runtime).byName
+    const name = kind === 'plugin' ? `plugin ${owner.name}` : String(kind)
+    const kept = tables.get(name)
+    if (kept) return kept
+    const made = runtime.hold({})
+    tables.set(name, made)
+    return results(made, true)
+  },
+  get_member: during(withRequest, ({ request }, name) => members[String(name)]?.(request)),
+  get_caller: (context, part) => callerIn(context, withRequest).get(part as CallerPart),
+  set_caller: (context, part, table) =>
+    callerIn(context, withRequest).set(part as CallerPart, table as LuaRef | undefined),
+}
+
+const tableOf = (record: object) =>
+  `{ ${Object.entries(record)
+    .map(([name, value]) => `['${name}'] = ${typeof value === 'string' ? `'${value}'` : true}`)
+    .join(', ')} }`
+
+/** Returns a route or a service, which name their workspace in Kong. */
+export function tableOfSubject(row: Row | null): HostValue {
+  return tableOfRow(row && { ...row, ws_id: workspace.id })
+}
+
+/** Lua that defines the local function `with_sets(subject)`. As in Kong, code can then ask a set by value: `route.protocols.https`. */
+export const subjectSource = `
+local by_value = {
+  __index = function(set, wanted)
+    for index = 1, #set do
+      if set[index] == wanted then return wanted end
+    end
+  end,
+}
+local function with_sets(subject)
+  if subject == nil then return nil end
+  for _, name in ipairs({ 'protocols', 'methods', 'snis', 'tags' }) do
+    local set = subject[name]
+    if set then setmetatable(set, #set > 0 and by_value or host.array_mt) end
+  end
+  return subject
+end`
+
+/** Lua that defines the local function `request_table(kind)`, for `ngx`, `shared` and `plugin`. */
+export const requestTableSource = `${subjectSource}
+local known, caller_parts = ${tableOf(members)}, ${tableOf(callerParts)}
+local function metatable_of(prefix)
+  return {
+    __index = function(_, name)
+      if type(name) ~= 'string' then return nil end
+      name = prefix .. name
+      if caller_parts[name] then return host.get_caller(caller_parts[name]) end
+      if name == 'ngx.route' or name == 'ngx.service' then return with_sets(host.get_member(name)) end
+      if known[name] then return host.get_member(name) end
+    end,
+    __newindex = function(members, name, value)
+      local part = type(name) == 'string' and caller_parts[prefix .. name]
+      if part then host.set_caller(part, value and host.hold(value) or nil) else rawset(members, name, value) end
+    end,
+  }
+end
+local metatables = { shared = metatable_of('shared.'), ngx = metatable_of('ngx.') }
+local function request_table(kind)
+  local members, is_new = host.request_table(kind)
+  if is_new then setmetatable(members, metatables[kind]) end
+  return members
+end
+`
+
+function capturesOf({ captures = {} }: NotedRequest): HostValue {
+  const keyOf = (name: string) => (/^\d+$/.test(name) ? Number(name) : name)
+  return new Map(Object.entries(captures).map(([name, value]) => [keyOf(name), toBytes(value)]))
+}

@@ -1,0 +1,76 @@
+// Makes a plugin of a folder with handler.lua and schema.lua.
+import type { JsonObject, Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { Field } from '../../../model/schema.ts'
+import type { Phases } from '../../api/plugin.ts'
+import type { NodeHost, ShippedPlugin } from '../../api/shipped.ts'
+import { PdkContext } from '../pdk/context.ts'
+import { threadOf } from '../pdk/lua-thread.ts'
+import { luaPhases } from '../pdk/phases.ts'
+import type { LuaRuntime } from '../runtime/runtime.ts'
+import { requestPhases } from './handler.ts'
+import { describePlugin, type PluginDescription } from './plugin-description.ts'
+import { PluginSources } from './plugin-sources.ts'
+import { RunningPlugin } from './running-plugin.ts'
+
+/** The newest version of each folder, as a thread keeps the modules that it has imported. */
+const loaded = new Map<string, { readonly version: string; readonly plugin: ShippedPlugin }>()
+
+/** @throws the reason why the plugin cannot run */
+export async function loadPlugin(folder: string, version: string): Promise<ShippedPlugin> {
+  const known = loaded.get(folder)
+  if (known?.version === version) return known.plugin
+  const plugin = pluginOf(await PluginSources.read(folder))
+  loaded.set(folder, { version, plugin })
+  return plugin
+}
+
+function pluginOf(sources: PluginSources): ShippedPlugin {
+  const description = describePlugin(sources)
+  const { name, priority, schema } = description
+  return Object.freeze({
+    name,
+    priority,
+    schema,
+    isLua: true,
+    rewritesFirst: () => description.phases.includes('rewrite'),
+    perConsumer: true,
+    config: {},
+    checkConfig: () => 'a plugin in Lua works for services and routes alone',
+    entities: [],
+    migrations: {},
+    configOfRow: (config: JsonObject, row: Row) => configsOf(row)(config),
+    open: (host: NodeHost) => open(host, description, sources),
+  })
+}
+
+/** Kong adds these members, by which plugins tell their configurations apart. */
+const configsOf = memoize((row: Row) =>
+  memoize(
+    (config: JsonObject): JsonObject => ({
+      ...config,
+      route_id: row.route ?? null,
+      service_id: row.service ?? null,
+      consumer_id: row.consumer ?? null,
+      plugin_instance_name: row.instance_name ?? null,
+      __plugin_id: row.id ?? null,
+    }),
+  ),
+)
+
+function open(host: NodeHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
+  const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
+  const runningIn = memoize(
+    (runtime: LuaRuntime<PdkContext>) =>
+      new RunningPlugin(
+        name,
+        schema.fields.config as Field,
+        (phase) => new PdkContext(threadOf(host), owner, phase, undefined, runtime),
+      ),
+  )
+  return luaPhases<JsonObject>(host, {
+    ...owner,
+    phases: requestPhases.filter((phase) => phases.includes(phase)),
+    call: (runtime, _phase, config, context) => runningIn(runtime).call(context, config),
+  })
+}

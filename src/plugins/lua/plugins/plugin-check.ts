@@ -1,0 +1,73 @@
+// Says before a move from Kong whether a plugin in Lua will run.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { describeError, TroopError } from '../../../base/errors.ts'
+import { findLacks } from '../check/lacks.ts'
+import { describePlugin } from './plugin-description.ts'
+import { PluginSources, usesOf } from './plugin-sources.ts'
+
+export interface PluginReport {
+  /** Null if the plugin does not load. */
+  readonly plugin: {
+    readonly name: string
+    readonly priority: number
+    readonly phases: readonly string[]
+  } | null
+  readonly findings: readonly Finding[]
+}
+
+export interface Finding {
+  /** The path of a file, or of the folder. */
+  readonly file: string
+  readonly line: number | null
+  readonly message: string
+}
+
+/** The parts of a plugin that only Kong reads. */
+const unreadFiles: Readonly<Record<string, string>> = {
+  'daos.lua': 'a plugin in Lua has no entities',
+  'api.lua': 'a plugin in Lua has no routes in the Admin API',
+}
+
+/** @throws {TroopError} `plugin-not-installed` for a folder without a handler */
+export async function checkPlugin(folder: string): Promise<PluginReport> {
+  if (!existsSync(join(folder, 'handler.lua'))) {
+    throw new TroopError('plugin-not-installed', `there is no handler.lua in ${folder}`, {
+      hint: 'name the folder that has handler.lua and schema.lua, such as kong/plugins/my-plugin',
+    })
+  }
+  const sources = await PluginSources.read(folder)
+  const findings = [...checkFiles(sources), ...checkUnreadFiles(folder)]
+  try {
+    const { name, priority, phases } = describePlugin(sources)
+    return { plugin: { name, priority, phases }, findings }
+  } catch (error) {
+    return {
+      plugin: null,
+      findings: [...findings, { file: folder, line: null, message: describeError(error) }],
+    }
+  }
+}
+
+function checkFiles(sources: PluginSources): Finding[] {
+  const parsed = sources.files.map((file) => ({ file: file.path, uses: usesOf(file) }))
+  const around = {
+    allUses: parsed.flatMap(({ uses }) => (Array.isArray(uses) ? uses : [])),
+    hasModule: (name: string) => sources.find(name) !== undefined,
+  }
+  return parsed.flatMap(({ file, uses }) =>
+    Array.isArray(uses)
+      ? findLacks(uses, around).map((lack) => ({ file, ...lack }))
+      : [{ file, line: uses.line, message: uses.reason }],
+  )
+}
+
+function checkUnreadFiles(folder: string): Finding[] {
+  return Object.entries(unreadFiles)
+    .map(([name, reason]) => ({
+      file: join(folder, name),
+      line: null,
+      message: `Troop does not read this file: ${reason}`,
+    }))
+    .filter(({ file }) => existsSync(file))
+}

@@ -1,0 +1,89 @@
+// The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
+import { Fault } from '../../../model/fault.ts'
+import {
+  described,
+  list,
+  notForConsumers,
+  record,
+  required,
+  text,
+  withoutEffect,
+} from '../../../model/fields.ts'
+import { maskAll } from '../../../model/tables/masks.ts'
+import type { Plugin } from '../../api/plugin.ts'
+import { defineShippedPlugin, type NodeHost } from '../../api/shipped.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { loadSnippets, loadSourceCheck } from '../parts.ts'
+import type { LuaPhases } from '../pdk/phases.ts'
+import type { SnippetConfig } from './snippets.ts'
+
+const phaseNames = ['certificate', 'rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
+
+export function snippetPlugin(name: string, priority: number, purpose: string): Plugin {
+  const snippets = (phase: string, description: string) => {
+    const format = (source: string) => faultOfSnippet(name, phase, source)
+    // Code can have secrets in it.
+    return described(
+      list(text({ required: false, format, warn }), { ...required, default: [], redact: maskAll }),
+      description,
+    )
+  }
+  return defineShippedPlugin({
+    name,
+    about: { group: 'Run Lua', purpose, usualFields: ['access', 'header_filter'] },
+    priority,
+    checkStored: ({ certificate }) =>
+      Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
+    rewritesFirst: ({ rewrite }) => Array.isArray(rewrite) && rewrite.length > 0,
+    example: { access: ['kong.service.request.set_header("X-Example", "1")'] },
+    schema: {
+      fields: {
+        ...notForConsumers,
+        ...forAllProtocols,
+        config: record({
+          certificate: withoutEffect(
+            snippets('certificate', noCertificate),
+            'Lua does not run in TLS handshakes, so the list must be empty',
+          ),
+          rewrite: snippets(
+            'rewrite',
+            'Lua that runs before the route is chosen, also for requests without a route. Only a configuration for all routes runs it.',
+          ),
+          access: snippets('access', 'Lua that runs before the request goes to the service.'),
+          header_filter: snippets(
+            'header_filter',
+            'Lua that runs before the head of the response goes to the client.',
+          ),
+          body_filter: snippets('body_filter', "Lua that runs for each piece of the response's body."),
+          log: snippets('log', 'Lua that runs after the response.'),
+        }),
+      },
+      entity_checks: [{ at_least_one_of: phaseNames.map((phase) => `config.${phase}`) }],
+    },
+    open: (host) => lazyPhases(host, name),
+  })
+}
+
+function warn(source: string): string | undefined {
+  return loadSourceCheck().warnOfLua(source)
+}
+
+const noCertificate = 'Lua does not run in the phase certificate'
+
+function faultOfSnippet(plugin: string, phase: string, source: string): Fault | undefined {
+  if (phase === 'certificate') return new Fault('plugin', noCertificate)
+  const reason = loadSnippets().findSyntaxFault(source)
+  return reason === undefined ? undefined : new Fault('plugin', `error parsing ${plugin}: ${reason}`)
+}
+
+function lazyPhases(host: NodeHost, name: string): LuaPhases<SnippetConfig> {
+  let loaded: LuaPhases<SnippetConfig> | undefined
+  const phases = () => (loaded ??= loadSnippets().snippetPhases(host, name))
+  return {
+    rewrite: (request, config, tools) => phases().rewrite(request, config, tools),
+    access: (request, config, tools) => phases().access(request, config, tools),
+    headers: (response, config, request) => phases().headers(response, config, request),
+    log: (record, config, request) => phases().log(record, config, request),
+    logs: (config) => config.log.length > 0,
+  }
+}

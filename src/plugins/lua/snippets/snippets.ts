@@ -1,0 +1,58 @@
+// Compiles and runs the snippets of pre-function and post-function.
+import { memoize } from '../../../base/memoize.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import type { PdkContext, RequestPhase } from '../pdk/context.ts'
+import { type LuaPhases, luaPhases } from '../pdk/phases.ts'
+import { LuaSyntaxError } from '../runtime/errors.ts'
+import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
+import { type LuaRef, typeOf } from '../runtime/values.ts'
+
+const phases = ['rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
+type SnippetPhase = (typeof phases)[number]
+
+export type SnippetConfig = Readonly<Record<SnippetPhase, readonly (string | null)[]>>
+
+export function findSyntaxFault(source: string): string | undefined {
+  try {
+    checkSyntax(source, 'snippet')
+    return undefined
+  } catch (error) {
+    if (error instanceof LuaSyntaxError) return `line ${error.line}: ${error.reason}`
+    throw error
+  }
+}
+
+export function snippetPhases(host: NodeHost, name: string): LuaPhases<SnippetConfig> {
+  const compiled = memoize((_runtime: LuaRuntime<PdkContext>) =>
+    memoize((_config: SnippetConfig): Partial<Record<RequestPhase, LuaRef[]>> => ({})),
+  )
+  return luaPhases<SnippetConfig>(host, {
+    name,
+    phases,
+    has: (phase, config) => config[phase as SnippetPhase].length > 0,
+    call(runtime, phase, config, context) {
+      const byPhase = compiled(runtime)(config)
+      byPhase[phase] ??= config[phase as SnippetPhase].map((source, index) =>
+        runtime.compile(source ?? '', `${name}.${phase}[${index + 1}]`),
+      )
+      return runFrom(0, byPhase[phase], context)
+    },
+  })
+}
+
+function runFrom(index: number, snippets: LuaRef[], context: PdkContext): unknown {
+  const snippet = snippets[index]
+  if (!snippet) return undefined
+  const exitsBefore = context.state?.response.exits
+  return andThen(context.call(snippet), ([result]) => {
+    if (context.state?.response.exits !== exitsBefore) return undefined
+    if (typeOf(result) !== 'function' || setUp.has(snippet)) return runFrom(index + 1, snippets, context)
+    // A snippet that returns a function is set up once, and the function takes its place.
+    snippets[index] = result as LuaRef
+    setUp.add(result as LuaRef)
+    return runFrom(index, snippets, context)
+  })
+}
+
+const setUp = new WeakSet<LuaRef>()

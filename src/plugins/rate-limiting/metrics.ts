@@ -1,4 +1,0 @@
-import { counterTable } from '../../plugin-kit/limits/counter-table.ts'
-
-/** Both models count here. Its migration belongs to the plugin for APIs, which has been released with it. */
-export const metrics = counterTable('ratelimiting_metrics')

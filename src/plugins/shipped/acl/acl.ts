@@ -1,0 +1,99 @@
+// Allows or refuses callers by their groups.
+
+import type { Row } from '../../../base/json.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { aclGroups } from './acl-groups.ts'
+import { checkGroups, denied, explainGroups, namesOf } from './groups.ts'
+
+const lists = ['config.allow', 'config.deny']
+
+export const acl = defineShippedPlugin({
+  name: 'acl',
+  about: {
+    group: 'Allow or refuse',
+    purpose: 'Allows or refuses consumers by their groups.',
+    usualFields: ['allow', 'deny', 'include_consumer_groups'],
+  },
+  priority: 950,
+  foresees: true,
+  gatewayEntities: [aclGroups],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        allow: described(
+          list(text()),
+          'The groups that may pass. All other callers are refused. Set either this or `deny`.',
+        ),
+        deny: described(
+          list(text()),
+          'The groups that are refused. All other callers pass. Set either this or `allow`.',
+        ),
+        hide_groups_header: described(
+          flag(false),
+          "Keeps the header with the caller's groups from the service.",
+        ),
+        include_consumer_groups: described(
+          { ...flag(false), required: false, isAdded: true },
+          "Counts the names of the caller's consumer groups among its groups.",
+        ),
+        always_use_authenticated_groups: described(
+          flag(false),
+          'Uses the groups that an authentication plugin reports, even for a consumer.',
+        ),
+      }),
+    },
+    entity_checks: [{ only_one_of: lists }, { at_least_one_of: lists }],
+  },
+  phases: {
+    access(request, config, tools) {
+      const { consumer, credential, authenticatedGroups } = request
+      const check = (groups: readonly string[], header: string): undefined => {
+        const value = checkGroups(groups, config.allow, config.deny)
+        // The client's own groups must not reach the upstream.
+        for (const name of groupHeaders) request.headers.remove(name)
+        if (!config.hide_groups_header) request.headers.set(header, value)
+      }
+      if (authenticatedGroups && (!credential || !consumer || config.always_use_authenticated_groups))
+        return check(authenticatedGroups, 'X-Authenticated-Groups')
+      if (!consumer) throw credential ? denied() : unauthorized()
+      return andThen(groupsOf(consumer, config.include_consumer_groups === true, tools), (groups) => {
+        // An anonymous caller could still identify itself.
+        if (groups.length === 0 && !credential && config.allow?.length) throw unauthorized()
+        tools.explain?.(explainGroups(consumer, groups, config.allow, config.deny))
+        return check(groups, 'X-Consumer-Groups')
+      })
+    },
+  },
+})
+
+const acls = tableOf(aclGroups)
+const byConsumer = lookupBy(acls, 'consumer')
+
+const groupHeaders = ['X-Consumer-Groups', 'X-Authenticated-Groups']
+
+function groupsOf(
+  consumer: Row,
+  includesConsumerGroups: boolean,
+  { catalog, groups }: AccessTools,
+): readonly string[] | Promise<readonly string[]> {
+  // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+  const own = andThen(isUuid(consumer.id) ? catalog.many(acls, byConsumer, consumer.id) : [], namesOf)
+  if (!includesConsumerGroups || !groups) return own
+  return andThen(own, (names) =>
+    andThen(groups.of(catalog, consumer), (rows) => [
+      ...new Set([...names, ...rows.map(({ name }) => String(name))]),
+    ]),
+  )
+}
+
+function unauthorized(): Refusal {
+  return new Refusal(401, 'Unauthorized')
+}

@@ -1,0 +1,37 @@
+// Allows or refuses callers by their groups.
+import type { Row } from '../../../base/json.ts'
+import { Refusal } from '../../api/plugin.ts'
+import { headerValue } from '../../kit/auth/identity.ts'
+
+export function namesOf(rows: readonly Row[]): readonly string[] {
+  return rows.map((row) => String(row.group))
+}
+
+type Groups = readonly string[] | null | undefined
+
+/**
+ * Returns the header value that names the groups.
+ * @param allow  without any, all groups may pass that are not in `deny`
+ * @throws {Refusal} 403
+ */
+export function checkGroups(groups: readonly string[], allow: Groups, deny: Groups): string {
+  const isIn = (list: Groups) => groups.some((name) => list?.includes(name))
+  if (isIn(deny) || (allow && allow.length > 0 && !isIn(allow))) throw denied()
+  return groups.map(headerValue).join(', ')
+}
+
+/** Says why a consumer may pass or not. */
+export function explainGroups(consumer: Row, groups: readonly string[], allow: Groups, deny: Groups): string {
+  const name = consumer.username ?? consumer.id
+  const list = (allow?.length ? allow : deny) ?? []
+  const own = groups.find((group) => list.includes(group))
+  if (own !== undefined) return `${name} is in the group ${own}`
+  const [verb, last] = [allow?.length ? 'allows' : 'refuses', list.at(-1)]
+  if (list.length === 1) return `it ${verb} the group ${last}; ${name} is not in it`
+  const where = list.length === 2 ? 'in neither' : 'in none of them'
+  return `it ${verb} the groups ${list.slice(0, -1).join(', ')} and ${last}; ${name} is ${where}`
+}
+
+export function denied(): Refusal {
+  return new Refusal(403, 'You cannot consume this service')
+}

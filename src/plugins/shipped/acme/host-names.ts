@@ -1,0 +1,56 @@
+// Decides which names get certificates. Only the configuration counts: no client can cause an order by a handshake.
+import type { Row } from '../../../base/json.ts'
+
+export interface Domains {
+  readonly domains?: readonly string[] | null
+  readonly allow_any_domain?: boolean | null
+}
+
+/** True for a name in lower case that HTTP-01 can prove: no address, no wildcard, and at least two labels. */
+export function isOrderable(name: string): boolean {
+  return name.length <= 253 && /^(?:[a-z\d][a-z\d-]{0,62}\.)+[a-z][a-z\d-]{0,62}$/.test(name)
+}
+
+export function isAllowed({ domains, allow_any_domain }: Domains, name: string): boolean {
+  if (!isOrderable(name)) return false
+  return allow_any_domain === true || (domains ?? []).some((entry) => covers(entry.toLowerCase(), name))
+}
+
+function covers(entry: string, name: string): boolean {
+  if (entry.startsWith('*.')) return name.endsWith(entry.slice(1))
+  return entry.endsWith('.*') ? name.startsWith(entry.slice(0, -1)) : entry === name
+}
+
+/** Returns the entries with `*`, and `allow_any_domain`, if they cover none of `names`. */
+export function idleWildcards({ domains, allow_any_domain }: Domains, names: readonly string[]): string[] {
+  const isIdle = (entry: string) =>
+    entry.includes('*') && !names.some((name) => covers(entry.toLowerCase(), name))
+  const idle = new Set((domains ?? []).filter(isIdle))
+  return allow_any_domain && names.length === 0 ? [...idle, 'allow_any_domain'] : [...idle]
+}
+
+export const wildcardRemedy =
+  'Troop orders no wildcard certificates, so list each name in domains or in the hosts of a route, or ask for it with POST /acme'
+
+export interface NameSources {
+  readonly routes: () => readonly Row[]
+  /** Names that have a certificate of the plugin, or for which the Admin API has asked. */
+  readonly known: readonly string[]
+  /** The server names of the operator's own certificates, in lower case. */
+  readonly own: ReadonlySet<string>
+}
+
+export function wantedNames(config: Domains, { routes, known, own }: NameSources): ReadonlySet<string> {
+  const listed = (config.domains ?? []).map((entry) => entry.toLowerCase())
+  const isOpen = config.allow_any_domain || listed.some((entry) => entry.includes('*'))
+  const routed = (isOpen ? routes() : [])
+    .flatMap(namesOf)
+    .filter((name) => !own.has(name.replace(/^[^.]*/, '*')) && !own.has(name.replace(/[^.]*$/, '*')))
+  return new Set([...listed, ...routed, ...known].filter((name) => !own.has(name) && isAllowed(config, name)))
+}
+
+function namesOf({ hosts, snis, protocols }: Row): readonly string[] {
+  // The service of such a route has the certificate.
+  if (Array.isArray(protocols) && protocols.includes('tls_passthrough')) return []
+  return [hosts ?? [], snis ?? []].flat().map((host) => String(host).toLowerCase().replace(/:\d+$/, ''))
+}

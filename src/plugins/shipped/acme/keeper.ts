@@ -1,0 +1,192 @@
+// Keeps all wanted names supplied with certificates. Each node runs a keeper, and takes the names that are due, one at a
+// time (turn.ts).
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import type { JsonObject } from '../../../base/json.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import type { AdminHost } from '../../api/admin.ts'
+import type { JobFailure, JobTools } from '../../api/job.ts'
+import { Refusal } from '../../api/plugin.ts'
+import { HttpClient } from '../../kit/http-client.ts'
+import type { OrderRow } from './acme-entities.ts'
+import type { AcmeConfig } from './acme-fields.ts'
+import { TurnLost } from './errors.ts'
+import { idleWildcards, isAllowed, wantedNames, wildcardRemedy } from './host-names.ts'
+import { Renewal, type RenewalDeps } from './renewal.ts'
+import { dayMs } from './schedule.ts'
+import {
+  certificatesByName,
+  describeCertificate,
+  isManaged,
+  parseCertificate,
+} from './stored-certificates.ts'
+import { atOnce, basisOf, challenges, isDue, orderOf, orders, Turn } from './turn.ts'
+
+/** The rows of orders create no events, so each node reads them this often. */
+const pollMs = 10_000
+/** Separates two rounds, so that a stream of changes costs the node little. */
+const pauseMs = 250
+/** `POST /acme` answers before the minute after which many clients and load balancers give up. */
+const requestLimitMs = 50_000
+
+export class Keeper {
+  readonly #host: AdminHost
+  readonly #tools: JobTools
+  readonly #deps: RenewalDeps
+  #waking = new AbortController()
+  /** Turns the monotonic time into that of Postgres. Each round measures it before any time is compared. */
+  #offsetMs: number
+
+  constructor(host: AdminHost, tools: JobTools) {
+    const { clock: own, logger } = host
+    this.#offsetMs = own.now() - own.monotonic()
+    // With a wrong local clock, a node would take the leases of other nodes, or put a renewal off until it is too late.
+    const clock: Clock = {
+      now: () => Math.floor(own.monotonic() + this.#offsetMs),
+      monotonic: () => own.monotonic(),
+      after: (delayMs, call) => own.after(delayMs, call),
+      sleep: (delayMs, signal) => own.sleep(delayMs, signal),
+    }
+    const client = new HttpClient({ clock, authorities: tools.authorities }, tools.outgoingProxy)
+    this.#host = host
+    this.#tools = tools
+    this.#deps = { clock, logger, tools, client, config: tools.config as AcmeConfig }
+  }
+
+  /** Resolves once the job is aborted. */
+  async run(): Promise<void> {
+    const { clock, client } = this.#deps
+    const { signal } = this.#tools
+    const { routes, certificates, snis } = gatewayTables
+    this.#tools.watch([routes, certificates, snis, challenges], () => this.#waking.abort())
+    signal.addEventListener('abort', () => {
+      this.#waking.abort()
+      client.close()
+    })
+    while (!signal.aborted) {
+      this.#waking = new AbortController()
+      await this.#round().catch((error) => this.#logFailure(error))
+      await clock.sleep(pollMs, this.#waking.signal)
+      await clock.sleep(pauseMs, signal)
+    }
+  }
+
+  /** Orders a certificate even if the name has one or waits after a failure. Returns false if that takes long. */
+  async orderNow(host: string): Promise<boolean> {
+    if (!isAllowed(this.#deps.config, host))
+      throw new Refusal(400, `${host} is no host name that domains or allow_any_domain cover`)
+    const present = certificatesByName(this.#tools).get(host)
+    if (present && !isManaged(present)) throw new Refusal(400, `${host} has a certificate of your own`)
+    await this.#makeDue(host, { is_requested: true })
+    return this.#outcomeOf(host)
+  }
+
+  /** Ends all waits. Certificates are only renewed if their time has come. */
+  async checkNow(): Promise<void> {
+    for (const { host } of await this.#tools.list(orders)) await this.#makeDue(String(host), {})
+  }
+
+  describe(): readonly JsonObject[] {
+    const managed = [...certificatesByName(this.#tools)].filter(([, row]) => isManaged(row))
+    return managed
+      .sort(([one], [other]) => (one < other ? -1 : 1))
+      .flatMap(([host, { cert }]) => {
+        const certificate = parseCertificate(cert)
+        return certificate ? [describeCertificate(host, certificate, this.#deps.clock.now())] : []
+      })
+  }
+
+  async #round(): Promise<void> {
+    const { clock, config } = this.#deps
+    const tools = this.#tools
+    this.#offsetMs = (await tools.datastoreTime()) - clock.monotonic()
+    const rows = (await tools.list(orders)) as readonly OrderRow[]
+    const served = certificatesByName(tools)
+    const { managed = [], own = [] } = Object.groupBy(served, ([, row]) =>
+      isManaged(row) ? 'managed' : 'own',
+    )
+    const names = wantedNames(config, {
+      routes: () => tools.rows(gatewayTables.routes),
+      known: [
+        ...managed.map(([name]) => name),
+        ...rows.filter((row) => row.is_requested).map(({ host }) => host),
+      ],
+      own: new Set(own.map(([name]) => name)),
+    })
+    const failed = rows.filter(({ host, error }) => error !== null && names.has(host))
+    const idle = idleWildcards(config, [...names, ...served.keys()])
+    tools.report([...failed.map(failureOf), ...idle.map(idleFailure)])
+    const byHost = new Map(rows.map((row) => [row.host, row]))
+    const due = [...names].filter((name) =>
+      isDue(byHost.get(name), basisOf(tools.plugin, served.get(name)?.cert), clock.now()),
+    )
+    await this.#serveOne(due)
+    // The row of a name with a certificate stays, since it knows the issuer.
+    await this.#forget(rows.filter(({ host }) => !names.has(host) && !served.has(host)))
+  }
+
+  /** The next round follows at once, and reports the outcome. */
+  async #serveOne(due: readonly string[]): Promise<void> {
+    for (const name of due) {
+      if (this.#tools.signal.aborted) return
+      const turn = await Turn.take(this.#tools, this.#deps.clock, name)
+      if (!turn) continue
+      await new Renewal(this.#deps, turn).run()
+      return this.#waking.abort()
+    }
+  }
+
+  /** A row outlasts its name by a day, so that removing and adding a name does not end its wait. */
+  async #forget(unwanted: readonly OrderRow[]): Promise<void> {
+    for (const { host, due_at } of unwanted) {
+      if (due_at > this.#deps.clock.now() - dayMs) continue
+      await this.#tools.transact(host, (rows) => rows.remove(orders, { host, due_at: String(due_at) }))
+    }
+  }
+
+  async #makeDue(host: string, values: Partial<OrderRow>): Promise<void> {
+    await this.#tools.transact(host, async (rows) => {
+      const order = await orderOf(rows, host)
+      const due_at = order.holder === null ? atOnce : order.due_at
+      await rows.update(orders, { host }, () => ({ ...order, ...values, due_at }))
+    })
+    this.#waking.abort()
+  }
+
+  /** Any node can take the turn, so the outcome is read from the name's row. */
+  async #outcomeOf(host: string): Promise<boolean> {
+    const { clock, writer } = this.#host
+    const { signal } = this.#tools
+    const startMs = clock.monotonic()
+    while (!signal.aborted && clock.monotonic() - startMs < requestLimitMs) {
+      await clock.sleep(pauseMs, signal)
+      const order = (await writer.read(orders, { host })) as OrderRow | null
+      if (!order || order.holder !== null || order.due_at === atOnce || order.is_requested) continue
+      if (order.error !== null) throw new Refusal(502, `failed to update certificate: ${order.error}`)
+      const isApplied =
+        order.basis === basisOf(this.#tools.plugin, certificatesByName(this.#tools).get(host)?.cert)
+      if (isApplied) return true
+    }
+    return false
+  }
+
+  #logFailure(error: unknown): void {
+    // The node reports an absent datastore itself, and the next round tries again.
+    const level = error instanceof TurnLost || codeOf(error) === 'datastore-away' ? 'debug' : 'error'
+    this.#deps.logger[level]('the certificates could not be looked after', { error })
+  }
+}
+
+/** No order has failed, so the count is 0. */
+function idleFailure(entry: string): JobFailure {
+  return { subject: entry, count: 0, reason: `${entry} covers no name: ${wildcardRemedy}` }
+}
+
+function failureOf({ host, error, failures, holder, due_at }: OrderRow): JobFailure {
+  const time = new Date(due_at).toISOString().replace(/\.\d+/, '')
+  const isWaiting = holder === null && due_at !== atOnce
+  const next = isWaiting
+    ? `the next attempt is at ${time}, or at once after PATCH /acme`
+    : 'the next attempt is under way'
+  return { subject: host, count: failures, reason: `no new certificate for ${host}: ${error}; ${next}` }
+}

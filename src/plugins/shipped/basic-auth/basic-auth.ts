@@ -1,0 +1,60 @@
+// Authenticates a consumer by user name and password.
+
+import { described, notForConsumers, record, required, text } from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { hashDigest } from '../../../model/tables/password-hash.ts'
+import { andThen } from '../../api/plugin.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
+import { findCredential } from '../../kit/auth/authorization.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { basicauthCredentials } from './basicauth-credentials.ts'
+import { findLogin } from './login.ts'
+import { PasswordVerifier } from './password-verifier.ts'
+
+export const basicAuth = defineShippedPlugin({
+  name: 'basic-auth',
+  about: { group: 'Authenticate callers', purpose: 'Asks for the name and password of a consumer.' },
+  priority: 1100,
+  foresees: true,
+  authenticates: 'password',
+  gatewayEntities: [basicauthCredentials],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        ...authenticationFields,
+        realm: described(
+          text({ ...required, default: 'service' }),
+          'The realm in the header `WWW-Authenticate` of refusals. Browsers may show it when they ask for the password.',
+        ),
+      }),
+    },
+  },
+  open(host) {
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Basic',
+      identifier: 'username',
+      table: tableOf(basicauthCredentials),
+    })
+    const logins = { entity: tableOf(basicauthCredentials), owner: 'consumer' }
+    const passwords = new PasswordVerifier(host, {
+      ...logins,
+      // Files that have the SHA-1 are compared with it.
+      rehash: (_, digest) => hashDigest(digest, host.random),
+    })
+    const readOnly = new PasswordVerifier(host, logins)
+    return {
+      access: (request, config, { catalog, explain }) =>
+        authenticator.authenticate(request, config, catalog, () => {
+          const found = findCredential(request, config.hide_credentials, (value) =>
+            findLogin(value, catalog, explain ? readOnly : passwords),
+          )
+          return andThen(found, (credential) => credential ?? unauthorized)
+        }),
+      stop: () => passwords.stop(),
+    }
+  },
+})

@@ -1,0 +1,29 @@
+// Finds the credential for the user name and password in an authorization header (RFC 7617).
+import type { Row } from '../../../base/json.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { andThen } from '../../api/plugin.ts'
+import { decodePair, type Pair } from '../../kit/auth/credentials.ts'
+import type { PasswordVerifier } from './password-verifier.ts'
+
+/** The credential, null for an unknown user, false for a wrong password. */
+export type Login = Row | null | false
+
+export function findLogin(value: string, catalog: View, passwords: PasswordVerifier): Login | Promise<Login> {
+  const pair = parsePair(value)
+  if (!pair) return null
+  const { username, password } = pair
+  const { entity } = passwords
+  return andThen(catalog.one(entity, lookupBy(entity, 'username'), username), (credential) =>
+    // An unknown user takes as long as a wrong password.
+    andThen(passwords.isRight(credential, username, password), (isRight) => {
+      if (!credential) return null
+      return isRight ? credential : false
+    }),
+  )
+}
+
+function parsePair(value: string): Pair | undefined {
+  const encoded = /^basic\s*([A-Za-z0-9+/]+=*)$/i.exec(value)?.[1]
+  return encoded === undefined ? undefined : decodePair(encoded)
+}

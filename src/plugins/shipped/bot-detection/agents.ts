@@ -1,0 +1,51 @@
+// Decides by `User-Agent`, for both models.
+import QuickLRU from 'quick-lru'
+import { memoize } from '../../../base/memoize.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import type { Pattern } from '../../kit/pattern.ts'
+import { knownBots } from './known-bots.ts'
+
+/** Longer values are cut off before matching. */
+const agentCharsMax = 1000
+
+/** Cached verdicts per worker and configuration, some 200 bytes each. The cache can hold twice as many. */
+const cachedMax = 1000
+
+type Lists = readonly (readonly string[] | null | undefined)[]
+
+/**
+ * Returns what decides whether a `User-Agent` may pass. It throws for a pattern that cannot run.
+ * @param listsOf  returns the patterns that always pass, and those that are refused like bots
+ */
+export function agentRule<Config extends object>(
+  listsOf: (config: Config) => Lists,
+  compile: (source: string) => Pattern,
+  isBot: (agent: string) => boolean,
+): (config: Config) => (agent: string) => boolean {
+  return memoize((config: Config) => {
+    const [allow = [], deny = []] = listsOf(config).map((list) =>
+      (list ?? []).map((source) => compile(source)),
+    )
+    const isIn = (patterns: readonly Pattern[], agent: string) => patterns.some((matches) => matches(agent))
+    const verdicts = new QuickLRU<string, boolean>({ maxSize: cachedMax })
+    return (agent: string) => {
+      const verdict = verdicts.get(agent) ?? (isIn(allow, agent) || !(isIn(deny, agent) || isBot(agent)))
+      verdicts.set(agent, verdict)
+      return verdict
+    }
+  })
+}
+
+/** @throws {Refusal} */
+export function checkAgent({ headers }: PluginRequest, mayPass: (agent: string) => boolean): undefined {
+  const [agent, ...others] = headers.all('user-agent')
+  if (others.length > 0) throw new Refusal(400, 'Only one User-Agent header allowed')
+  if (agent === undefined || mayPass(agent.trim().slice(0, agentCharsMax))) return undefined
+  throw new Refusal(403, 'Forbidden')
+}
+
+export function isKnownBot(agent: string): boolean {
+  const lower = agent.toLowerCase()
+  return knownBots.some((name) => lower.includes(name))
+}

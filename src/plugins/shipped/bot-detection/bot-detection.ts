@@ -1,0 +1,60 @@
+// Refuses known bots, client libraries and configured clients by their `User-Agent`.
+import type { JsonObject } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, list, notForConsumers, record, text } from '../../../model/fields.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { compilePattern } from '../../kit/pattern.ts'
+import { faultOfPreparation } from '../../kit/preparation.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { agentRule, checkAgent, isKnownBot } from './agents.ts'
+import { clientLibraries } from './known-bots.ts'
+
+const patterns = list(text({ is_regex: true, format: linearPattern }), { default: [] })
+
+export const botDetection = defineShippedPlugin({
+  name: 'bot-detection',
+  about: { group: 'Allow or refuse', purpose: 'Refuses known bots by their User-Agent.' },
+  priority: 2500,
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        allow: described(
+          patterns,
+          'Regular expressions for the `User-Agent` of clients that pass, even if they are known bots or match `deny`.',
+        ),
+        deny: described(
+          patterns,
+          'Regular expressions for the `User-Agent` of clients that are refused, besides the known bots.',
+        ),
+      }),
+    },
+  },
+  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
+  phases: {
+    access: (request, config) => checkAgent(request, mayPass(config)),
+  },
+})
+
+const mayPass = agentRule(
+  ({ allow, deny }: JsonObject) => [allow, deny] as (readonly string[])[],
+  compilePattern,
+  isBot,
+)
+
+/** `Examplebot/1.0`. Letter case counts, since Cubot is a telephone. */
+const botWithVersion =
+  /(?:[Aa]rchiver|[Ii]ndexer|[Ss]craper|(?<!C[Uu])[Bb]ot|[Ss]pider|[Cc]rawl(?:er|ing)?)[/ ]v?\d/
+
+function isBot(agent: string): boolean {
+  return (
+    isKnownBot(agent) || botWithVersion.test(agent) || clientLibraries.some((name) => agent.includes(name))
+  )
+}
+
+function linearPattern(source: string): Fault | undefined {
+  const reason = faultOfPreparation(() => compilePattern(source))
+  return reason === undefined ? undefined : new Fault('plugin', `'${source}' is not supported: ${reason}`)
+}

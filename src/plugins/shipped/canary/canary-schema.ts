@@ -1,0 +1,102 @@
+// The fields of canary, and the warnings about a share that its author may not expect.
+import type { JsonObject } from '../../../base/json.ts'
+import { host } from '../../../model/checks/formats.ts'
+import {
+  described,
+  flag,
+  integer,
+  list,
+  notForConsumers,
+  number,
+  record,
+  required,
+  text,
+  upstreamPath,
+  when,
+} from '../../../model/fields.ts'
+import type { Shape } from '../../../model/schema.ts'
+import type { ConfigOfSchema } from '../../api/plugin.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+
+/** The year 5138. A time in milliseconds is larger, and would never come. */
+const secondsMax = 100_000_000_000
+
+const fields = {
+  upstream_host: described(
+    text({ format: host }),
+    "The canary's host, or the name of an upstream. Default: the service's host.",
+  ),
+  upstream_port: described(integer(0, 65_535), "The canary's port. Default: the service's port."),
+  upstream_uri: described(
+    upstreamPath(),
+    'Replaces the whole path of requests to the canary. The query stays.',
+  ),
+  upstream_fallback: described(
+    flag(false),
+    'Skips the canary while the upstream that `upstream_host` names has no healthy target.',
+  ),
+  percentage: described(
+    number(0, 100),
+    'The share of callers that get the canary. It overrides `start` and `duration`.',
+  ),
+  start: described(
+    number(0, secondsMax),
+    "The time at which the share begins to grow, in seconds since 1970. Default: the plugin's `created_at`.",
+  ),
+  duration: described(
+    { type: 'number', ...required, default: 3600, gt: 0 },
+    'The seconds in which the share grows from 0 to 100 %.',
+  ),
+  steps: described(
+    { type: 'integer', ...required, default: 1000, gt: 1 },
+    'The number of buckets for callers. The share is rounded down to whole buckets.',
+  ),
+  hash: described(
+    text({ ...required, default: 'consumer', one_of: ['consumer', 'ip', 'header', 'none', 'allow', 'deny'] }),
+    'Tells callers apart. With `none`, chance decides for each request. With `allow` and `deny`, `groups` decides in place of a share.',
+  ),
+  hash_header: described(
+    text({ format: fieldName }),
+    'The header that tells callers apart if `hash` is `header`.',
+  ),
+  groups: described(
+    list(text()),
+    'Groups of acl. With `hash: allow` only their members get the canary, and with `deny` all other callers do.',
+  ),
+  canary_by_header_name: described(
+    text({ format: fieldName }),
+    'A header by which any client can choose the canary with `always`, or avoid it with `never`.',
+  ),
+}
+
+export const canarySchema = {
+  fields: { ...forHttp, ...notForConsumers, config: record(fields, { warn: warnOfShare }) },
+  entity_checks: [
+    { at_least_one_of: ['config.upstream_host', 'config.upstream_port', 'config.upstream_uri'] },
+    when('config.hash', { eq: 'header' }, 'config.hash_header', required),
+    when('config.upstream_fallback', { eq: true }, 'config.upstream_host', required),
+  ],
+} as const satisfies Shape
+
+export type CanaryConfig = ConfigOfSchema<typeof canarySchema>
+
+function warnOfShare(
+  { hash, groups, percentage, start, duration, steps }: JsonObject,
+  nowMs: number,
+): string | undefined {
+  const hasGroups = Array.isArray(groups) && groups.length > 0
+  if (hash === 'allow' || hash === 'deny')
+    return hasGroups
+      ? undefined
+      : `without groups, ${hash === 'allow' ? 'no' : 'every'} caller gets the canary`
+  if (hasGroups) return 'groups has no effect unless hash is allow or deny'
+  if (typeof percentage === 'number')
+    return percentage > 0 && percentage < 100 / Number(steps)
+      ? `percentage is less than one of ${steps} steps, so no caller gets the canary: raise steps`
+      : undefined
+  if (typeof start !== 'number')
+    return `without percentage and start, the canary gets all requests ${duration} s after the plugin was created`
+  return (start + Number(duration)) * 1000 <= nowMs
+    ? 'start and duration have passed, so the canary gets all requests: set a new start, or a percentage'
+    : undefined
+}

@@ -1,0 +1,78 @@
+// Sends a share of the callers to another version of the service, and counts the responses of both variants.
+import type { SeriesMetric } from '../../api/host.ts'
+import { type AccessTools, andThen } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin, type NodeHost, type NotedRequest } from '../../api/shipped.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { changeService } from '../../kit/service-change.ts'
+import { type CanaryConfig, canarySchema } from './canary-schema.ts'
+import { type Choice, variantChoice } from './variant-choice.ts'
+
+const responses: SeriesMetric = {
+  name: 'troop_canary_responses_total',
+  help: 'Responses to the requests that were sent to the variant `canary` or `original`.',
+  labels: ['route', 'variant', 'status'],
+  keptLabels: ['variant', 'status'],
+}
+
+const choices = new PerRequest<Choice>()
+
+export const canary = defineShippedPlugin({
+  name: 'canary',
+  about: {
+    group: 'Release a new version',
+    purpose: 'Sends a share of the requests to another host.',
+    usualFields: ['upstream_host', 'upstream_port', 'percentage', 'hash'],
+  },
+  priority: 20,
+  foresees: true,
+  streams: 'skips',
+  example: { upstream_port: 8081, percentage: 10 },
+  schema: canarySchema,
+  metrics: [responses],
+  open: (host) => ({
+    noteVariant: (request: NotedRequest, config: CanaryConfig, tools: AccessTools) =>
+      andThen(chooseOnce(request, config, tools, host), () => undefined),
+    access: (request, config, tools) =>
+      andThen(chooseOnce(request, config, tools, host), (choice) => {
+        tools.explain?.(`to the ${variantOf(choice)}: ${choice.reason}`)
+        if (choice.isCanary) sendToCanary(request, config)
+        return undefined
+      }),
+    log({ response }, _config, request, times) {
+      const choice = request && choices.get(request)
+      // A response of the cache or of another plugin says nothing about a variant.
+      if (!choice || !request.route || times?.sentAt === undefined) return
+      const { id, name } = request.route
+      const { status } = response as { status: number }
+      host.countVariant?.(variantOf(choice), String(id), status, times.endedAt - times.startedAt)
+      host.series?.add(responses, [String(name ?? id), variantOf(choice), String(status)], 1)
+    },
+  }),
+})
+
+/** Time and health can change after proxy-cache has made its key, so the first choice holds. */
+function chooseOnce(
+  request: NotedRequest,
+  config: CanaryConfig,
+  tools: AccessTools,
+  host: NodeHost,
+): Choice | Promise<Choice> {
+  return andThen(choices.get(request) ?? variantChoice(request, config, tools, host), (choice) => {
+    choices.set(request, choice)
+    if (choice.isCanary)
+      request.variantKey = `${config.upstream_host} ${config.upstream_port} ${config.upstream_uri}`
+    return choice
+  })
+}
+
+function variantOf({ isCanary }: Choice): 'canary' | 'original' {
+  return isCanary ? 'canary' : 'original'
+}
+
+function sendToCanary(request: PluginRequest, config: CanaryConfig): void {
+  const { upstream_host: host, upstream_port: port, upstream_uri: path } = config
+  if (host !== null) changeService(request, { host })
+  if (port !== null) changeService(request, { port })
+  if (typeof path === 'string') request.path = path
+}

@@ -1,0 +1,88 @@
+// Compresses responses. The plugin only states the rule: src/proxy/compression applies it after all other plugins.
+import { memoize } from '../../../base/memoize.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, integer, list, record, required, text } from '../../../model/fields.ts'
+import { type Coding, type CompressionRule, compressBy, defineShippedPlugin } from '../../api/shipped.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+
+interface Config {
+  readonly types: readonly string[]
+  readonly min_length: number
+  readonly encodings: readonly Coding[]
+  readonly comp_level: number | null
+}
+
+const usualTypes = [
+  'text/*',
+  'application/json',
+  'application/*+json',
+  'application/x-ndjson',
+  'application/xml',
+  'application/*+xml',
+  'application/javascript',
+  'image/svg+xml',
+]
+
+export const compression = defineShippedPlugin({
+  name: 'compression',
+  about: {
+    group: 'Change requests and responses',
+    purpose: 'Compresses responses with gzip, Brotli or Zstandard.',
+  },
+  // The priority has no effect on the body. It lists the plugin where its work is done: after post-function.
+  priority: -2000,
+  foresees: true,
+  streams: 'skips',
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        types: described(
+          list(text({ format: typePattern }), { ...required, default: usualTypes, len_min: 1 }),
+          'The media types that are compressed, without parameters. `*` alone stands for all types.',
+        ),
+        min_length: described(
+          integer(0, 2 ** 31 - 1, { ...required, default: 1024 }),
+          'The smallest `Content-Length` that is compressed. A body of unknown length is always compressed.',
+        ),
+        encodings: described(
+          list(text({ one_of: ['zstd', 'br', 'gzip'] }), {
+            ...required,
+            default: ['zstd', 'br', 'gzip'],
+            len_min: 1,
+          }),
+          'The formats on offer. If the client gives several the same weight, the first is used.',
+        ),
+        comp_level: described(
+          integer(1, 9),
+          'The level for all formats. A higher one saves bytes and takes more time. If it is not set, zstd has 3, br has 4 and gzip has 1.',
+        ),
+      }),
+    },
+  },
+  phases: {
+    access(_request, { encodings, min_length }, { explain }) {
+      explain?.(`offers ${encodings.join(', ')} for responses of its types from ${min_length} bytes`)
+      return undefined
+    },
+    headers: (response, config) => compressBy(response, ruleOf(config)),
+  },
+})
+
+function typePattern(value: string): Fault | undefined {
+  if (/^(?:\*|\*\/\*|[\w.+-]+\/(?:[\w.+-]+|\*(?:\+[\w.-]+)?))$/.test(value)) return undefined
+  return new Fault(
+    'plugin',
+    `expected a type such as text/html, text/* or application/*+json, got '${value}'`,
+  )
+}
+
+const ruleOf = memoize(
+  (config: Config): CompressionRule => ({
+    types: config.types.map((type) => type.toLowerCase()),
+    bytesMin: config.min_length,
+    codings: config.encodings,
+    level: config.comp_level ?? undefined,
+    addsVary: true,
+  }),
+)

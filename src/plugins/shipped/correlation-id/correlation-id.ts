@@ -1,0 +1,125 @@
+// Adds a unique ID to each request for tracing it across services.
+import type { Clock } from '../../../base/clock.ts'
+import type { Random } from '../../../base/random.ts'
+import { described, flag, record, required, text } from '../../../model/fields.ts'
+import type { PluginHost } from '../../api/host.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import type { PluginResponse } from '../../api/response.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+
+const usualName = 'Kong-Request-ID'
+
+export const correlationId = defineShippedPlugin({
+  name: 'correlation-id',
+  about: { group: 'Change requests and responses', purpose: 'Gives each request an ID in a header.' },
+  // Runs before authentication, so that refused requests have an ID, too.
+  priority: 100_001,
+  streams: 'skips',
+  foresees: true,
+  addsToRecord: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        header_name: described(
+          text({ default: usualName, format: fieldName }),
+          'The header that holds the ID.',
+        ),
+        generator: described(
+          text({
+            ...required,
+            default: 'uuid#counter',
+            one_of: ['uuid', 'uuid#counter', 'tracker'],
+          }),
+          'How IDs are made. `uuid` is a UUID per request. `uuid#counter` is a UUID per worker thread and a request number. `tracker` has address, port, process, connection, request and time.',
+        ),
+        echo_downstream: described(flag(false), 'Sends the ID to the client as well.'),
+      }),
+    },
+  },
+  open(host) {
+    const { access, headers } = passIds(host)
+    return {
+      access,
+      headers(response, config, request) {
+        // Responses of the gateway itself come without `access`.
+        if (config.echo_downstream && !requestIds.get(request)) access(request, config)
+        headers(response, config, request)
+      },
+      log(record, { header_name }) {
+        const { headers } = record.request as { readonly headers: Readonly<Record<string, string>> }
+        Object.assign(record, { correlation_id: headers[(header_name ?? usualName).toLowerCase()] })
+      },
+    }
+  },
+})
+
+interface IdConfig {
+  readonly header_name: string | null
+  readonly generator: 'uuid' | 'uuid#counter' | 'tracker'
+  readonly echo_downstream: boolean
+}
+
+/** IDs that `access` has seen; a client can send several. */
+const requestIds = new PerRequest<readonly string[]>()
+
+interface IdPhases {
+  /** Gives the request an ID unless it has one. */
+  access(request: PluginRequest, config: IdConfig): undefined
+  headers(response: PluginResponse, config: IdConfig, request: PluginRequest): void
+}
+
+/** Returns what both models do. */
+export function passIds(host: PluginHost): IdPhases {
+  const generators = {
+    uuid: host.random.uuid,
+    'uuid#counter': counterOf(host.random),
+    tracker: trackerOf(host),
+  }
+  return {
+    access(request, { header_name, generator }) {
+      const name = header_name ?? usualName
+      if (request.headers.all(name).every((id) => id === ''))
+        request.headers.set(name, generators[generator](request))
+      requestIds.set(request, request.headers.all(name))
+      return undefined
+    },
+    headers({ headers }, { header_name, echo_downstream }, request) {
+      const name = header_name ?? usualName
+      const [first, ...others] = requestIds.get(request) ?? []
+      if (!echo_downstream || first === undefined) return
+      headers.set(name, first)
+      for (const id of others) headers.append(name, id)
+    },
+  }
+}
+
+/** Returns `<uuid>#1`, `<uuid>#2` …, with one UUID per worker. */
+function counterOf(random: Random): () => string {
+  const uuid = random.uuid()
+  let requests = 0
+  return () => `${uuid}#${++requests}`
+}
+
+interface Connection {
+  readonly number: number
+  requests: number
+}
+
+/** Returns `<server address>-<port>-<pid>-<connection>-<request on it>-<seconds since 1970>`. */
+function trackerOf({ random, clock }: { random: Random; clock: Clock }): (request: PluginRequest) => string {
+  const connections = new PerRequest<Connection>()
+  // The threads of a process count different connections.
+  let opened = Math.floor(random.fraction() * 2 ** 32)
+  return ({ incoming }) => {
+    const socket: { readonly localAddress?: string } = incoming.connection ?? incoming
+    const connection = connections.get(socket) ?? { number: ++opened, requests: 0 }
+    connections.set(socket, connection)
+    connection.requests++
+    const { number, requests } = connection
+    const seconds = (clock.now() / 1000).toFixed(3)
+    return [socket.localAddress, incoming.localPort, process.pid, number, requests, seconds].join('-')
+  }
+}

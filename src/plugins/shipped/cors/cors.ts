@@ -1,0 +1,153 @@
+// Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
+import { memoize } from '../../../base/memoize.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
+import type { Format } from '../../../model/schema.ts'
+import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { isFieldName } from '../../kit/header-field.ts'
+import { decideOrigin } from '../../kit/origin-decision.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
+
+const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
+
+export const cors = defineShippedPlugin({
+  name: 'cors',
+  about: {
+    group: 'Change requests and responses',
+    purpose: 'Lets web pages of other origins call the API.',
+    usualFields: ['origins', 'methods', 'headers', 'credentials'],
+  },
+  // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS headers.
+  priority: 2000,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        origins: described(
+          list(text({ format: faultOfOrigin, warn: warnOfOrigin })),
+          'The origins that may call: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression with `:` is for the whole origin, one without for the host. If not set, any origin may call.',
+        ),
+        headers: described(
+          list(text({ format: fieldNames })),
+          'The request headers that pages may set. If not set, they may set any.',
+        ),
+        exposed_headers: described(
+          list(text({ format: fieldNames })),
+          'The response headers that pages may read besides the safelisted ones.',
+        ),
+        methods: described(
+          list(text({ one_of: methods }), { default: methods }),
+          'The methods that pages may use.',
+        ),
+        max_age: described(
+          { type: 'number' },
+          'Seconds for which a browser may cache the response to a preflight request.',
+        ),
+        credentials: described(flag(false), 'Lets pages send cookies and other credentials.'),
+        private_network: described(flag(false), 'Lets public pages call a service in a private network.'),
+        preflight_continue: described(
+          flag(false),
+          'Passes preflight requests on to the service, which then has to answer them.',
+        ),
+      }),
+    },
+  },
+  phases: {
+    access(request, config) {
+      if (!isPreflight(request) || config.preflight_continue) return undefined
+      decideOrigin(request)
+      const isPrivate = request.headers.get('access-control-request-private-network') === 'true'
+      return {
+        status: 200,
+        headers: {
+          ...originHeaders(request, config),
+          ...preflightHeaders(request, config),
+          'Access-Control-Allow-Methods': listOf(config.methods) || methods.join(','),
+          ...(config.private_network && isPrivate && { 'Access-Control-Allow-Private-Network': 'true' }),
+        },
+      }
+    },
+    headers({ headers }, config, request) {
+      if (isPreflight(request)) return
+      decideOrigin(request)
+      const added = originHeaders(request, config)
+      headers.remove('Access-Control-Allow-Origin')
+      for (const name in added) {
+        if (name === 'Vary') headers.append(name, added[name] as string)
+        else headers.set(name, added[name] as string)
+      }
+      exposeHeaders(headers, config)
+    },
+  },
+})
+
+function isPreflight({ incoming: { method, headers } }: PluginRequest): boolean {
+  return method === 'OPTIONS' && headers.has('origin') && headers.has('access-control-request-method')
+}
+
+interface OriginConfig {
+  readonly origins: readonly string[] | null
+  readonly credentials: boolean
+}
+
+function originHeaders(request: PluginRequest, config: OriginConfig): Record<string, string> {
+  const sent = request.incoming.headers.get('origin')
+  const allowed = originChoice(config)(sent)
+  if (allowed === '*' && !(config.credentials && sent !== undefined))
+    return { 'Access-Control-Allow-Origin': '*' }
+  // Browsers ignore `*` for requests with credentials.
+  const named = allowed === '*' ? sent : allowed
+  const headers: Record<string, string> = {}
+  if (named !== undefined) headers['Access-Control-Allow-Origin'] = named
+  if (config.credentials) headers['Access-Control-Allow-Credentials'] = 'true'
+  headers.Vary = 'Origin'
+  return headers
+}
+
+const originChoice = memoize(({ origins }: OriginConfig) => chooseOrigin(origins ?? []))
+
+/** People write a whole list as one entry. */
+function fieldNames(entry: string): ReturnType<Format> {
+  const names = entry.split(',').map((name) => name.replace(/^[ \t]+|[ \t]+$/g, ''))
+  const isValid = names.every((name) => name === '' || isFieldName(name))
+  return isValid ? undefined : fieldName(entry)
+}
+
+interface NameConfig {
+  readonly headers?: readonly string[] | null
+  readonly exposed_headers?: readonly string[] | null
+  readonly max_age?: number | null
+  readonly credentials: boolean
+}
+
+/** Returns what both models say to a preflight. */
+export function preflightHeaders(
+  request: PluginRequest,
+  { headers, max_age }: NameConfig,
+): Record<string, string> {
+  const asked = request.headers.get('access-control-request-headers')
+  const names = headers && hasWildcard(headers) ? (asked ?? '*') : listOf(headers) || asked
+  return {
+    ...(names && { 'Access-Control-Allow-Headers': names }),
+    ...(typeof max_age === 'number' && { 'Access-Control-Max-Age': String(Math.floor(max_age)) }),
+  }
+}
+
+/** With credentials, `*` is the name of a header and no wildcard (Fetch, "CORS protocol and credentials"). */
+export function exposeHeaders(headers: PluginHeaders, { exposed_headers, credentials }: NameConfig): void {
+  const isEach = credentials && exposed_headers && hasWildcard(exposed_headers)
+  const names = isEach ? Object.keys(headers.toObject()).join(',') : listOf(exposed_headers)
+  if (names) headers.set('Access-Control-Expose-Headers', names)
+}
+
+const hasWildcard = memoize((names: readonly string[]) =>
+  names.flatMap((entry) => entry.split(',')).some((name) => name.trim() === '*'),
+)
+
+function listOf(names: readonly string[] | null | undefined): string {
+  return names?.join(',') ?? ''
+}

@@ -1,0 +1,40 @@
+// The phases of file-log, for routes and for APIs.
+import { LineBuffer, type LogTarget } from '../../../base/logs/line-buffer.ts'
+import type { Phases } from '../../api/plugin.ts'
+import type { LogRecord, PluginRequest } from '../../api/request.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import { LogWriter } from '../../kit/logging/log-writer.ts'
+
+/** Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer costs little. */
+const buffersMax = 256
+
+export function writeRecords<Config extends LogTarget>(
+  host: NodeHost,
+  textOf: (record: LogRecord, config: NoInfer<Config>, request?: PluginRequest) => string,
+): Phases<Config> {
+  // A host outside of a node has no writer.
+  const ownWriter = new LogWriter(host)
+  const buffers = new Map<string, LineBuffer>()
+  const flush = () => {
+    for (const buffer of buffers.values()) buffer.flush()
+    buffers.clear()
+  }
+  const open = (key: string, { path, reopen }: LogTarget) => {
+    if (buffers.size >= buffersMax) flush()
+    const buffer = new LineBuffer({ path, reopen }, host.writeLines ?? ownWriter.write, host.clock)
+    buffers.set(key, buffer)
+    return buffer
+  }
+  return {
+    log(record, config, request) {
+      // No path begins with this character.
+      const key = config.reopen ? `\0${config.path}` : config.path
+      const buffer = buffers.get(key) ?? open(key, config)
+      buffer.append(textOf(record, config, request))
+    },
+    async stop() {
+      flush()
+      await ownWriter.stop()
+    },
+  }
+}

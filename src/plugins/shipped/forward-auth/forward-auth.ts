@@ -1,0 +1,168 @@
+// Lets another service decide about each request, as oauth2-proxy and Authelia do.
+import { Fault } from '../../../model/fault.ts'
+import {
+  added,
+  described,
+  flag,
+  integer,
+  list,
+  notForConsumers,
+  record,
+  required,
+  text,
+} from '../../../model/fields.ts'
+import type { Format } from '../../../model/schema.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { abortSignalOf, defineShippedPlugin } from '../../api/shipped.ts'
+import { removeOwnCopies } from '../../kit/auth/identity.ts'
+import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
+import { FailureLog } from '../../kit/failure-log.ts'
+import { isGrpcCall } from '../../kit/grpc-call.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http-client.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
+
+/** These describe one connection or the length of one body, so they cannot be copied to another message. */
+const framing = /^(?:connection|content-length|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/i
+
+const copiedName: Format = (value) =>
+  framing.test(value) ? new Fault('plugin', `the header ${value} cannot be copied`) : fieldName(value)
+
+const names = (usual: readonly string[]) =>
+  list(text({ format: copiedName }), { ...required, default: usual })
+
+export const forwardAuth = defineShippedPlugin({
+  name: 'forward-auth',
+  about: {
+    group: 'Allow or refuse',
+    purpose: 'Asks a service of yours whether a request may pass.',
+    usualFields: ['uri', 'request_headers', 'upstream_headers'],
+  },
+  priority: 1020,
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        uri: described(
+          text({ ...required, referenceable: true, format: httpUrl }),
+          'The URL of the service that decides.',
+        ),
+        preserve_method: described(
+          added(flag(false)),
+          "Asks with the request's method in place of `GET`, still without a body. oauth2-proxy needs this for rules about methods.",
+        ),
+        request_headers: described(
+          names(['Authorization', 'Cookie', 'Accept', 'X-Requested-With']),
+          "The client's headers that the deciding service gets.",
+        ),
+        upstream_headers: described(
+          names([]),
+          "The headers of an approval that the route's service gets. A client's own headers of these names are removed.",
+        ),
+        client_headers: described(
+          names([]),
+          'The headers of a refusal that the client gets, besides those that it needs to sign in.',
+        ),
+        timeout: described(
+          integer(1, 60_000, { ...required, default: 3000 }),
+          'Milliseconds that the deciding service has for its response.',
+        ),
+      }),
+    },
+  },
+  open(host) {
+    const client = new HttpClient(host)
+    const failures = new FailureLog(
+      host,
+      'requests answered 503: the service of forward-auth gives no decision',
+      (requests) => ({ requests }),
+    )
+
+    async function ask(call: HttpCall): Promise<HttpResult> {
+      try {
+        const result = await client.send({ ...call, isRepeatable: true })
+        if (result.status >= 200 && result.status < 500) return result
+        throw new Error(`status ${result.status}`)
+      } catch (cause) {
+        if (cause instanceof Refusal) throw cause
+        // The path can contain a token, which must not be logged.
+        failures.add(1, new Error(`${call.url.origin}: ${(cause as Error).message}`, { cause }))
+        throw new Refusal(503, 'The authorization service is unavailable')
+      }
+    }
+
+    return {
+      async access(request, config, { once }) {
+        const headers = questionOf(request, config.request_headers)
+        const method = config.preserve_method ? request.method : 'GET'
+        const call = {
+          url: new URL(config.uri),
+          method,
+          headers,
+          timeoutMs: config.timeout,
+          signal: abortSignalOf(request),
+        }
+        const decision = await once(JSON.stringify([call.url, method, headers]), () => ask(call))
+        const isApproved = decision.status < 300
+        const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
+        clientFields.set(request, fieldsOf(decision, forClient))
+        if (!isApproved) return refusal(request, decision)
+        approve(request, decision, config.upstream_headers)
+        // A cache must not give the response to a caller that the service could judge differently.
+        request.callerToken = JSON.stringify([
+          request.callerToken,
+          config.request_headers.map((name) => headers[name.toLowerCase()]),
+          fieldsOf(decision, config.upstream_headers),
+        ])
+        return undefined
+      },
+      headers({ headers }, _config, request) {
+        for (const [name, value] of clientFields.get(request) ?? []) headers.append(name, value)
+      },
+      stop: () => client.close(),
+    }
+  },
+})
+
+type Fields = readonly (readonly [name: string, value: string])[]
+
+const alwaysForClient = ['Location', 'Set-Cookie', 'WWW-Authenticate', 'Retry-After', 'Cache-Control']
+
+/** These may be repeated, which the headers of a plugin's answer cannot be. */
+const clientFields = new PerRequest<Fields>()
+
+/** The gateway's statements come last, so they win over a client's. @throws {Refusal} */
+function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
+  const { scheme, host, path, search } = clientUrl(request)
+  if (hasHiddenParent(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')
+  const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
+  return {
+    ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),
+    'x-forwarded-method': request.method,
+    'x-forwarded-proto': scheme,
+    'x-forwarded-host': host,
+    'x-forwarded-uri': path + search,
+    'x-forwarded-for': request.clientAddress,
+  }
+}
+
+function approve({ headers }: PluginRequest, decision: HttpResult, copied: readonly string[]): void {
+  removeOwnCopies(headers, copied)
+  for (const [name, value] of fieldsOf(decision, copied)) headers.append(name, value)
+}
+
+function refusal(request: PluginRequest, decision: HttpResult): PluginAnswer {
+  const { status, body } = decision
+  if (status < 400 && isGrpcCall(request)) return { status: 401, body: { message: 'Unauthorized' } }
+  const headers = Object.fromEntries(fieldsOf(decision, ['Content-Type', 'Content-Encoding']))
+  return { status, headers, body: body.length > 0 ? body : undefined }
+}
+
+function fieldsOf({ headers }: HttpResult, copied: readonly string[]): Fields {
+  const spellings = new Map(copied.map((name) => [name.toLowerCase(), name]))
+  return [...spellings].flatMap(([lower, name]) =>
+    (headers[lower] ?? []).map((value) => [name, value] as const),
+  )
+}

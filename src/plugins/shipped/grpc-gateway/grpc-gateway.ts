@@ -1,0 +1,131 @@
+// Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file (https://google.aip.dev/127).
+
+import { withErrorText } from '../../../base/http/error-templates.ts'
+import { described, record, text } from '../../../model/fields.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import type { PluginResponse } from '../../api/response.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'
+import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
+import { frame, readableCodings } from '../../kit/grpc/frames.ts'
+import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
+import { checkProto, protoNeeded, readOnce } from '../../kit/grpc/proto-field.ts'
+import { isOriginDecided } from '../../kit/origin-decision.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { type Binding, findBinding, readBindings } from './bindings.ts'
+import { requestJson } from './request-json.ts'
+
+export const grpcGateway = defineShippedPlugin({
+  name: 'grpc-gateway',
+  about: { group: 'Change requests and responses', purpose: 'Offers a gRPC service as JSON over HTTP.' },
+  priority: 998,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        proto: described(
+          text({ required: false }),
+          'The absolute path of the `.proto` file that defines the service and its paths. Without it, all calls are refused.',
+        ),
+      }),
+    },
+  },
+  checkFiles: checkProto(readBindings),
+  phases: {
+    async access(request, config): Promise<undefined | PluginAnswer> {
+      if (request.incoming.method === 'OPTIONS') return preflight(request)
+      if (config.proto === null) return refusal(protoNeeded)
+      return startCall(request, await bindingsOf(config))
+    },
+    headers(response, _config, request) {
+      if (!isOriginDecided(request)) response.headers.set('Access-Control-Allow-Origin', '*')
+      const call = calls.get(request)
+      if (call?.outcome.takeResponse()) translate(response, call)
+    },
+  },
+})
+
+interface Call {
+  readonly method: JsonMethod
+  readonly outcome: CallOutcome
+}
+
+const calls = new PerRequest<Call>()
+
+const bindingsOf = readOnce(readBindings)
+
+/** By `grpc-status`; all other failures are a 500. */
+const httpStatuses: ReadonlyMap<number, number> = new Map([
+  [1, 499], // CANCELLED
+  [3, 400], // INVALID_ARGUMENT
+  [4, 504], // DEADLINE_EXCEEDED
+  [5, 404], // NOT_FOUND
+  [6, 409], // ALREADY_EXISTS
+  [7, 403], // PERMISSION_DENIED
+  [8, 429], // RESOURCE_EXHAUSTED
+  [9, 400], // FAILED_PRECONDITION
+  [10, 409], // ABORTED
+  [11, 400], // OUT_OF_RANGE
+  [14, 503], // UNAVAILABLE
+  [16, 401], // UNAUTHENTICATED
+])
+
+async function startCall(
+  request: PluginRequest,
+  bindings: readonly Binding[],
+): Promise<undefined | PluginAnswer> {
+  const { incoming, headers, query } = request
+  // The route and its guards were chosen by this form of the path, so the method must be too.
+  const path = request.matchedPath ?? ''
+  const found = findBinding(bindings, incoming.method, path)
+  if (!found) return refusal(`the .proto file has no method for ${incoming.method} ${path}`)
+  const { binding, variables } = found
+  const { method, bodyField, grpcPath } = binding
+  const body = await request.readBody()
+  try {
+    const json = requestJson(method.input, bodyField, { variables, query, body })
+    request.setBody(frame(method.encodeRequest(json)))
+  } catch (error) {
+    return refusal((error as Error).message)
+  }
+  request.method = 'POST'
+  request.path = grpcPath
+  request.query = undefined
+  headers.set('Content-Type', 'application/grpc')
+  headers.set('TE', 'trailers')
+  headers.set('grpc-accept-encoding', readableCodings)
+  const outcome = new CallOutcome(holdBodyOf(request))
+  calls.set(request, { method, outcome })
+  request.observeResponse(outcome)
+  return undefined
+}
+
+function translate(response: PluginResponse, { method, outcome }: Call): void {
+  translateHead(response.headers, 'application/json', true)
+  async function* translated(body: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
+    const failure = yield* outcome.asJson(body, method, response.headers)
+    if (failure !== undefined) response.status = httpStatuses.get(Number(failure)) ?? 500
+  }
+  response.pipeBody(translated, { holdsHead: true })
+}
+
+/** The reason may quote a large value. */
+function refusal(reason: string): PluginAnswer {
+  const body = reason.slice(0, 500)
+  return withErrorText({ status: 400, body, headers: { 'Content-Type': 'text/plain; charset=utf-8' } }, body)
+}
+
+function preflight({ incoming }: PluginRequest): PluginAnswer {
+  return {
+    status: 200,
+    body: 'OK',
+    headers: {
+      'Content-Type': 'application/json',
+      'Access-Control-Allow-Methods': 'GET,POST,PUT,PATCH,DELETE',
+      'Access-Control-Allow-Headers':
+        incoming.headers.get('access-control-request-headers') || 'content-type',
+    },
+  }
+}

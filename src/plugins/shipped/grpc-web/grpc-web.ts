@@ -1,0 +1,136 @@
+// Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
+import { described, record, text } from '../../../model/fields.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'
+import { exposeStatus } from '../../kit/grpc/call-outcome.ts'
+import { readableCodings } from '../../kit/grpc/frames.ts'
+import { type JsonMethods, readMethods } from '../../kit/grpc/json-methods.ts'
+import { checkProto, protoNeeded, readOnce } from '../../kit/grpc/proto-field.ts'
+import { isOriginDecided } from '../../kit/origin-decision.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { pathAndQuery } from '../../kit/request-target.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { removeType, withoutType } from '../../kit/untyped-answers.ts'
+import { WebCall, type WebFormat } from './web-call.ts'
+
+export const grpcWeb = defineShippedPlugin({
+  name: 'grpc-web',
+  about: { group: 'Change requests and responses', purpose: 'Lets browsers call a gRPC service.' },
+  priority: 3,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        proto: described(
+          text({ required: false }),
+          'The absolute path of the `.proto` file that defines the service. Calls with JSON need it.',
+        ),
+        pass_stripped_path: described(
+          { type: 'boolean', required: false },
+          'Sends the path without the part that the route strips. Otherwise the service gets the whole path of the client.',
+        ),
+        allow_origin_header: described(
+          text({ required: false, default: '*' }),
+          'The value of `Access-Control-Allow-Origin` in responses, unless the cors plugin runs too.',
+        ),
+      }),
+    },
+  },
+  checkFiles: checkProto(readMethods),
+  phases: {
+    access(request, config): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
+      const { incoming, headers } = request
+      if (incoming.method === 'OPTIONS') return preflight(request)
+      const type = incoming.headers.get('content-type')?.split(';', 1)[0]?.trim().toLowerCase() ?? ''
+      // The route may serve other clients as well.
+      if (type === 'application/grpc' || type === 'application/grpc+proto') return undefined
+      const format = formats.get(type)
+      if (!format) return refuse(request, unknownType)
+      if (format.isJson && config.proto === null) return refuse(request, protoNeeded)
+      headers.set('Content-Type', 'application/grpc')
+      headers.set('TE', 'trailers')
+      // Without that, services get the path that their clients know, whatever the route strips.
+      if (!config.pass_stripped_path) request.path = pathAndQuery(incoming.target).replace(/\?.*/s, '')
+      if (format.isJson) return callWithJson(request, type, format, methodsOf(config))
+      const call = begin(request, new WebCall(type, format, holdBodyOf(request)))
+      return format.isText ? decodeBody(request, call) : undefined
+    },
+    headers(response, config, request) {
+      const { headers } = response
+      if (!isOriginDecided(request))
+        headers.set('Access-Control-Allow-Origin', config.allow_origin_header ?? '*')
+      removeType(response, config, request)
+      const call = calls.get(request)
+      if (call?.outcome.takeResponse()) call.translate(response)
+      else if (request.incoming.method !== 'OPTIONS') exposeStatus(headers)
+    },
+  },
+})
+
+const calls = new PerRequest<WebCall>()
+
+const formats: ReadonlyMap<string, WebFormat> = new Map([
+  ...['', '-text'].flatMap((text) =>
+    ['', '+proto', '+json'].map((messages) => {
+      const format = { isText: text !== '', isJson: messages === '+json', hasFrames: true }
+      return [`application/grpc-web${text}${messages}`, format] as const
+    }),
+  ),
+  ['application/json', { isText: false, isJson: true, hasFrames: false }],
+])
+
+const unknownType =
+  'unknown Content-Type: expected application/grpc-web, application/grpc-web-text or application/json'
+
+const methodsOf = readOnce(readMethods)
+
+async function callWithJson(
+  request: PluginRequest,
+  type: string,
+  format: WebFormat,
+  methods: Promise<JsonMethods>,
+): Promise<undefined | PluginAnswer> {
+  const method = (await methods).get(request.path)
+  if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
+  request.headers.set('grpc-accept-encoding', readableCodings)
+  return decodeBody(request, begin(request, new WebCall(type, format, holdBodyOf(request), method)))
+}
+
+function begin(request: PluginRequest, call: WebCall): WebCall {
+  calls.set(request, call)
+  request.observeResponse(call.outcome)
+  return call
+}
+
+async function decodeBody(request: PluginRequest, call: WebCall): Promise<undefined | PluginAnswer> {
+  const body = await request.readBody()
+  try {
+    request.setBody(await call.decode(body))
+    return undefined
+  } catch (error) {
+    // It may quote a large value.
+    return refuse(request, (error as Error).message.slice(0, 500))
+  }
+}
+
+function refuse(request: PluginRequest, body: string): PluginAnswer {
+  return withoutType(request, { status: 400, body })
+}
+
+/** Calls have their metadata in headers, such as `authorization` and `grpc-timeout`. */
+function preflight({ incoming }: PluginRequest): PluginAnswer {
+  const asked = incoming.headers.get('access-control-request-headers')
+  return {
+    status: 200,
+    body: 'OK',
+    headers: {
+      'Content-Type': 'application/grpc-web-text+proto',
+      'Access-Control-Allow-Methods': 'POST',
+      'Access-Control-Allow-Headers': asked || 'content-type,x-grpc-web,x-user-agent',
+      'grpc-status': '0',
+      'grpc-message': 'OK',
+    },
+  }
+}

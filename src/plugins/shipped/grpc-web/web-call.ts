@@ -1,0 +1,80 @@
+// One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to scripts.
+import type { BodyHold } from '../../api/body-hold.ts'
+import type { PluginResponse } from '../../api/response.ts'
+import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
+import { frame, readMessages } from '../../kit/grpc/frames.ts'
+import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
+
+/** How a type of requests has its messages. */
+export interface WebFormat {
+  /** In base64, for browsers that read text alone. */
+  readonly isText: boolean
+  readonly isJson: boolean
+  /** False for a body that is the message itself. */
+  readonly hasFrames: boolean
+}
+
+export class WebCall {
+  readonly outcome: CallOutcome
+  /** Of the request, and of its response. */
+  readonly #type: string
+  readonly #format: WebFormat
+  /** Set for messages in JSON. */
+  readonly #method: JsonMethod | undefined
+
+  constructor(type: string, format: WebFormat, hold: BodyHold, method?: JsonMethod) {
+    this.outcome = new CallOutcome(hold)
+    this.#type = type
+    this.#format = format
+    this.#method = method
+  }
+
+  /** @throws {Error} with the reason for the client */
+  async decode(body: Buffer): Promise<Buffer> {
+    const { isText, hasFrames } = this.#format
+    const bytes = isText ? decodeText(body) : body
+    const method = this.#method
+    if (!method) return bytes
+    // Without a body, the message has no fields.
+    if (!hasFrames) return frame(method.encodeRequest(bytes.toString() || '{}'))
+    const frames: Buffer[] = []
+    for await (const message of readMessages([bytes]))
+      frames.push(frame(method.encodeRequest(message.toString())))
+    return Buffer.concat(frames)
+  }
+
+  translate(response: PluginResponse): void {
+    const { headers } = response
+    const method = this.#method
+    translateHead(headers, this.#type, this.#format.isJson)
+    if (method && !this.#format.hasFrames)
+      response.pipeBody((body) => this.outcome.asJson(body, method, headers), { holdsHead: true })
+    else response.pipeBody((body) => this.#withFrames(body))
+  }
+
+  async *#withFrames(body: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
+    const frames = this.#method ? framed(this.outcome.jsonMessages(body, this.#method)) : body
+    for await (const chunk of frames) yield this.#encode(chunk)
+    yield this.#encode(this.#lastFrame())
+  }
+
+  #encode(bytes: Buffer): Buffer {
+    return this.#format.isText ? Buffer.from(bytes.toString('base64')) : bytes
+  }
+
+  #lastFrame(): Buffer {
+    const text = [...this.outcome.trailers].map(([name, value]) => `${name}:${value}\r\n`).join('')
+    return frame(Buffer.from(text, 'latin1'), 0x80)
+  }
+}
+
+async function* framed(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
+  for await (const text of texts) yield frame(Buffer.from(text))
+}
+
+/** Clients may pad each part, so there can be several ends. @throws {Error} for other text */
+function decodeText(body: Buffer): Buffer {
+  const text = body.toString('latin1').replace(/\s/g, '')
+  if (text.length % 4 !== 0 || !/^[\w+/=-]*$/.test(text)) throw new Error('the body is not in base64')
+  return Buffer.concat((text.match(/[^=]+=*/g) ?? []).map((part) => Buffer.from(part, 'base64')))
+}

@@ -1,0 +1,98 @@
+// Authenticates a consumer by the HMAC signature of a recent request.
+import { hash } from 'node:crypto'
+import { memoize } from '../../../base/memoize.ts'
+import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { hmacauthCredentials } from './hmacauth-credentials.ts'
+import { algorithmNames } from './signature.ts'
+import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
+
+const usualSkewSeconds = 300
+
+export const hmacAuth = defineShippedPlugin({
+  name: 'hmac-auth',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Verifies that a consumer has signed the request.',
+    usualFields: ['algorithms', 'enforce_headers', 'validate_request_body'],
+  },
+  priority: 1030,
+  foresees: true,
+  authenticates: 'signature',
+  gatewayEntities: [hmacauthCredentials],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        ...authenticationFields,
+        clock_skew: described(
+          { type: 'number', default: usualSkewSeconds, gt: 0 },
+          "Seconds by which `X-Date` or `Date` may differ from the node's clock.",
+        ),
+        enforce_headers: described(
+          list(text(), { default: [] }),
+          'The names that each signature must cover, such as `date` and `request-line`.',
+        ),
+        algorithms: described(
+          list(text({ one_of: algorithmNames }), { default: algorithmNames }),
+          'The algorithms that clients may sign with.',
+        ),
+        validate_request_body: described(
+          flag(false),
+          'Demands a header `Digest` with the SHA-256 of the body. The body is then buffered.',
+        ),
+      }),
+    },
+  },
+  open(host) {
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'hmac',
+      identifier: 'username',
+      table: tableOf(hmacauthCredentials),
+    })
+    const signatures = new SignatureVerifier(host.clock, tableOf(hmacauthCredentials), true)
+    return {
+      access(request, config, tools) {
+        return authenticator.authenticate(request, config, tools.catalog, () =>
+          andThen(signatures.find(request, rulesOf(config), tools), (found) => {
+            if (found === undefined) return unauthorized
+            if (typeof found === 'string' || !config.validate_request_body) return found
+            return isBodyIntact(request).then((isIntact) => (isIntact ? found : mismatch))
+          }),
+        )
+      },
+    }
+  },
+})
+
+interface SignatureConfig {
+  readonly clock_skew: number | null
+  readonly enforce_headers: readonly string[] | null
+  readonly algorithms: readonly string[] | null
+  readonly hide_credentials: boolean
+}
+
+const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
+  const { clock_skew, enforce_headers: enforced, hide_credentials: isHidden } = config
+  const algorithms: readonly string[] = config.algorithms ?? algorithmNames
+  return {
+    skewSeconds: clock_skew ?? usualSkewSeconds,
+    isHidden,
+    accepts: ({ algorithm = '', headers }) =>
+      algorithms.includes(algorithm) && (enforced ?? []).every((name) => headers.includes(name)),
+  }
+})
+
+/** Without `Digest`, only an empty body is. */
+async function isBodyIntact(request: PluginRequest): Promise<boolean> {
+  const body = await request.readBody()
+  const digest = request.headers.get('Digest')
+  return digest === undefined ? body.length === 0 : digest === `SHA-256=${hash('sha256', body, 'base64')}`
+}

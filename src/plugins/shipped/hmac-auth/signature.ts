@@ -1,0 +1,109 @@
+// Parses and verifies request signatures.
+
+import type { PluginRequest } from '../../api/request.ts'
+import { decodeHeader } from '../../kit/auth/credentials.ts'
+import { verifyHmac } from '../../kit/auth/mac.ts'
+
+export interface Signed {
+  readonly username: string
+  /** Names of the signed headers, in order. */
+  readonly headers: readonly string[]
+  /** Base64. */
+  readonly signature: string
+  /** Undefined for Kong 0.8's signatures, which are always HMAC-SHA1 and do not know `@request-target`. */
+  readonly algorithm?: string
+}
+
+const digests = {
+  'hmac-sha1': 'sha1',
+  'hmac-sha256': 'sha256',
+  'hmac-sha384': 'sha384',
+  'hmac-sha512': 'sha512',
+} as const
+
+export const algorithmNames = Object.keys(digests) as (keyof typeof digests)[]
+
+/**
+ * Parses `hmac username="…", algorithm="…", headers="…", signature="…"`, in this order, after any prefix. All values
+ * must be non-empty.
+ *
+ * @param value  as received, one character per byte
+ */
+export function parseSignature(value: string, readsAlgorithm: boolean): Signed | undefined {
+  const parts = form.exec(value)?.groups
+  if (!parts) return undefined
+  const { username, algorithm, headers, signature } = parts as Record<string, string>
+  return {
+    username: decodeHeader(username as string),
+    headers: (headers as string).split(' '),
+    signature: signature as string,
+    ...(readsAlgorithm && algorithm && { algorithm }),
+  }
+}
+
+// Values exclude quotes, so matching takes linear time.
+const form =
+  /[Hh]mac\s*username="(?<username>[^"]+)",\s*algorithm="(?<algorithm>[^"]+)",\s*headers="(?<headers>[^"]+)",\s*signature="(?<signature>[^"]+)"/
+
+/**
+ * HTTP versions that a signed request line may name, the usual one first. The client signs before it negotiates a
+ * version, and each proxy may use another one.
+ */
+const versions = ['1.1', '2.0', '2', '1.0'] as const
+
+/** Returns true if the request, as it was received, was signed with `secret`. */
+export function isSignedWith(secret: string, signed: Signed, incoming: Incoming): boolean {
+  if (verifies(secret, signed, incoming)) return true
+  // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent them.
+  const { method, target, headers } = incoming
+  const sent = target.replace(/%[89A-F][\dA-F]/g, (code) => String.fromCharCode(Number(`0x${code.slice(1)}`)))
+  return sent !== target && verifies(secret, signed, { method, target: sent, headers })
+}
+
+type Incoming = Pick<PluginRequest['incoming'], 'method' | 'target' | 'headers'>
+
+function verifies(secret: string, signed: Signed, incoming: Incoming): boolean {
+  const given = Buffer.from(signed.signature, 'base64')
+  const digest = digests[(signed.algorithm ?? 'hmac-sha1') as keyof typeof digests]
+  const values = signedValues(incoming, signed)
+  const hasLine = values.length > signed.headers.length
+  return (hasLine ? versions : [versions[0]]).some((version) =>
+    verifyHmac(digest, secret, signedText(signed, values, version), given),
+  )
+}
+
+/**
+ * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If
+ * `request-line` names no header, the request line without its version comes last.
+ */
+function signedValues(incoming: Incoming, { headers: names, algorithm }: Signed): (string | undefined)[] {
+  const { method, target, headers } = incoming
+  const all = names.length > namesMax ? headers.toObject() : undefined
+  const values = names.map((name) => {
+    if (name === requestTarget && algorithm !== undefined) return `${method.toLowerCase()} ${target}`
+    if (all) return all[name.toLowerCase()]
+    const fields = headers.all(name)
+    return fields.length > 1 ? fields.join(', ') : fields[0]
+  })
+  const lineAt = names.indexOf(requestLine)
+  if (lineAt >= 0 && values[lineAt] === undefined) values.push(`${method} ${target}`)
+  return values
+}
+
+function signedText(
+  { headers: names }: Signed,
+  values: readonly (string | undefined)[],
+  version: string,
+): string {
+  const line = (name: string, i: number) => {
+    if (values[i] !== undefined) return `${name}: ${values[i]}`
+    return name === requestLine ? `${values[names.length]} HTTP/${version}` : `${name}:`
+  }
+  return names.map(line).join('\n')
+}
+
+const requestLine = 'request-line'
+const requestTarget = '@request-target'
+
+/** Up to this many names are looked up one by one; thousands of them would scan all headers each time. */
+const namesMax = 8

@@ -1,0 +1,56 @@
+import { publicKey } from '../../../model/checks/formats.ts'
+import { credential, described, sharedSecret, text, when } from '../../../model/fields.ts'
+import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
+import type { Entity } from '../../../model/schema.ts'
+
+const algorithms = [
+  'HS256',
+  'HS384',
+  'HS512',
+  'RS256',
+  'RS384',
+  'RS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'EdDSA',
+] as const
+
+/** Kong accepts credentials for ES256 and the like without a key, and then no token of theirs. */
+const needKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
+
+export const jwtSecrets: Entity = {
+  name: 'jwt_secrets',
+  description: 'A secret or a public key, by which the jwt plugin verifies the tokens of a consumer.',
+  key: 'key',
+  paths: { all: 'jwts', owned: 'jwt' },
+  secrets: ['secret'],
+  lookups: ['key', 'id'],
+  fields: {
+    ...credential,
+    key: described(
+      text({ auto: true, required: false, unique: true }),
+      'The value by which tokens refer to this credential, usually in the claim `iss`. It is random if not set.',
+    ),
+    secret: described(
+      sharedSecret,
+      'The secret for the HS algorithms, or a reference such as `{vault://env/name}`. It is random if not set.',
+    ),
+    rsa_public_key: described(text(), 'The public key in PEM, for all algorithms but the HS ones.'),
+    algorithm: described(
+      text({ default: 'HS256', one_of: algorithms }),
+      'The algorithm that tokens must be signed with.',
+    ),
+  },
+  entity_checks: [
+    when(
+      'algorithm',
+      { match_any: { patterns: needKey.map((name) => new LuaPattern(`^${name}$`)) } },
+      'rsa_public_key',
+      { required: true, format: publicKey },
+    ),
+  ],
+}

@@ -1,0 +1,178 @@
+// Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
+
+import { cookieOf } from '../../../base/http/cookie.ts'
+import type { Json, JsonObject, Row } from '../../../base/json.ts'
+import { described, flag, notForConsumers, number, record, set, text, when } from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { type AccessTools, andThen } from '../../api/plugin.ts'
+import { defineShippedPlugin, type NotedRequest } from '../../api/shipped.ts'
+import {
+  Authenticator,
+  authenticationFields,
+  Denial,
+  runOnPreflight,
+  staysPreflight,
+} from '../../kit/auth/authenticator.ts'
+import { bearerTokens } from '../../kit/auth/bearer.ts'
+import { BadToken, type Token } from '../../kit/auth/token.ts'
+import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
+import { TokenCache } from '../../kit/auth/token-cache.ts'
+import { faultsOfTimes, isTime } from '../../kit/auth/token-times.ts'
+import { queryValues } from '../../kit/query.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { jwtSecrets } from './jwt-secrets.ts'
+import { verifierOf } from './verifiers.ts'
+
+const { anonymous, realm } = authenticationFields
+const yearSeconds = 31_536_000
+
+export const jwt = defineShippedPlugin({
+  name: 'jwt',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Verifies a JSON Web Token with the secret or public key of a consumer.',
+    usualFields: ['key_claim_name', 'claims_to_verify', 'header_names'],
+  },
+  priority: 1450,
+  foresees: true,
+  authenticates: 'token',
+  gatewayEntities: [jwtSecrets],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        anonymous,
+        realm,
+        uri_param_names: described(
+          set(text(), { default: ['jwt'] }),
+          'The query parameters that can hold the token.',
+        ),
+        cookie_names: described(set(text(), { default: [] }), 'The cookies that can hold the token.'),
+        header_names: described(
+          set(text(), { default: ['authorization'] }),
+          'The headers that can hold the token, after `Bearer`.',
+        ),
+        key_claim_name: described(
+          text({ default: 'iss' }),
+          "The claim that holds the `key` of the credential. Troop also looks for it in the token's header.",
+        ),
+        secret_is_base64: described(
+          flag(false),
+          'Decodes the secrets of credentials from base64 before they are used.',
+        ),
+        claims_to_verify: described(
+          set(text({ one_of: ['exp', 'nbf'] })),
+          'The times that a token must have, and that are checked: its end `exp` and its beginning `nbf`.',
+        ),
+        run_on_preflight: runOnPreflight,
+        maximum_expiration: described(
+          number(0, yearSeconds, { default: 0 }),
+          'Refuses tokens that are valid for more than this many seconds from now. It needs `exp` in `claims_to_verify`. 0 sets no limit.',
+        ),
+      }),
+    },
+    entity_checks: [
+      when('config.maximum_expiration', { gt: 0 }, 'config.claims_to_verify', { contains: 'exp' }),
+    ],
+  },
+  open(host) {
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Bearer',
+      identifier: 'key',
+      table: credentials,
+    })
+    const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
+
+    const findCredential = (request: NotedRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
+      const token = readToken(request, config, tokens)
+      if (token instanceof Denial) return token
+      const claim = config.key_claim_name ?? 'iss'
+      const key = memberOf(token.claims, claim) ?? memberOf(token.header, claim)
+      if (key === undefined) return invalid(`No mandatory '${claim}' in claims`)
+      if (typeof key !== 'string' || key === '') return invalid(`Invalid '${claim}' in claims`)
+      return andThen(catalog.one(credentials, byKey, key), (credential): Row | Denial => {
+        if (!credential) return invalid(`No credentials found for given '${claim}'`)
+        if (credential.algorithm !== token.algorithm) return invalid('Invalid algorithm')
+        const verify = verifierOf(credential, config.secret_is_base64, vaults)
+        if (verify === unusable) return invalid('Invalid key/secret')
+        if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
+        const faults = faultsOf(token, config, host.clock.now())
+        if (faults) return new Denial(faults, invalidToken, describeFaults(faults))
+        request.callerToken = token.text
+        request.verifiedJwt = token.text
+        return credential
+      })
+    }
+    return {
+      access(request, config, tools) {
+        if (!config.run_on_preflight && staysPreflight(request)) return undefined
+        return authenticator.authenticate(request, config, tools.catalog, () =>
+          findCredential(request, config, tools),
+        )
+      },
+    }
+  },
+})
+
+const credentials = tableOf(jwtSecrets)
+const byKey = lookupBy(credentials, 'key')
+
+interface TokenConfig extends JsonObject {
+  readonly uri_param_names: readonly string[] | null
+  readonly cookie_names: readonly string[] | null
+  readonly header_names: readonly string[] | null
+  readonly key_claim_name: string | null
+  readonly secret_is_base64: boolean
+  readonly claims_to_verify: readonly ('exp' | 'nbf')[] | null
+  readonly maximum_expiration: number | null
+}
+
+const invalidToken = 'error="invalid_token"'
+
+function invalid(message: string): Denial {
+  return new Denial({ message }, invalidToken)
+}
+
+/** Several places may have the same token, but not different ones: the upstream might read another one. */
+function readToken(
+  request: NotedRequest,
+  { uri_param_names, cookie_names, header_names }: TokenConfig,
+  tokens: TokenCache,
+): ReturnType<TokenCache['read']> | Denial {
+  const cookies = cookie_names?.length ? request.headers.all('Cookie') : []
+  const [token, ...others] = new Set([
+    ...(uri_param_names ?? []).flatMap((name) => queryValues(request.query, name).filter(Boolean)),
+    ...(cookie_names ?? []).flatMap((name) => cookieOf(cookies, name) ?? []),
+    ...(header_names ?? []).flatMap((name) => bearerTokens(request, name)),
+  ])
+  if (token === undefined) return new Denial({ message: 'Unauthorized' })
+  if (others.length > 0) return invalid('Multiple tokens provided')
+  try {
+    return tokens.read(token)
+  } catch (error) {
+    if (!(error instanceof BadToken)) throw error
+    return invalid(`Bad token; ${error.message === 'invalid alg' ? error.message : 'invalid JSON'}`)
+  }
+}
+
+function memberOf(object: JsonObject, name: string): Json | undefined {
+  return Object.hasOwn(object, name) ? (object[name] ?? undefined) : undefined
+}
+
+function faultsOf({ claims }: Token, config: TokenConfig, nowMs: number): JsonObject | undefined {
+  const faults = faultsOfTimes(claims, config.claims_to_verify ?? [], nowMs)
+  const most = config.maximum_expiration ?? 0
+  if (faults || most === 0) return faults
+  const isSoon = isTime(claims.exp) && claims.exp - nowMs / 1000 <= most
+  return isSoon ? undefined : { exp: 'exceeds maximum allowed expiration' }
+}
+
+/** Returns a text such as `exp: token expired`. */
+function describeFaults(faults: JsonObject): string {
+  return Object.entries(faults)
+    .map(([claim, fault]) => `${claim}: ${fault}`)
+    .join(', ')
+}

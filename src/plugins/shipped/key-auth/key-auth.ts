@@ -1,0 +1,119 @@
+// Authenticates a consumer by an API key in a header, in the query string or in the body.
+
+import { memoize } from '../../../base/memoize.ts'
+import { described, flag, header, list, notForConsumers, record, required } from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import {
+  Authenticator,
+  authenticationFields,
+  runOnPreflight,
+  staysPreflight,
+  unauthorized,
+} from '../../kit/auth/authenticator.ts'
+import { bodyReader, type NamedValues } from '../../kit/editing/named-values.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
+import { keyauthCredentials } from './keyauth-credentials.ts'
+
+export const keyAuth = defineShippedPlugin({
+  name: 'key-auth',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Asks for the API key of a consumer.',
+    usualFields: ['key_names', 'hide_credentials'],
+  },
+  priority: 1250,
+  foresees: true,
+  authenticates: 'key',
+  gatewayEntities: [keyauthCredentials],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        ...authenticationFields,
+        key_names: described(
+          list(header, { ...required, default: ['apikey'] }),
+          'The names of the headers, query parameters and body fields that can hold the key. The first key that is found decides.',
+        ),
+        key_in_header: described(flag(true), 'Looks for the key in the headers.'),
+        key_in_query: described(flag(true), 'Looks for the key in the query string.'),
+        key_in_body: described(
+          flag(false),
+          'Looks for the key in a form or JSON body, which is then buffered.',
+        ),
+        run_on_preflight: runOnPreflight,
+      }),
+    },
+  },
+  open(host) {
+    const authenticator = new Authenticator({ ...host, scheme: 'Key', identifier: 'id', table: credentials })
+    return {
+      access(request, config, { catalog }) {
+        if (!config.run_on_preflight && staysPreflight(request)) return undefined
+        return authenticator.authenticate(request, config, catalog, () =>
+          andThen(findKey(request, config), (key) => {
+            if (key === undefined) return 'No API key found in request'
+            if (key === null) return 'Duplicate API key found'
+            if (isMeantAsReference(key)) return unauthorized
+            return andThen(catalog.one(credentials, byKey, key), (credential) => credential ?? unauthorized)
+          }),
+        )
+      },
+    }
+  },
+})
+
+const credentials = tableOf(keyauthCredentials)
+const byKey = lookupBy(credentials, 'key')
+
+interface KeyConfig {
+  readonly key_names: readonly string[]
+  readonly key_in_header: boolean
+  readonly key_in_query: boolean
+  readonly key_in_body: boolean
+  readonly hide_credentials: boolean
+}
+
+const placesOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
+  ...(key_in_header ? [inHeaders] : []),
+  ...(key_in_query ? [inQuery] : []),
+])
+
+function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {
+  const { key_names: names, key_in_body, hide_credentials: isHidden } = config
+  const places = placesOf(config)
+  const read = key_in_body ? bodyReader(request) : undefined
+  if (!read) return takeKey(request, names, places, isHidden)
+  // The body comes last for each name, so it cannot win against the first name in another place.
+  const first = isHidden ? undefined : takeKey(request, names.slice(0, 1), places, false)
+  if (first !== undefined) return first
+  return request.readBody().then(
+    (bytes) => takeWithBody(request, config, read(bytes)),
+    (error) => {
+      // A body that is too large to search can pass with a key in another place.
+      const key = error instanceof Refusal ? takeKey(request, names, places, isHidden) : undefined
+      if (key === undefined) throw error
+      return key
+    },
+  )
+}
+
+function takeWithBody(
+  request: PluginRequest,
+  config: KeyConfig,
+  body: NamedValues | undefined,
+): Key | undefined {
+  const inBody: KeyPlace[] = body
+    ? [{ values: (_, name) => body.values(name), remove: (_, name) => body.remove(name) }]
+    : []
+  const key = takeKey(request, config.key_names, [...placesOf(config), ...inBody], config.hide_credentials)
+  const changed = body?.bytes()
+  if (changed) request.setBody(changed)
+  return key
+}

@@ -1,0 +1,20 @@
+import { literalSecret } from '../../../model/checks/formats.ts'
+import { credential, described, text } from '../../../model/fields.ts'
+import type { Entity } from '../../../model/schema.ts'
+
+export const keyauthCredentials: Entity = {
+  name: 'keyauth_credentials',
+  description: 'An API key, by which the key-auth plugin knows a consumer.',
+  key: 'key',
+  paths: { all: 'key-auths', owned: 'key-auth' },
+  expires: true,
+  secrets: ['key'],
+  lookups: ['key', 'id'],
+  fields: {
+    ...credential,
+    key: described(
+      text({ auto: true, required: false, unique: true, format: literalSecret }),
+      'The API key, which clients send as `apikey` unless the plugin has other `key_names`. It is random if not set.',
+    ),
+  },
+}

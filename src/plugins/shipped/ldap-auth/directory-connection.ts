@@ -1,0 +1,186 @@
+// A connection to an LDAP server. It carries one request at a time.
+import { once } from 'node:events'
+import { connect as connectTcp, isIP, type Socket } from 'node:net'
+import { connect as connectTls, type SecureContext } from 'node:tls'
+import { type Clock, withTimeout } from '../../../base/clock.ts'
+import { extentOf } from '../../../base/net/der.ts'
+import { type Answer, bindRequest, parseAnswer, startTlsRequest, unbindRequest } from './message.ts'
+
+/** Address and encryption of an LDAP server. */
+export interface LdapEndpoint {
+  readonly host: string
+  readonly port: number
+  /**
+   * `tls`: from the first byte. `starttls`: after a plain handshake, before credentials are sent. `none`: credentials
+   * are sent in the clear.
+   */
+  readonly encryption: 'tls' | 'starttls' | 'none'
+  /** Verifies the certificate and its host name. */
+  readonly verify: boolean
+  /** Time limit for opening the connection, and for each response. */
+  readonly timeoutMs: number
+}
+
+export interface ConnectionOptions extends LdapEndpoint {
+  readonly clock: Clock
+  /** Provides the trusted authorities. */
+  readonly context: () => SecureContext
+}
+
+/** Bind responses are short; a longer message is an error. */
+const answerBytesMax = 64 * 1024
+
+export class DirectoryConnection {
+  readonly #options: ConnectionOptions
+  #socket: Socket
+  #received: Buffer = Buffer.alloc(0)
+  #lastId = 0
+  #pending: PromiseWithResolvers<Answer> | undefined
+  /** Set once the connection is unusable. */
+  #ended: Error | undefined
+  #wasClosed = false
+
+  constructor(options: ConnectionOptions) {
+    const { host, port } = options
+    this.#options = options
+    this.#socket = connectTcp({ host, port, noDelay: true })
+    this.#listen(this.#socket)
+  }
+
+  /** Connects and encrypts. Rejects on failure and after `timeoutMs`. */
+  async open(): Promise<void> {
+    await this.#inTime('connection', this.#open(this.#options.encryption))
+  }
+
+  get isOpen(): boolean {
+    return this.#ended === undefined
+  }
+
+  /** True if the server or the network closed the connection, not this side after a wrong or late response. */
+  get hasBeenClosed(): boolean {
+    return this.#wasClosed
+  }
+
+  /**
+   * Sends a simple bind, which replaces the previous identity of the connection. Returns the response with any result
+   * code. Rejects without a response in time, and closes the connection.
+   */
+  async bind(dn: string, password: string): Promise<Answer> {
+    return this.#inTime(
+      'answer',
+      this.#ask('bind', (id) => bindRequest(id, dn, password)),
+    )
+  }
+
+  /** Sends an unbind if no request is pending. */
+  close(): void {
+    if (this.#ended) return
+    if (!this.#pending) this.#socket.write(unbindRequest(++this.#lastId))
+    this.#end(new Error('the connection was closed'))
+  }
+
+  /** Closes the connection if the step fails or takes too long. */
+  async #inTime<T>(result: string, step: Promise<T>): Promise<T> {
+    const { clock, timeoutMs } = this.#options
+    try {
+      return await withTimeout(clock, timeoutMs, step, () => new Error(`no ${result} within ${timeoutMs} ms`))
+    } catch (error) {
+      this.#end(error as Error)
+      throw error
+    }
+  }
+
+  async #open(encryption: LdapEndpoint['encryption']): Promise<void> {
+    await once(this.#socket, 'connect')
+    if (encryption === 'none') return
+    if (encryption === 'starttls') {
+      const { code, diagnostic } = await this.#ask('extended', startTlsRequest)
+      if (code !== 0) throw new Error(`StartTLS was refused with code ${code}: ${diagnostic}`)
+    }
+    await this.#encrypt()
+  }
+
+  /**
+   * Rejects plain data received before the TLS handshake: an attacker could have injected it as the response to the
+   * bind.
+   */
+  async #encrypt(): Promise<void> {
+    if (this.#ended) throw this.#ended
+    if (this.#received.length > 0) throw new Error('the directory sent unexpected data before TLS')
+    const { host, verify, context } = this.#options
+    const plain = this.#socket
+    plain.removeAllListeners('data')
+    const socket = connectTls({
+      socket: plain,
+      host,
+      servername: isIP(host) === 0 ? host : '',
+      rejectUnauthorized: verify,
+      secureContext: context(),
+    })
+    this.#socket = socket
+    this.#listen(socket)
+    await once(socket, 'secureConnect')
+  }
+
+  #listen(socket: Socket): void {
+    socket.on('data', (bytes) => this.#receive(bytes))
+    socket.on('error', (error) => this.#close(error))
+    for (const event of ['end', 'close']) {
+      socket.on(event, () => this.#close(new Error('the directory closed the connection')))
+    }
+  }
+
+  #ask(kind: Answer['kind'], request: (id: number) => Buffer): Promise<Answer> {
+    if (this.#ended) return Promise.reject(this.#ended)
+    const id = ++this.#lastId
+    const pending = Promise.withResolvers<Answer>()
+    this.#pending = pending
+    this.#socket.write(request(id))
+    return pending.promise.then((answer) => {
+      if (answer.messageId === id && answer.kind === kind) return answer
+      throw new Error('the response of the directory does not match the request')
+    })
+  }
+
+  #receive(bytes: Buffer): void {
+    this.#received = Buffer.concat([this.#received, bytes])
+    try {
+      for (let message = this.#takeMessage(); message; message = this.#takeMessage()) {
+        this.#handleResponse(parseAnswer(message))
+      }
+    } catch (cause) {
+      this.#end(new Error('the directory sent an invalid LDAP message', { cause }))
+    }
+  }
+
+  #takeMessage(): Buffer | undefined {
+    const extent = extentOf(this.#received)
+    if (extent === undefined) return undefined
+    if (extent > answerBytesMax) throw new RangeError(`LDAP message of ${extent} bytes`)
+    if (extent > this.#received.length) return undefined
+    const message = this.#received.subarray(0, extent)
+    this.#received = this.#received.subarray(extent)
+    return message
+  }
+
+  /** The only unsolicited message is the notice of disconnection (RFC 4511, 4.4.1). */
+  #handleResponse(answer: Answer): void {
+    const pending = this.#pending
+    this.#pending = undefined
+    if (pending) pending.resolve(answer)
+    else this.#end(new Error(`unsolicited message of the directory: ${answer.diagnostic}`))
+  }
+
+  #close(error: Error): void {
+    if (!this.#ended) this.#wasClosed = true
+    this.#end(error)
+  }
+
+  #end(error: Error): void {
+    if (this.#ended) return
+    this.#ended = error
+    this.#socket.destroy()
+    this.#pending?.reject(error)
+    this.#pending = undefined
+  }
+}

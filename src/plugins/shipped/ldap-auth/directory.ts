@@ -1,0 +1,169 @@
+// Checks passwords on one LDAP server, over a pool of connections per worker thread.
+
+import type { Timer } from '../../../base/clock.ts'
+import { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
+import { TroopError } from '../../../base/errors.ts'
+import { formatAddress } from '../../../base/net/address.ts'
+import { type ConnectionOptions, DirectoryConnection } from './directory-connection.ts'
+import type { Answer } from './message.ts'
+
+/**
+ * Connections per thread and server. A bind takes 1 ms, or 100 ms if the server hashes; every worker of every node
+ * connects.
+ */
+const connectionsMax = 16
+
+/** Waiting requests per thread; further ones get 503. */
+const waitersMax = 1000
+
+export interface DirectoryOptions extends ConnectionOptions {
+  /** Lifetime of an idle connection. */
+  readonly keepaliveMs: number
+}
+
+interface Idle {
+  readonly connection: DirectoryConnection
+  readonly timer: Timer
+}
+
+/** Result codes that refuse a login; all others are errors (RFC 4511, appendix A). */
+const refusals: ReadonlySet<number> = new Set([
+  19, // constraintViolation: a rule about passwords, e.g. too many wrong ones
+  32, // noSuchObject
+  34, // invalidDNSyntax: an entry can't have that name, e.g. an umlaut in `mail`
+  48, // inappropriateAuthentication: the entry has no password
+  49, // invalidCredentials
+  50, // insufficientAccessRights
+  53, // unwillingToPerform: the account is locked, in some directories
+])
+
+export class Directory {
+  readonly #options: DirectoryOptions
+  readonly #name: string
+  readonly #limiter = new ConcurrencyLimiter(connectionsMax)
+  /** The connection used last is taken first, so that the others expire. */
+  #idle: Idle[] = []
+  readonly #busy = new Set<DirectoryConnection>()
+  /** Binds that the server has answered. */
+  #answers = 0
+  #stopped = false
+
+  constructor(options: DirectoryOptions) {
+    this.#options = options
+    this.#name = formatAddress(options)
+  }
+
+  /** True without connections and requests. */
+  get isUnused(): boolean {
+    return this.#idle.length === 0 && this.#busy.size === 0 && this.#limiter.waiting === 0
+  }
+
+  /** True if the queue is full. */
+  get isCrowded(): boolean {
+    return this.#limiter.waiting >= waitersMax
+  }
+
+  /**
+   * Checks the password of the entry `dn`. It must not be empty: most servers accept an empty password as an anonymous
+   * login (RFC 4513, 5.1.2).
+   *
+   * @param onInvalidName  called if the directory cannot read `dn`
+   * @param signal         ends the wait for a connection. A bind that has begun goes on, which saves its connection.
+   * @throws {TroopError} `directory-away` if the server gives no clear answer
+   */
+  async isRight(
+    dn: string,
+    password: string,
+    onInvalidName?: () => void,
+    signal?: AbortSignal,
+  ): Promise<boolean> {
+    try {
+      const { code, diagnostic } = await this.#inTurn(() => this.#bind(dn, password), signal)
+      if (code === 0) return true
+      if (code === 34) onInvalidName?.()
+      if (refusals.has(code)) return false
+      throw new Error(`result code ${code}: ${diagnostic}`)
+    } catch (cause) {
+      const sentence = `the directory at ${this.#name} gives no clear answer about credentials`
+      throw new TroopError('directory-away', sentence, { cause })
+    }
+  }
+
+  stop(): void {
+    this.#stopped = true
+    for (const { connection, timer } of this.#idle.splice(0)) {
+      timer.cancel()
+      connection.close()
+    }
+    for (const connection of this.#busy) connection.close()
+  }
+
+  /** A call waits for its turn as long as the server answers other calls, and fails after `timeoutMs` without any answer. */
+  async #inTurn(bind: () => Promise<Answer>, signal: AbortSignal | undefined): Promise<Answer> {
+    const { clock, timeoutMs } = this.#options
+    const late = new AbortController()
+    const watch = (answers: number): Timer =>
+      clock.after(timeoutMs, () => {
+        if (this.#answers > answers) timer = watch(this.#answers)
+        else late.abort(new Error(`no free connection within ${timeoutMs} ms`))
+      })
+    let timer = watch(this.#answers)
+    try {
+      const answer = await this.#limiter.run(
+        bind,
+        signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+      )
+      this.#answers++
+      return answer
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  async #bind(dn: string, password: string): Promise<Answer> {
+    const kept = this.#takeIdle()
+    if (kept) {
+      try {
+        return await this.#use(kept, () => kept.bind(dn, password))
+      } catch (error) {
+        // The server can close an idle connection just as it is reused. A timeout is not retried.
+        if (!kept.hasBeenClosed) throw error
+      }
+    }
+    if (this.#stopped) throw new Error('the plugin is stopping')
+    const connection = new DirectoryConnection(this.#options)
+    return this.#use(connection, async () => {
+      await connection.open()
+      return connection.bind(dn, password)
+    })
+  }
+
+  async #use<T>(connection: DirectoryConnection, work: () => Promise<T>): Promise<T> {
+    this.#busy.add(connection)
+    try {
+      return await work()
+    } finally {
+      this.#busy.delete(connection)
+      this.#keep(connection)
+    }
+  }
+
+  #takeIdle(): DirectoryConnection | undefined {
+    for (let last = this.#idle.pop(); last; last = this.#idle.pop()) {
+      last.timer.cancel()
+      if (last.connection.isOpen) return last.connection
+    }
+    return undefined
+  }
+
+  #keep(connection: DirectoryConnection): void {
+    const { keepaliveMs, clock } = this.#options
+    if (this.#stopped || keepaliveMs === 0) connection.close()
+    if (!connection.isOpen) return
+    const timer = clock.after(keepaliveMs, () => {
+      this.#idle = this.#idle.filter((idle) => idle.connection !== connection)
+      connection.close()
+    })
+    this.#idle.push({ connection, timer })
+  }
+}

@@ -1,0 +1,132 @@
+// Limits the number of requests that are open at once. src/limits/concurrency keeps the count.
+import { hash } from 'node:crypto'
+import type { Row } from '../../../base/json.ts'
+import { described, integer, record, required, text, when } from '../../../model/fields.ts'
+import { callersOf } from '../../../model/plugin-precedence.ts'
+import { type AccessTools, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import {
+  abortSignalOf,
+  defineShippedPlugin,
+  endOnHalfClose,
+  type Place,
+  type PlaceAsk,
+  type Places,
+} from '../../api/shipped.ts'
+import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+
+const usualMessage = 'Too many concurrent requests'
+/** More than the connections of a large cluster. */
+const requestsMax = 10_000_000
+
+/** Time for the release of a place to reach the deciding node. A longer one delays the refusals of a plugin without `burst`. */
+const releaseMs = 50
+
+export const limitConn = defineShippedPlugin({
+  name: 'limit-conn',
+  about: {
+    group: 'Limit',
+    purpose: 'Limits the requests that are open at once.',
+    usualFields: ['conn', 'burst', 'limit_by', 'policy'],
+  },
+  priority: 905,
+  foresees: true,
+  example: { conn: 10 },
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        conn: described(
+          integer(1, requestsMax, required),
+          'The number of requests that may be open at once.',
+        ),
+        burst: described(
+          integer(0, requestsMax, { ...required, default: 0 }),
+          'The number of further requests that may wait for a place.',
+        ),
+        queue_timeout: described(
+          integer(0, 3_600_000, { ...required, default: 1000 }),
+          'The milliseconds that a request may wait in the queue.',
+        ),
+        limit_by: described(
+          text({
+            ...required,
+            default: 'service',
+            one_of: ['consumer', 'credential', 'ip', 'service', 'header'],
+          }),
+          "What has places and a queue of its own. If a request lacks it, the client's address is used.",
+        ),
+        header_name: described(
+          text({ format: fieldName }),
+          'The header whose values are limited apart if `limit_by` is `header`.',
+        ),
+        policy: described(
+          text({ ...required, default: 'local', one_of: ['local', 'cluster'] }),
+          'With `local`, the limit holds for each node. With `cluster`, it holds for all nodes together.',
+        ),
+        rejected_code: described(integer(200, 599, { ...required, default: 503 }), 'The status of refusals.'),
+        rejected_msg: described(text({ default: usualMessage }), 'The text of refusals.'),
+      }),
+    },
+    entity_checks: [when('config.limit_by', { eq: 'header' }, 'config.header_name', required)],
+  },
+  open: ({ places }) => ({
+    access(request, config, tools) {
+      const { conn, policy } = config
+      if (tools.explain) {
+        const where = policy === 'local' ? 'on this node' : 'in the cluster'
+        tools.explain(`needs one of ${conn} places for its ${config.limit_by} ${where}`, 'unknown')
+        return undefined
+      }
+      if (!places) throw new TypeError('limit-conn runs only in a node')
+      const key = keyOf(tools.plugin, subjectOf(request, config.limit_by, config.header_name))
+      const queue = queueOf(conn, config.burst, config.queue_timeout)
+      const { outcome } = claimOnce(places, { key, conn, policy, ...queue }, request, tools)
+      return outcome.then((outcome) => {
+        if (outcome === 'granted') return undefined
+        throw new Refusal(config.rejected_code, config.rejected_msg ?? usualMessage, { 'Retry-After': '1' })
+      })
+    },
+  }),
+})
+
+/** A client's next request can overtake the release of its last place. So there is a short queue even without `burst`. */
+function queueOf(conn: number, burst: number, waitMs: number): Pick<PlaceAsk, 'burst' | 'waitMs'> {
+  return burst > 0 ? { burst, waitMs } : { burst: conn, waitMs: Math.min(waitMs, releaseMs) }
+}
+
+/** The prefix of a header keeps its sender from taking the places of an address. */
+function subjectOf(
+  request: PluginRequest,
+  by: Subject | 'service' | 'header',
+  header: string | null,
+): string {
+  if (by === 'service') return String(request.service?.id ?? request.clientAddress)
+  if (by !== 'header') return addressOr(request, by)
+  const value = request.headers.get(header ?? '')
+  return value === undefined ? request.clientAddress : `header ${value}`
+}
+
+/**
+ * The key has the plugin's scope instead of its id, so that places survive when a file replaces the row. It is hashed, since a
+ * header can be long or secret.
+ */
+function keyOf(plugin: Row, subject: string): string {
+  return hash('sha256', [plugin.route, plugin.service, callersOf(plugin), subject].join(' '), 'base64url')
+}
+
+/** Returns the claim of an earlier run of `access` if it was for the same key, and releases it otherwise. */
+function claimOnce(places: Places, ask: PlaceAsk, request: PluginRequest, { once }: AccessTools): Place {
+  const last = once('place', (): { key?: string; place?: Place } => ({}))
+  if (last.place && last.key === ask.key) return last.place
+  last.place?.release()
+  const place = places.claim(ask)
+  Object.assign(last, { key: ask.key, place })
+  endOnHalfClose(request)
+  // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and so for the queue.
+  const ended = abortSignalOf(request)
+  if (ended.aborted) place.release()
+  else ended.addEventListener('abort', place.release, { once: true })
+  return place
+}

@@ -1,0 +1,160 @@
+// Identifies requests by the certificate of their connection.
+import type { X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
+import type { Row } from '../../../base/json.ts'
+import { LogThrottle } from '../../../base/logs/log-throttle.ts'
+import { comparedName } from '../../../base/net/host-name.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { Authenticator, unauthorized } from '../../kit/auth/authenticator.ts'
+import { removeOwnCopies, setIdentityHeader } from '../../kit/auth/identity.ts'
+import { type Client, ClientVerifier, distinguishedNameOf, presentedOn } from './client.ts'
+import type { MtlsConfig } from './mtls-fields.ts'
+import { credentialOf, findMapping, findNamesake, mappings } from './owner.ts'
+import { Revocations } from './revocations.ts'
+
+const headers = { subject: 'X-Client-Cert-Dn', names: 'X-Client-Cert-San' } as const
+const headerNames = Object.values(headers)
+
+type Done = undefined | Promise<undefined>
+
+interface Attempt {
+  readonly request: PluginRequest
+  readonly config: MtlsConfig
+  readonly catalog: View
+}
+
+export class CertificateAuthenticator {
+  readonly #host: PluginHost
+  /** Sessions check that a stored credential still exists, so the two kinds are kept apart. */
+  readonly #mapped: Authenticator
+  readonly #unmapped: Authenticator
+  readonly #verifiers = new WeakMap<MtlsConfig, ClientVerifier>()
+  readonly #logThrottle: LogThrottle
+  #revocations: Revocations | undefined
+
+  constructor(host: PluginHost) {
+    const options = { ...host, scheme: 'Certificate', identifier: 'subject_name' }
+    this.#host = host
+    this.#mapped = new Authenticator({ ...options, table: mappings })
+    this.#unmapped = new Authenticator(options)
+    this.#logThrottle = new LogThrottle(host.clock)
+  }
+
+  authenticate(request: PluginRequest, config: MtlsConfig, { catalog, explain }: AccessTools): Done {
+    removeOwnCopies(request.headers, headerNames)
+    if (config.anonymous !== null && request.credential) return undefined
+    const attempt = { request, config, catalog }
+    const presented = presentedOn(request.incoming.connection ?? request.incoming)
+    const [own] = presented
+    if (!own) {
+      explain?.('this request has no client certificate; --consumer stands in for one')
+      if (config.anonymous === null && isCoalesced(request))
+        throw new Refusal(421, 'The host differs from the server name of the TLS connection')
+      return this.#conclude(attempt, 'No required TLS certificate was sent')
+    }
+    // The authorities come from the present tables, which must fit the configuration that the request was matched with.
+    catalog.noteLookup?.()
+    return andThen(this.#verify(presented, config, request), (client) =>
+      typeof client === 'string'
+        ? this.#refuse(attempt, own, client, 'TLS certificate failed verification')
+        : this.#identify(attempt, client),
+    )
+  }
+
+  stop(): void {
+    this.#revocations?.close()
+  }
+
+  /** Returns the client, or the reason for a refusal. */
+  #verify(
+    presented: readonly X509Certificate[],
+    config: MtlsConfig,
+    request: PluginRequest,
+  ): Client | string | Promise<Client | string> {
+    const client = this.#verifierOf(config).verify(presented, this.#host.clock.now())
+    const mode = config.revocation_check_mode
+    if (typeof client === 'string' || mode === 'SKIP') return client
+    this.#revocations ??= new Revocations(this.#host)
+    return andThen(this.#revocations.statusOf(client, config, request), (status) => {
+      if (status === 'revoked') return 'its issuer has revoked it'
+      return status === 'unknown' && mode === 'STRICT'
+        ? 'its issuer does not say whether it is revoked'
+        : client
+    })
+  }
+
+  #verifierOf(config: MtlsConfig): ClientVerifier {
+    const rows = config.ca_certificates
+      .map((id) => this.#host.caCertificate?.(id))
+      .filter((row) => row != null)
+    const known = this.#verifiers.get(config)
+    if (known?.isFor(rows)) return known
+    const verifier = new ClientVerifier(rows, config.allow_partial_chain)
+    this.#verifiers.set(config, verifier)
+    return verifier
+  }
+
+  #identify(attempt: Attempt, client: Client): Done {
+    const { request, config, catalog } = attempt
+    if (config.skip_consumer_lookup) {
+      const group = config.authenticated_group_by === 'DN' ? client.distinguishedName : client.commonName
+      request.authenticatedGroups = group ? [group] : []
+      return this.#accept(attempt, client, credentialOf(client, null))
+    }
+    return andThen(findMapping(client, catalog), (mapping) => {
+      if (mapping) return this.#accept(attempt, client, mapping, this.#mapped)
+      return andThen(findNamesake(client, config, catalog), (credential) => {
+        if (credential) return this.#accept(attempt, client, credential)
+        const reason = `no consumer has one of its names: ${client.subjectNames.join(', ')}`
+        return this.#refuse(attempt, client.chain[0], reason, unauthorized)
+      })
+    })
+  }
+
+  #accept(attempt: Attempt, client: Client, credential: Row, authenticator = this.#unmapped): Done {
+    const { request } = attempt
+    setIdentityHeader(request.headers, headers.subject, client.distinguishedName || undefined)
+    // A comma within a name would let the service read two names.
+    const names = client.alternativeNames.map((name) => name.replaceAll(',', '%2C'))
+    setIdentityHeader(request.headers, headers.names, names.join(',') || undefined)
+    // The service may answer by these headers, which differ between the certificates of one consumer.
+    request.callerToken = `${request.callerToken ?? ''} ${client.fingerprint}`
+    return this.#conclude(attempt, credential, authenticator)
+  }
+
+  /** Only the log gets the reason, since it tells about the configuration. */
+  #refuse(attempt: Attempt, certificate: X509Certificate, reason: string, message: string): Done {
+    this.#logThrottle.log(message, (keptBack) => {
+      const fields = { subject: distinguishedNameOf(certificate), reason, keptBack }
+      this.#host.logger.warn('a client certificate was not accepted', fields)
+    })
+    return this.#conclude(attempt, message)
+  }
+
+  #conclude(
+    { request, config, catalog }: Attempt,
+    found: Row | string,
+    authenticator = this.#unmapped,
+  ): Done {
+    return authenticator.authenticate(
+      request,
+      { anonymous: config.anonymous, realm: null },
+      catalog,
+      () => found,
+    )
+  }
+}
+
+/**
+ * True for a request on a connection of HTTP/2 that was opened for another name, for which the client may not have been asked.
+ * Browsers repeat it on a new connection after a 421 (RFC 9113, 9.1.2).
+ */
+function isCoalesced({ incoming }: PluginRequest): boolean {
+  const { servername, alpnProtocol } = (incoming.connection ?? {}) as Partial<TLSSocket>
+  if (!servername || alpnProtocol !== 'h2') return false
+  const host = (incoming.headers.get('host') ?? '').replace(/:\d+$/, '')
+  return comparedName(host) !== comparedName(servername)
+}

@@ -1,0 +1,126 @@
+// Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
+// change while a connection is open.
+import type { X509Certificate } from 'node:crypto'
+import { limitOf, partsOf, tags } from '../../../base/net/der.ts'
+import { meetsConstraints } from './name-constraints.ts'
+import { meetsPolicies } from './policies.ts'
+import {
+  extensionIds,
+  extensionOf,
+  fieldsOf,
+  hasStrongSignature,
+  isIssuedBy,
+  isSelfIssued,
+  isValidAt,
+} from './x509.ts'
+
+export interface Trust {
+  readonly authorities: readonly X509Certificate[]
+  /** True if a chain may end at one of `authorities` that is no root. */
+  readonly allowsPartial: boolean
+}
+
+/** A client's certificate, its issuer, and the issuers above that. */
+export type Chain = readonly [X509Certificate, X509Certificate, ...X509Certificate[]]
+
+/**
+ * Returns a valid chain from the client's certificate to one of the authorities.
+ * @param others  the further certificates that the client has sent
+ * @throws {Error} with the reason why the certificate is not accepted
+ */
+export function verifyChain(
+  own: X509Certificate,
+  others: readonly X509Certificate[],
+  trust: Trust,
+  nowMs: number,
+): Chain {
+  if (!isValidAt(own, nowMs)) throw new Error(`it is valid from ${own.validFrom} to ${own.validTo}`)
+  const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
+  let firstFault: string | undefined
+  for (const chain of chainsOf(own, candidates, trust)) {
+    const fault = faultOfChain(chain)
+    if (!fault) return chain
+    firstFault ??= fault
+  }
+  throw new Error(firstFault ?? 'its chain does not lead to a valid root in ca_certificates')
+}
+
+/** A few certificates that sign each other make very many paths. Go's verifier has the same limit. */
+const signatureChecksMax = 100
+
+/**
+ * Yields each chain that ends at a trusted authority. An authority can have several certificates, as when an older root has
+ * signed it too, and any of them can be a dead end (RFC 4158, 2.4).
+ */
+function chainsOf(
+  own: X509Certificate,
+  candidates: readonly X509Certificate[],
+  trust: Trust,
+): Iterable<Chain> {
+  let checks = 0
+  function* continuing(path: readonly X509Certificate[]): Generator<Chain> {
+    const last = path.at(-1) ?? own
+    for (const issuer of candidates) {
+      if (path.includes(issuer) || !last.checkIssued(issuer)) continue
+      if (++checks > signatureChecksMax) throw new Error('it has too many possible chains')
+      if (!last.verify(issuer.publicKey)) continue
+      const [first = issuer, ...above] = [...path, issuer]
+      const isTrusted =
+        trust.authorities.includes(issuer) && (trust.allowsPartial || isIssuedBy(issuer, issuer))
+      if (isTrusted) yield [own, first, ...above]
+      else yield* continuing([...path, issuer])
+    }
+  }
+  return continuing([])
+}
+
+function faultOfChain(chain: Chain): string | undefined {
+  for (const [depth, certificate] of chain.entries()) {
+    const fault = faultOf(certificate, depth, chain)
+    if (fault) return `${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`
+  }
+  const [own, ...issuers] = chain
+  return meetsPolicies(own, issuers)
+    ? undefined
+    : 'a certificate demands a policy that the chain does not have'
+}
+
+const clientAuthentication = '1.3.6.1.5.5.7.3.2'
+const rsaBitsMin = 2048
+const digitalSignature = 0x80
+/** Older tools mark the certificates of servers only by the lack of this bit. */
+const netscapeClient = 0x80
+const knownExtensions: readonly string[] = Object.values(extensionIds)
+
+/** @param depth  0 for the client's own certificate */
+function faultOf(certificate: X509Certificate, depth: number, chain: Chain): string | undefined {
+  const { modulusLength = rsaBitsMin } = certificate.publicKey.asymmetricKeyDetails ?? {}
+  if (modulusLength < rsaBitsMin) return `has a key of ${modulusLength} bits`
+  // The last certificate is trusted because it is configured, so its signature does not matter.
+  if (depth < chain.length - 1 && !hasStrongSignature(certificate)) return 'has a weak signature'
+  // Despite its name, this property has the extended key usage.
+  if (certificate.keyUsage?.includes(clientAuthentication) === false) return 'is not meant for clients'
+  const type = extensionOf(certificate, 'netscapeType')?.content[1] ?? netscapeClient
+  if (depth === 0 && (type & netscapeClient) === 0) return 'is not meant for clients'
+  const usage = extensionOf(certificate, 'keyUsage')?.content[1] ?? digitalSignature
+  if (depth === 0 && (usage & digitalSignature) === 0) return 'is not meant for signatures'
+  const below = chain.slice(1, depth).filter((authority) => !isSelfIssued(authority))
+  if (below.length > authoritiesBelowMax(certificate)) return 'allows fewer authorities below it'
+  const constraints = depth > 0 && extensionOf(certificate, 'nameConstraints')
+  if (
+    constraints &&
+    ![chain[0], ...below].every((one) => meetsConstraints(one, constraints, one === chain[0]))
+  )
+    return 'has name constraints that the chain does not meet'
+  const { extensions } = fieldsOf(certificate)
+  const isUnknown = [...extensions].some(
+    ([id, { isCritical }]) => isCritical && !knownExtensions.includes(id),
+  )
+  return isUnknown ? 'has an unknown critical extension' : undefined
+}
+
+function authoritiesBelowMax(certificate: X509Certificate): number {
+  return limitOf(
+    partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer),
+  )
+}

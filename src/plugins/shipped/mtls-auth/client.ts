@@ -1,0 +1,122 @@
+// Identifies the client of a connection, once for each connection and set of authorities.
+import { X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
+import { describeError } from '../../../base/errors.ts'
+import type { Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { partsOf } from '../../../base/net/der.ts'
+import { type Chain, type Trust, verifyChain } from './chain.ts'
+import { extensionOf, textTags } from './x509.ts'
+
+export interface Client {
+  readonly chain: Chain
+  /** The ids of the rows of `ca_certificates` in the chain. */
+  readonly authorities: readonly string[]
+  readonly fingerprint: string
+  /** As RFC 4514 writes it, e.g. `CN=alice,O=Shop`. */
+  readonly distinguishedName: string
+  readonly commonName: string | undefined
+  readonly alternativeNames: readonly string[]
+  /** The names by which its consumer is found. */
+  readonly subjectNames: readonly string[]
+}
+
+/** Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates. */
+const presentedMax = 6
+
+/**
+ * Returns the certificates of the handshake, the client's own first. `getPeerX509Certificate` would be shorter, but Node 24 never
+ * frees the further certificates after that call, so any client could fill the memory.
+ */
+export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
+  const presented: X509Certificate[] = []
+  const socket = connection as Partial<TLSSocket>
+  // Node.js can crash if it is asked about a connection whose TLS state it has freed.
+  let next = socket.destroyed ? undefined : socket.getPeerCertificate?.(true)
+  while (next?.raw && presented.length < presentedMax) {
+    presented.push(new X509Certificate(pemOf(next.raw)))
+    next = next.issuerCertificate === next ? undefined : next.issuerCertificate
+  }
+  return presented
+})
+
+/** node:crypto searches any bytes for PEM first. In DER, it would find another client's certificate that an extension quotes. */
+function pemOf(der: Buffer): string {
+  return `-----BEGIN CERTIFICATE-----\n${der.toString('base64')}\n-----END CERTIFICATE-----\n`
+}
+
+const certificateOf = memoize((row: Row) => new X509Certificate(String(row.cert)))
+
+interface Verdict {
+  readonly found: Client | string
+  /** When one of the certificates next begins or ceases to be valid. */
+  readonly endMs: number
+}
+
+export class ClientVerifier {
+  readonly #rows: readonly Row[]
+  readonly #trust: Trust
+  readonly #verdicts = new WeakMap<readonly X509Certificate[], Verdict>()
+
+  /** @param rows  of `ca_certificates` */
+  constructor(rows: readonly Row[], allowsPartial: boolean) {
+    this.#rows = rows
+    this.#trust = { authorities: rows.map(certificateOf), allowsPartial }
+  }
+
+  isFor(rows: readonly Row[]): boolean {
+    return rows.length === this.#rows.length && rows.every((row, i) => row === this.#rows[i])
+  }
+
+  /**
+   * Returns the client, or the reason why its certificate is not accepted.
+   * @param presented  not empty
+   */
+  verify(presented: readonly X509Certificate[], nowMs: number): Client | string {
+    const known = this.#verdicts.get(presented)
+    if (known && nowMs < known.endMs) return known.found
+    const found = this.#judge(presented, nowMs)
+    const changes = [...presented, ...this.#trust.authorities]
+      .flatMap(({ validFromDate, validToDate }) => [validFromDate.getTime(), validToDate.getTime() + 1])
+      .filter((atMs) => atMs > nowMs)
+    this.#verdicts.set(presented, { found, endMs: Math.min(...changes) })
+    return found
+  }
+
+  #judge([own, ...others]: readonly X509Certificate[], nowMs: number): Client | string {
+    try {
+      const chain = verifyChain(own as X509Certificate, others, this.#trust, nowMs)
+      const rows = this.#rows.filter((row) => chain.includes(certificateOf(row)))
+      return {
+        chain,
+        authorities: rows.map(({ id }) => String(id)),
+        fingerprint: chain[0].fingerprint256,
+        ...namesOf(chain[0]),
+      }
+    } catch (error) {
+      return describeError(error)
+    }
+  }
+}
+
+function namesOf(certificate: X509Certificate) {
+  const extension = extensionOf(certificate, 'alternativeNames')
+  const alternativeNames = partsOf(extension)
+    .filter(({ tag }) => textTags.includes(tag))
+    .map(({ content }) => content.toString())
+  // A certificate that has only alternative names has no subject.
+  const commonName = [certificate.toLegacyObject().subject?.CN].flat().at(-1)
+  const names = extension ? alternativeNames : [commonName ?? '']
+  return {
+    distinguishedName: distinguishedNameOf(certificate),
+    commonName,
+    alternativeNames,
+    // Postgres refuses to look up a text with NUL.
+    subjectNames: names.filter((name) => name !== '' && !name.includes('\0')),
+  }
+}
+
+/** node:crypto has escaped the values already. */
+export function distinguishedNameOf({ subject = '' }: X509Certificate): string {
+  return subject.split('\n').reverse().join(',').replaceAll(' + ', '+')
+}

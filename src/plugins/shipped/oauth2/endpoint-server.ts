@@ -1,0 +1,41 @@
+// Answers requests to the two endpoints.
+import type { PluginHost } from '../../api/host.ts'
+import type { PluginAnswer } from '../../api/request.ts'
+import { authorize } from './authorize.ts'
+import type { EndpointRequest } from './endpoint-request.ts'
+import type { Endpoint } from './endpoints.ts'
+import { GrantStore } from './grant-store.ts'
+import { issueToken } from './issue.ts'
+import type { OAuthModel } from './model.ts'
+import { readParameters, redactSecrets } from './parameters.ts'
+
+const endpoints: Readonly<Record<Endpoint, (ask: EndpointRequest) => Promise<PluginAnswer>>> = {
+  authorize,
+  token: issueToken,
+}
+
+export class EndpointServer {
+  readonly #model: OAuthModel
+  readonly #grants: GrantStore
+
+  constructor(host: PluginHost, model: OAuthModel) {
+    this.#model = model
+    this.#grants = new GrantStore(host, model)
+  }
+
+  async answer(
+    endpoint: Endpoint,
+    ask: Pick<EndpointRequest, 'request' | 'plugin' | 'config' | 'catalog' | 'once'>,
+  ): Promise<PluginAnswer> {
+    const common = { model: this.#model, grants: this.#grants }
+    try {
+      return await endpoints[endpoint]({
+        ...ask,
+        ...common,
+        parameters: await readParameters(ask.request, this.#model),
+      })
+    } finally {
+      redactSecrets(ask.request)
+    }
+  }
+}

@@ -1,0 +1,120 @@
+// Stores codes and tokens, and exchanges one for another.
+
+import type { JsonObject, Row } from '../../../base/json.ts'
+import type { Table } from '../../../model/tables/define.ts'
+import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
+import type { PluginHost, Where } from '../../api/host.ts'
+import type { AccessTools } from '../../api/plugin.ts'
+import type { Receiver } from './grant-binding.ts'
+import type { OAuthModel } from './model.ts'
+
+/** Client, user and scope of a code or token. */
+export interface Grant {
+  readonly client: Row
+  readonly userId: string | null
+  readonly scope: string | null
+}
+
+/** A request to an endpoint, with the configuration that applies. */
+export interface GrantRequest extends Receiver {
+  readonly config: JsonObject
+  readonly once: AccessTools['once']
+}
+
+/** Writes once per request: if the configuration changes and `access` runs again, it gets the first result. */
+export class GrantStore {
+  readonly #host: PluginHost
+  readonly #model: OAuthModel
+
+  constructor(host: PluginHost, model: OAuthModel) {
+    this.#host = host
+    this.#model = model
+  }
+
+  /** @param more  what the exchange of the code is bound to */
+  makeCode(ask: GrantRequest, grant: Grant, more: Row): Promise<Row> {
+    const { random, writer } = this.#host
+    const issuer = 'plugin' in this.#model.codes.fields && { plugin: String(ask.plugin.id) }
+    const values = { ...this.#rowOf(ask, grant), ...issuer, ...more, code: random.hex(16) }
+    return this.#once(ask, () => writer.insert(this.#model.codes, values))
+  }
+
+  /** @param renewable  adds a refresh token, unless the token never expires */
+  makeToken(ask: GrantRequest, grant: Grant, renewable: boolean): Promise<Row> {
+    const { writer } = this.#host
+    const values = { ...this.#rowOf(ask, grant), ...this.#pair(ask.config, renewable) }
+    return this.#once(ask, () => writer.insert(this.#model.tokens, values))
+  }
+
+  /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
+  tokenForCode(ask: GrantRequest, client: Row, code: Where): Promise<Row | null> {
+    const { codes, columns, bindsDefaultUri } = this.#model
+    const where = { ...code, [columns.client]: String(client.id) }
+    const values = this.#pair(ask.config, true)
+    const exchange = (where: Where) => this.#exchange(ask, codes, where, values)
+    return this.#once(ask, async () => {
+      const token = await exchange(where)
+      if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
+      return exchange({ ...where, redirect_uri: null })
+    })
+  }
+
+  /** Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place. */
+  async renewed(ask: GrantRequest, client: Row, refreshToken: string): Promise<Row | null> {
+    if (isMeantAsReference(refreshToken)) return null
+    const { tokens, columns } = this.#model
+    const where = { refresh_token: refreshToken, [columns.client]: String(client.id) }
+    const pair = this.#pair(ask.config, true)
+    const isReused = ask.config.reuse_refresh_token === true && pair.refresh_token !== null
+    const values = isReused ? { ...pair, refresh_token: refreshToken } : pair
+    return this.#once(ask, () => this.#exchange(ask, tokens, where, values))
+  }
+
+  async revoke({ id }: Row): Promise<void> {
+    await this.#host.writer.remove(this.#model.tokens, { id: String(id) })
+  }
+
+  /** Replaces a code or a token by a new token. A grant that this plugin may not take stays valid. */
+  async #exchange(ask: GrantRequest, from: Table, where: Where, values: Row): Promise<Row | null> {
+    const { writer } = this.#host
+    const grant = await writer.read(from, where)
+    if (!grant || !this.#model.mayTake(ask, grant)) return null
+    return writer.exchange(from, where, this.#model.tokens, values)
+  }
+
+  /** A grant is bound to its service or API, so a second run of `access` for another one must not get the first grant. */
+  #once<T>(ask: GrantRequest, write: () => T): T {
+    return ask.once(`grant ${this.#model.placeOf(ask.request)}`, write)
+  }
+
+  #pair(config: JsonObject, renewable: boolean): Row {
+    const { random, clock } = this.#host
+    const seconds = Number(config.token_expiration ?? 0)
+    const ends = seconds > 0
+    const refreshSeconds = this.#model.refreshSeconds(config)
+    return {
+      token_type: 'bearer',
+      expires_in: seconds,
+      access_token: random.hex(16),
+      refresh_token: ends && renewable ? random.hex(16) : null,
+      // The row must outlive its access token.
+      expires_at:
+        ends && refreshSeconds > 0 ? clock.now() + Math.ceil(Math.max(refreshSeconds, seconds) * 1000) : null,
+    }
+  }
+
+  #rowOf(ask: GrantRequest, { client, userId, scope }: Grant): Row {
+    const { columns } = this.#model
+    return {
+      [columns.client]: client.id as string,
+      [columns.place]: this.#placeOf(ask),
+      authenticated_userid: userId,
+      scope,
+    }
+  }
+
+  /** API or service that accepts the token; null: all that have this plugin. */
+  #placeOf({ request, config }: GrantRequest): string | null {
+    return config.global_credentials === true ? null : this.#model.placeOf(request)
+  }
+}

@@ -1,0 +1,34 @@
+import { described, text, to } from '../../../model/fields.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { grantFields } from './grant-fields.ts'
+
+export const oauth2AuthorizationCodes: Entity = {
+  name: 'oauth2_authorization_codes',
+  description:
+    'A code that the oauth2 plugin has issued, and that an application can exchange for a token once.',
+  isIssued: true,
+  // No node caches codes, so they create no events.
+  isLogged: false,
+  expires: true,
+  secrets: ['code'],
+  fields: {
+    ...grantFields,
+    plugin: described(
+      to('plugins', { default: null, on_delete: 'cascade' }),
+      'The plugin that issued the code. No other plugin with `global_credentials` exchanges it.',
+    ),
+    code: described(
+      text({ auto: true, required: false, unique: true }),
+      'The code that the application exchanges for a token.',
+    ),
+    challenge: described(
+      text({ required: false }),
+      'The `code_challenge` of PKCE that the application has sent.',
+    ),
+    challenge_method: described(
+      text({ required: false, one_of: ['S256'] }),
+      'How the challenge follows from the `code_verifier`.',
+    ),
+    redirect_uri: text({ isInternal: true }),
+  },
+}

@@ -1,0 +1,62 @@
+import type { JsonObject } from '../../../base/json.ts'
+import { redirectUri } from '../../../model/checks/formats.ts'
+import { Fault, RecordFaults } from '../../../model/fault.ts'
+import { credential, described, flag, list, required, text } from '../../../model/fields.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { hashSecret, isSecret, isSecretHash } from '../../../model/tables/secret-hash.ts'
+
+export const oauth2Credentials: Entity = {
+  name: 'oauth2_credentials',
+  description: 'An application of a consumer, which can get tokens from the oauth2 plugin.',
+  key: 'client_id',
+  paths: { all: 'oauth2', owned: 'oauth2' },
+  // Tokens refer to the id.
+  lookups: ['client_id', 'id'],
+  hashed: {
+    name: 'client_secret',
+    isUsed: ({ hash_secret }) => hash_secret === true || hash_secret === 'true',
+    isHash: isSecretHash,
+    hash: hashSecret,
+    isSecretOf: async ({ client_secret: stored }, secret) =>
+      secret === stored || (typeof stored === 'string' && isSecret(secret, stored)),
+  },
+  fields: {
+    ...credential,
+    name: described(text(required), 'The name of the application, for people.'),
+    client_id: described(
+      text({ auto: true, required: false, unique: true }),
+      'The public identifier of the application. It is random if not set.',
+    ),
+    client_secret: described(
+      text({ auto: true, required: false, encrypted: true }),
+      'The password of the application. It is random if not set.',
+    ),
+    hash_secret: described(
+      flag(false),
+      'Stores only a hash of `client_secret`, which a confidential application then has to be given.',
+    ),
+    client_type: described(
+      text({ ...required, default: 'confidential', one_of: ['confidential', 'public'] }),
+      'A `public` application, such as one in a browser, cannot keep a secret and sends none.',
+    ),
+    redirect_uris: described(
+      list(text({ format: redirectUri }), { required: false }),
+      'The URIs to which users may be sent after they have agreed. The first is the default.',
+    ),
+  },
+  checkOthers: async (given) => checkSecret(given),
+}
+
+/** A generated secret that is stored as a hash could never be used. */
+function checkSecret({
+  hash_secret,
+  client_secret: secret,
+  client_type,
+}: JsonObject): RecordFaults | undefined {
+  const isLost =
+    hash_secret === true ? secret === undefined && client_type !== 'public' : isSecretHash(secret)
+  if (!isLost) return undefined
+  const faults = new RecordFaults()
+  faults.whole.push(new Fault('all-or-none', ['hash_secret', 'client_secret']))
+  return faults
+}

@@ -1,0 +1,35 @@
+import { literalSecret } from '../../../model/checks/formats.ts'
+import { described, required, text } from '../../../model/fields.ts'
+import type { Entity } from '../../../model/schema.ts'
+import { grantFields } from './grant-fields.ts'
+
+export const oauth2Tokens: Entity = {
+  name: 'oauth2_tokens',
+  description:
+    'An access token that an application got from the oauth2 plugin, usually with a refresh token. Deleting it revokes both.',
+  key: 'access_token',
+  isIssued: true,
+  expires: true,
+  secrets: ['access_token', 'refresh_token'],
+  lookups: ['access_token'],
+  fields: {
+    ...grantFields,
+    token_type: described(
+      text({ ...required, default: 'bearer', one_of: ['bearer'] }),
+      'How clients present the token.',
+    ),
+    // The row expires later, with the refresh token.
+    expires_in: described(
+      { type: 'integer', ...required },
+      'Seconds from its creation for which the access token is valid. With 0 it never expires.',
+    ),
+    access_token: described(
+      text({ auto: true, required: false, unique: true, format: literalSecret }),
+      'The token that clients send with their requests. It is random if not set.',
+    ),
+    refresh_token: described(
+      text({ required: false, unique: true, format: literalSecret }),
+      'The token that the application can exchange for a new access token.',
+    ),
+  },
+}

@@ -1,0 +1,279 @@
+// Issues OAuth codes and tokens to applications of consumers, and authenticates requests by access token.
+
+import type { Clock } from '../../../base/clock.ts'
+import type { Row } from '../../../base/json.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { Fault } from '../../../model/fault.ts'
+import {
+  described,
+  flag,
+  list,
+  notForConsumers,
+  number,
+  record,
+  required,
+  text,
+  when,
+} from '../../../model/fields.ts'
+import { tableOf } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import {
+  type AuthenticationConfig,
+  Authenticator,
+  authenticationFields,
+  Denial,
+} from '../../kit/auth/authenticator.ts'
+import { setIdentityHeader } from '../../kit/auth/identity.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+import { isUsableClient } from './client.ts'
+import { EndpointServer } from './endpoint-server.ts'
+import type { Endpoint } from './endpoints.ts'
+import { mayTakeGrant, type Receiver } from './grant-binding.ts'
+import type { OAuthModel } from './model.ts'
+import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
+import { oauth2Credentials } from './oauth2-credentials.ts'
+import { oauth2Tokens } from './oauth2-tokens.ts'
+import { type PresentedToken, takeHeaderToken } from './presented-token.ts'
+import { fault, faults } from './responses.ts'
+
+const clients = tableOf(oauth2Credentials)
+const codes = tableOf(oauth2AuthorizationCodes)
+const tokens = tableOf(oauth2Tokens)
+const byId = lookupBy(clients, 'id')
+const byAccessToken = lookupBy(tokens, 'access_token')
+
+const grants = [
+  'enable_authorization_code',
+  'enable_implicit_grant',
+  'enable_client_credentials',
+  'enable_password_grant',
+] as const
+
+export const oauth2 = defineShippedPlugin({
+  name: 'oauth2',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Makes the gateway itself issue and verify OAuth 2.0 tokens.',
+    usualFields: ['enable_client_credentials', 'enable_authorization_code', 'scopes', 'token_expiration'],
+  },
+  priority: 1400,
+  authenticates: 'token',
+  gatewayEntities: [oauth2Credentials, oauth2AuthorizationCodes, oauth2Tokens],
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record(
+        {
+          ...authenticationFields,
+          scopes: described(
+            list(text()),
+            'The scopes that applications can ask for. If not set, the scopes of requests are ignored.',
+          ),
+          mandatory_scope: described(
+            flag(false),
+            'Refuses applications that ask for no scope. It needs `scopes`.',
+          ),
+          provision_key: described(
+            text({ ...required, auto: true, unique: true, encrypted: true }),
+            'The secret by which your login page proves that it may act for users. It is random if not set.',
+          ),
+          token_expiration: described(
+            { type: 'number', ...required, default: 7200 },
+            'Seconds for which an access token is valid. With 0, tokens never expire.',
+          ),
+          enable_authorization_code: described(
+            flag(false),
+            'Allows the grant in which an application exchanges a code for a token. At least one of the four grants must be allowed.',
+          ),
+          enable_implicit_grant: described(
+            flag(false),
+            'Allows the grant in which the redirect URI carries the token itself.',
+          ),
+          enable_client_credentials: described(
+            flag(false),
+            'Allows the grant in which an application gets a token for itself.',
+          ),
+          enable_password_grant: described(
+            flag(false),
+            'Allows the grant in which your backend gets a token for a user whose password it has checked.',
+          ),
+          accept_http_if_already_terminated: described(
+            flag(false),
+            'Lets the endpoints accept plain HTTP from a trusted load balancer that sends `X-Forwarded-Proto: https`.',
+          ),
+          global_credentials: described(
+            flag(false),
+            'Issues tokens that are bound to no service, and accepts such tokens. It accepts no token that is bound to another service.',
+          ),
+          auth_header_name: described(
+            text({ default: 'authorization', format: fieldName }),
+            'The header that holds the access token.',
+          ),
+          refresh_token_ttl: described(
+            number(0, 100_000_000, { ...required, default: 1_209_600 }),
+            'Seconds for which a refresh token is valid. With 0, refresh tokens never expire.',
+          ),
+          reuse_refresh_token: described(
+            flag(false),
+            'Keeps a refresh token valid after it was used. Otherwise a new one replaces it.',
+          ),
+          pkce: described(
+            text({ required: false, default: 'lax', one_of: ['none', 'lax', 'strict'] }),
+            'Which applications need a `code_challenge`: public ones with `lax`, all with `strict`, and none with `none`.',
+          ),
+        },
+        {
+          entity_checks: [when('mandatory_scope', { eq: true }, 'scopes', required)],
+          check: (config: Row) =>
+            grants.some((grant) => config[grant] === true)
+              ? undefined
+              : new Fault('plugin', `at least one of these fields must be true: ${grants.join(', ')}`),
+        },
+      ),
+    },
+  },
+  open(host) {
+    const server = new EndpointServer(host, model)
+    const authenticator = new Authenticator({
+      ...host,
+      scheme: 'Bearer',
+      identifier: 'client_id',
+      table: clients,
+    })
+    return {
+      access(request, config, { catalog, once, plugin }) {
+        const endpoint = endpointOf(request)
+        if (!endpoint)
+          return authenticate(authenticator, { request, plugin, config, catalog, clock: host.clock })
+        return request.incoming.method === 'POST'
+          ? server.answer(endpoint, { request, plugin, config, catalog, once })
+          : refuseMethod(request, endpoint)
+      },
+    }
+  },
+})
+
+const model: OAuthModel = {
+  clients,
+  codes,
+  tokens,
+  columns: { client: 'credential', place: 'service' },
+  placeOf: ({ service }) => (service?.id as string | undefined) ?? null,
+  mayTake: mayTakeGrant,
+  urisOf: ({ redirect_uris }) => (redirect_uris ?? []) as readonly string[],
+  refreshSeconds: ({ refresh_token_ttl }) => Number(refresh_token_ttl),
+  usesFragment: true,
+  hasPkce: true,
+  grantError: 'invalid_grant',
+  bindsDefaultUri: false,
+  wrongProvisionKey: fault('invalid_provision_key', 'Invalid provision_key'),
+  wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : faults.redirectUri),
+}
+
+/** The endpoints are below any path of the route. */
+function endpointOf({ incoming }: PluginRequest): Endpoint | undefined {
+  // Most requests are for no endpoint, and this test spares them the pattern.
+  if (!incoming.target.includes('/oauth2/')) return undefined
+  const [path = ''] = incoming.target.split('?', 1)
+  return /\/oauth2\/(authorize|token)\/?$/.exec(path)?.[1] as Endpoint | undefined
+}
+
+const endpointNames = { authorize: 'authorization', token: 'token' }
+
+function refuseMethod({ incoming: { method } }: PluginRequest, endpoint: Endpoint): PluginAnswer {
+  const description = `The HTTP method ${method} is invalid for the ${endpointNames[endpoint]} endpoint`
+  return {
+    status: 405,
+    body: fault('invalid_method', description),
+    headers: { 'WWW-Authenticate': `Bearer ${challengeParameters('invalid_method', description)}` },
+  }
+}
+
+/** A request that has to present an access token. */
+interface Access extends Receiver {
+  readonly config: AuthenticationConfig & {
+    readonly auth_header_name: string | null
+    readonly hide_credentials: boolean
+    readonly global_credentials: boolean
+  }
+  readonly catalog: View
+  readonly clock: Clock
+  /** Set once the request has presented a valid token. */
+  token?: Row
+}
+
+/** A row, or the reason why the request has none. */
+type Found = Row | Denial | Promise<Row | Denial>
+
+function authenticate(authenticator: Authenticator, access: Access): undefined | Promise<undefined> {
+  const { request, config, catalog } = access
+  const identified = authenticator.authenticate(request, config, catalog, () => findClient(access))
+  return andThen(identified, () => passGrant(access))
+}
+
+function findClient(access: Access): Found {
+  const { request, config } = access
+  const presented = takeHeaderToken(
+    request,
+    config.auth_header_name ?? 'authorization',
+    config.hide_credentials,
+  )
+  const token = andThen(presented, (text) => findToken(text, access))
+  return andThen(token, (found) => (found instanceof Denial ? found : acceptToken(found, access)))
+}
+
+function findToken(presented: PresentedToken | undefined, access: Access): Found {
+  const { config, catalog, clock } = access
+  if (presented === undefined) return missing
+  if (presented === null || isMeantAsReference(presented)) return invalid
+  const nowMs = clock.now()
+  return andThen(catalog.one(tokens, byAccessToken, presented), (token) => {
+    if (!token || isOver(token, nowMs)) return invalid
+    if (token.service === null && !config.global_credentials) return unwanted
+    return mayTakeGrant(access, token) ? token : invalid
+  })
+}
+
+/** Notes a valid token, and returns the client that it was issued to. */
+function acceptToken(token: Row, access: Access): Found {
+  access.token = token
+  access.request.callerToken = String(token.access_token)
+  const client = access.catalog.one(clients, byId, String(token.credential))
+  return andThen(client, (found) => (isUsableClient(found) ? found : invalid))
+}
+
+/** Tells the service the scope and the user of the token. An anonymous request has neither. */
+function passGrant({ request, token }: Access): undefined {
+  const granted = request.credential ? token : undefined
+  setIdentityHeader(request.headers, 'X-Authenticated-Scope', granted?.scope)
+  setIdentityHeader(request.headers, 'X-Authenticated-UserId', granted?.authenticated_userid)
+}
+
+function isOver({ created_at, expires_in, expires_at }: Row, nowMs: number): boolean {
+  const seconds = Number(expires_in)
+  const isExpired = seconds > 0 && nowMs >= (Number(created_at) + seconds) * 1000
+  return isExpired || (expires_at != null && Number(expires_at) <= nowMs)
+}
+
+const missing = new Denial({ ...fault('invalid_request', 'The access token is missing') })
+const invalid = denial('The access token is invalid or has expired')
+const unwanted = denial(
+  "The access token is global, but the current plugin is configured without 'global_credentials'",
+)
+
+function denial(description: string): Denial {
+  return new Denial(
+    { ...fault('invalid_token', description) },
+    challengeParameters('invalid_token', description),
+  )
+}
+
+/** They have the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
+function challengeParameters(error: string, description: string): string {
+  return `error="${error}", error_description="${description}"`
+}

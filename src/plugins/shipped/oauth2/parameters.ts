@@ -1,0 +1,80 @@
+// Parameters of the endpoints (RFC 6749, 3.1 and 3.2), from the body or the query string.
+import type { PluginRequest } from '../../api/request.ts'
+import { bodyReader, type NamedValues } from '../../kit/editing/named-values.ts'
+import { queryValues, withoutParameter } from '../../kit/query.ts'
+
+const commonNames = [
+  'response_type',
+  'grant_type',
+  'client_id',
+  'client_secret',
+  'redirect_uri',
+  'scope',
+  'state',
+  'provision_key',
+  'authenticated_userid',
+  'code',
+  'refresh_token',
+] as const
+
+/** Of RFC 7636. */
+const pkceNames = ['code_challenge', 'code_challenge_method', 'code_verifier'] as const
+
+export type ParameterName = (typeof commonNames)[number] | (typeof pkceNames)[number]
+
+export interface OAuthParameters {
+  /** Blank parameters count as missing. */
+  readonly values: Readonly<Partial<Record<ParameterName, string>>>
+  /** Error of the request, e.g. a repeated parameter. */
+  readonly fault: string | undefined
+}
+
+/** Parameters are short, so larger bodies are refused. */
+const bodyBytesMax = 64 * 1024
+
+/** Must not appear in logs. */
+const secrets = [
+  'client_secret',
+  'provision_key',
+  'code',
+  'refresh_token',
+  'password',
+  'access_token',
+  'code_verifier',
+]
+
+export interface ParameterRules {
+  readonly hasPkce: boolean
+}
+
+/** Parameters in the body, a form or JSON, take precedence. @throws {Refusal} 413 */
+export async function readParameters(
+  request: PluginRequest,
+  { hasPkce }: ParameterRules,
+): Promise<OAuthParameters> {
+  const read = bodyReader(request)
+  const form = read?.(await request.readBody(bodyBytesMax))
+  const names = hasPkce ? [...commonNames, ...pkceNames] : commonNames
+  const values: Partial<Record<ParameterName, string>> = {}
+  let fault: string | undefined
+  for (const name of names) {
+    const [value, ...others] = given(name, form, request.query)
+    if (value === undefined) continue
+    if (others.length > 0) fault ??= `${name} is given more than once`
+    if (value.includes('\0')) fault ??= `${name} has a character that is not allowed`
+    values[name] = value
+  }
+  return { values, fault }
+}
+
+/** Removes secrets from the request, which is logged although it does not go upstream. */
+export function redactSecrets(request: PluginRequest): void {
+  for (const name of secrets) request.query = withoutParameter(request.query, name)
+  request.headers.remove('Authorization')
+}
+
+function given(name: string, form: NamedValues | undefined, query: string | undefined): string[] {
+  const inBody = (form?.values(name) ?? []).filter((value) => value !== undefined && value !== '')
+  const found = inBody.length > 0 ? inBody : queryValues(query, name)
+  return found.filter((value) => value !== undefined && value !== '') as string[]
+}

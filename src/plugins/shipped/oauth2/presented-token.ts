@@ -1,0 +1,96 @@
+// Finds the access token in the query string, a header or the body (RFC 6750, 2).
+
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { decodeHeader } from '../../kit/auth/credentials.ts'
+import { bodyReader } from '../../kit/editing/named-values.ts'
+import { queryValues, withoutParameter } from '../../kit/query.ts'
+
+/** Null stands for several tokens. */
+export type PresentedToken = string | null
+
+const parameter = 'access_token'
+
+/** Larger bodies count as having no token, so that clients without one can't fill memory. */
+const bodyBytesMax = 1024 * 1024
+
+/**
+ * Returns undefined without a token. The body is read only if no other place has one.
+ * @param isHidden  removes the token from the request, so that no upstream and no log sees it
+ */
+export function takeToken(
+  request: PluginRequest,
+  isHidden: boolean,
+): PresentedToken | undefined | Promise<PresentedToken | undefined> {
+  const inQuery = takeFromQuery(request, isHidden)
+  if (inQuery !== undefined) return inQuery
+  const inHeader = oneOf(request.headers.all('Authorization').map(bearerOf))
+  if (inHeader !== undefined) {
+    if (isHidden) request.headers.remove('Authorization')
+    return inHeader
+  }
+  return hasForm(request) ? takeFromBody(request, isHidden) : undefined
+}
+
+const formType = /^\s*(?:application\/x-www-form-urlencoded|multipart\/form-data)\s*(?:;|$)/i
+
+/** False for compressed bodies. */
+function hasForm(request: PluginRequest): boolean {
+  return formType.test(request.headers.get('content-type') ?? '') && bodyReader(request) !== undefined
+}
+
+function takeFromQuery(request: PluginRequest, isHidden: boolean): PresentedToken | undefined {
+  const token = oneOf(queryValues(request.query, parameter))
+  if (token !== undefined && isHidden) request.query = withoutParameter(request.query, parameter)
+  return token
+}
+
+/** Reads forms and JSON. */
+async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<PresentedToken | undefined> {
+  const read = bodyReader(request)
+  const bytes = await request.readBody(bodyBytesMax).catch((error) => {
+    if (error instanceof Refusal) return undefined
+    throw error
+  })
+  const body = bytes && read?.(bytes)
+  const token = oneOf(body?.values(parameter) ?? [])
+  if (isHidden) body?.remove(parameter)
+  const rest = body?.bytes()
+  if (rest) request.setBody(rest)
+  return token
+}
+
+/**
+ * The same for routes: the header comes first, and with one no parameter counts. Whatever does not begin with `Bearer` or
+ * `token` is a token as a whole. A header of another scheme is not hidden: a later plugin may accept it.
+ */
+export function takeHeaderToken(
+  request: PluginRequest,
+  name: string,
+  isHidden: boolean,
+): PresentedToken | undefined | Promise<PresentedToken | undefined> {
+  const fields = request.headers.all(name)
+  if (fields.length > 0) {
+    if (isHidden && !fields.every(hasOtherScheme)) request.headers.remove(name)
+    return fields.length === 1 ? tokenOf(fields[0] as string) || undefined : oneOf(fields.map(tokenOf))
+  }
+  const inQuery = takeFromQuery(request, isHidden)
+  return inQuery === undefined && bodyReader(request) ? takeFromBody(request, isHidden) : inQuery
+}
+
+function hasOtherScheme(header: string): boolean {
+  return /^(?!bearer\s|token\s)\S+\s+\S/i.test(header)
+}
+
+function tokenOf(header: string): string {
+  return bearerOf(header) ?? decodeHeader(header).trim()
+}
+
+function bearerOf(header: string): string | undefined {
+  return /^\s*(?:bearer|token)\s+(\S+)\s*$/i.exec(decodeHeader(header))?.[1]
+}
+
+function oneOf(values: readonly (string | undefined)[]): PresentedToken | undefined {
+  const [token, ...others] = values.filter((value) => value !== undefined && value !== '')
+  return others.length > 0 ? null : token
+}

@@ -1,0 +1,193 @@
+// Finds the bearer token of a request (RFC 6750), and verifies it by the issuer's keys or by introspection (RFC 7662).
+import { hash } from 'node:crypto'
+import QuickLRU from 'quick-lru'
+import type { Clock } from '../../../base/clock.ts'
+import { detachText } from '../../../base/detach-text.ts'
+import type { JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { abortSignalOf } from '../../api/shipped.ts'
+import { bearerTokens } from '../../kit/auth/bearer.ts'
+import type { Token } from '../../kit/auth/token.ts'
+import { isTime } from '../../kit/auth/token-times.ts'
+import { SharedCall } from '../../kit/client-wait.ts'
+import { queryValues, withoutParameter } from '../../kit/query.ts'
+import { GrantRefused } from './errors.ts'
+import { IssuerClient } from './issuer-client.ts'
+import { type Issuers, isAllowedIssuer } from './issuers.ts'
+import { type Caller, type Settings, uses } from './settings.ts'
+import { faultOfIntrospected, faultOfSigned, isAtJwt } from './token-kinds.ts'
+
+/** The caller, or the reason why its token is refused. */
+export type Verdict = Caller | string
+
+interface Introspected {
+  readonly until: number
+  readonly verdict: Verdict
+}
+
+/** A thread keeps up to twice as many results for each configuration. */
+const resultsMax = 2500
+/** Spares the issuer a client that repeats a bad token. */
+const inactiveMs = 5000
+/** A larger form is an upload, which streams through unread. */
+const formBytesMax = 64 * 1024
+
+export class AccessTokens {
+  readonly #issuers: Issuers
+  readonly #clock: Clock
+  readonly #resultsOf = memoize(
+    (_: Settings) => new QuickLRU<string, Introspected | SharedCall<Introspected>>({ maxSize: resultsMax }),
+  )
+  readonly #callers = new WeakMap<JsonObject, Caller>()
+
+  constructor(issuers: Issuers, clock: Clock) {
+    this.#issuers = issuers
+    this.#clock = clock
+  }
+
+  /** Returns the reason for a refusal that needs no call to the issuer. */
+  foresee(text: string, settings: Settings): string | undefined {
+    const screened = this.#screen(text, settings)
+    return typeof screened === 'string' ? screened : undefined
+  }
+
+  /** @throws {IssuerAway} {Refusal} */
+  verify(text: string, settings: Settings, request: PluginRequest): Verdict | Promise<Verdict> {
+    const screened = this.#screen(text, settings)
+    if (typeof screened === 'string') return screened
+    if (screened) return this.#verifySigned(screened, settings)
+    return andThen(this.#introspected(text, settings, request), ({ verdict }) =>
+      typeof verdict === 'string'
+        ? verdict
+        : (faultOfTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
+    )
+  }
+
+  /** Returns a token whose signature decides, the reason for a refusal, or undefined if introspection decides. */
+  #screen(text: string, settings: Settings): Token | string | undefined {
+    const usesKeys = uses(settings, 'bearer')
+    const token = usesKeys || settings.require_at_jwt ? this.#issuers.read(text) : undefined
+    if (settings.require_at_jwt && !(token && isAtJwt(token))) return 'it lacks the type at+jwt'
+    if (!usesKeys) return undefined
+    const misfit = token ? settings.misfitOf(token) : 'it is no JWT with an algorithm for public keys'
+    if (!token || misfit) return uses(settings, 'introspection') ? undefined : misfit
+    if (!isTime(token.claims.exp)) return 'it has no expiry'
+    // The kind of a token is judged once, since only a token of a right kind gets a caller.
+    const fault = this.#callers.has(token.claims) ? undefined : faultOfSigned(token)
+    return fault ?? faultOfTimes(token.claims, settings, this.#clock.now()) ?? token
+  }
+
+  #verifySigned(token: Token, settings: Settings): Verdict | Promise<Verdict> {
+    const { claims } = token
+    return andThen(this.#issuers.hasSigned(settings, token), (isSigned) => {
+      if (!isSigned) return "it lacks the issuer's name or signature"
+      if (!this.#callers.has(claims))
+        this.#callers.set(claims, { claims, accessToken: detachText(token.text) })
+      return this.#callers.get(claims) as Caller
+    })
+  }
+
+  #introspected(
+    text: string,
+    settings: Settings,
+    request: PluginRequest,
+  ): Introspected | Promise<Introspected> {
+    if (!settings.cache_introspection) return this.#introspect(text, settings, abortSignalOf(request))
+    const results = this.#resultsOf(settings)
+    // Strangers choose the length of their tokens, so the cache keeps digests.
+    const key = hash('sha256', text, 'base64')
+    const known = results.get(key)
+    if (known instanceof SharedCall) {
+      if (!known.isAbandoned) return known.join(abortSignalOf(request))
+    } else if (known && known.until > this.#clock.monotonic()) return known
+    const call = new SharedCall((signal) => this.#introspect(detachText(text), settings, signal))
+    results.set(key, call)
+    call.result.then(
+      (result) => results.set(key, result),
+      () => results.peek(key) === call && results.delete(key),
+    )
+    return call.join(abortSignalOf(request))
+  }
+
+  async #introspect(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Introspected> {
+    const verdict = await this.#judge(accessToken, settings, signal)
+    const keptMs = Math.min(settings.cache_ttl * 1000, typeof verdict === 'string' ? inactiveMs : Infinity)
+    return { until: this.#clock.monotonic() + keptMs, verdict }
+  }
+
+  async #judge(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Verdict> {
+    const metadata = await this.#issuers.metadata(settings)
+    if (!(settings.introspection_endpoint ?? metadata.introspection_endpoint))
+      return 'it needs introspection, and the issuer has no endpoint for that'
+    const claims = await this.#ask(accessToken, settings, signal)
+    if (claims.active !== true) return 'the issuer calls it inactive'
+    if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
+      return 'it is of another issuer'
+    return faultOfIntrospected(claims) ?? { claims, accessToken }
+  }
+
+  async #ask(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {
+    try {
+      return await new IssuerClient(this.#issuers, settings, signal).introspect(token)
+    } catch (error) {
+      // An issuer calls a bad token inactive, so an error is about the gateway's own credentials.
+      throw error instanceof GrantRefused
+        ? this.#issuers.away(settings.issuer, `introspection: ${error.message}`)
+        : error
+    }
+  }
+}
+
+/** Returns the different tokens of the request. */
+export function tokensOf(request: PluginRequest, settings: Settings): string[] | Promise<string[]> {
+  if (!uses(settings, 'bearer') && !uses(settings, 'introspection')) return []
+  const places = settings.bearer_token_param_type
+  const inHeader = places.includes('header') ? bearerTokens(request) : []
+  const tokens =
+    request.query && places.includes('query') ? [...inHeader, ...tokensIn(request.query)] : inHeader
+  const form = places.includes('body') ? formOf(request) : undefined
+  if (form) return form.then((text) => [...new Set([...tokens, ...tokensIn(text)])])
+  return tokens.length > 1 ? [...new Set(tokens)] : tokens
+}
+
+/** Removes the token from the places in which `tokensOf` has found it. */
+export function hideToken(request: PluginRequest, settings: Settings): undefined | Promise<void> {
+  const places = settings.bearer_token_param_type
+  if (places.includes('header') && bearerTokens(request).length > 0) request.headers.remove('Authorization')
+  if (places.includes('query') && tokensIn(request.query).length > 0)
+    request.query = withoutParameter(request.query, 'access_token')
+  if (!places.includes('body')) return undefined
+  return formOf(request)?.then((form) => {
+    if (tokensIn(form).length > 0)
+      request.setBody(Buffer.from(withoutParameter(form, 'access_token') ?? '', 'latin1'))
+  })
+}
+
+function tokensIn(parameters: string | undefined): string[] {
+  return queryValues(parameters, 'access_token').flatMap((value) => value || [])
+}
+
+/** Returns undefined unless the body is a small form. */
+export function formOf(request: PluginRequest): undefined | Promise<string | undefined> {
+  if (!request.headers.get('content-type')?.toLowerCase().startsWith('application/x-www-form-urlencoded'))
+    return undefined
+  return request.readBody(formBytesMax).then(
+    (body) => body.toString('latin1'),
+    (error) => {
+      if (error instanceof Refusal) return undefined
+      throw error
+    },
+  )
+}
+
+export function faultOfTimes(
+  { exp, nbf }: JsonObject,
+  { leeway }: Settings,
+  nowMs: number,
+): string | undefined {
+  const now = nowMs / 1000
+  if (exp !== undefined && !(isTime(exp) && now < exp + leeway)) return 'it has expired'
+  return nbf === undefined || (isTime(nbf) && now >= nbf - leeway) ? undefined : 'it is not valid yet'
+}

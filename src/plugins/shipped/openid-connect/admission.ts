@@ -1,0 +1,168 @@
+// Decides by the claims of a caller whether it may pass, and tells the service and later plugins about it.
+import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
+import { isUuid } from '../../../model/tables/uuid.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { headerValue } from '../../kit/auth/identity.ts'
+import type { FailureLog } from '../../kit/failure-log.ts'
+import { redactTokens } from './redaction.ts'
+import { type Caller, requirements, type Settings } from './settings.ts'
+import { callerNameOf } from './token-kinds.ts'
+
+/** Everything that follows from a caller and a configuration alone, so that further requests need not compute it. */
+interface Admission {
+  /** The kind of requirement that the caller misses. */
+  readonly lacks: string | undefined
+  /** True if the configuration needs groups that the issuer has left out. */
+  readonly hasUnknownGroups: boolean
+  readonly credential: Row
+  readonly groups: readonly string[] | null
+  readonly headers: readonly (readonly [name: string, value: string])[]
+  /** The names of the headers that have a token, except `Authorization`, which no record shows. */
+  readonly tokenNames: readonly string[]
+}
+
+const { consumers } = gatewayTables
+
+const admissionsOf = memoize((settings: Settings) =>
+  memoize((given: Caller): Admission => {
+    const caller = settings.isCommunity ? withUserInfoFirst(given) : given
+    const { claims } = caller
+    const groupsPath = settings.authenticated_groups_claim ?? []
+    const areLeftOut =
+      isLeftOut(claims, groupsPath) ||
+      (lacksUserInfo(caller, settings) && claimAt(claims, groupsPath) === undefined)
+    const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
+    const headers = settings.headers.flatMap(([name, valueFor]) => {
+      const value = valueFor(caller) ?? null
+      return value === null ? [] : [[name, headerValue(textOf(value))] as const]
+    })
+    return {
+      lacks: requirements.find(
+        (kind) =>
+          !meets(wordsAt(claims, settings[`${kind}_claim`], kind === 'scopes'), settings[`${kind}_required`]),
+      ),
+      // The plugin oidc always has a claim for groups. It finds no consumer, so acl refuses its callers without groups.
+      hasUnknownGroups:
+        (areLeftOut && !settings.isCommunity) ||
+        (Boolean(settings.groups_required?.length) && isLeftOut(claims, settings.groups_claim)),
+      credential: { id: String(id), ...(settings.isCommunity && personOf(claims)) },
+      groups: groupsPath.length > 0 && !areLeftOut ? wordsAt(claims, groupsPath) : null,
+      headers,
+      tokenNames: headers.flatMap(([name, value]) =>
+        name.toLowerCase() !== 'authorization' && hasToken(value, caller) ? name : [],
+      ),
+    }
+  }),
+)
+
+/**
+ * Returns the caller's credential, and sets its headers and groups.
+ * @throws {Refusal} 403
+ */
+export function admit(
+  request: PluginRequest,
+  caller: Caller,
+  settings: Settings,
+  catalog: View,
+  unknownGroups: FailureLog,
+): Row | Promise<Row> {
+  const { lacks, hasUnknownGroups, credential, groups, headers, tokenNames } = admissionsOf(settings)(caller)
+  if (hasUnknownGroups) {
+    unknownGroups.add(1)
+    throw forbidden("The issuer has left the caller's groups out of its token")
+  }
+  if (lacks) throw forbidden(`The caller lacks the required ${lacks}`)
+  for (const [name, value] of headers) request.headers.set(name, value)
+  if (tokenNames.length > 0) redactTokens(request, tokenNames)
+  if (groups) request.authenticatedGroups = groups
+  request.callerToken = caller.accessToken
+  if (!settings.consumer_claim?.length) return credential
+  const name = nameAt(caller.claims, settings.consumer_claim)
+  return andThen(name ? findConsumer(catalog, name, settings.consumer_by) : null, (consumer) => {
+    if (consumer) return { ...credential, consumer: consumer.id as string }
+    if (settings.consumer_optional) return credential
+    throw forbidden('The caller has no consumer')
+  })
+}
+
+/** The scopes stay those that the issuer has granted. */
+function withUserInfoFirst(caller: Caller): Caller {
+  const { claims, userInfo } = caller
+  return userInfo ? { ...caller, claims: { ...claims, ...userInfo, scope: claims.scope ?? null } } : caller
+}
+
+/** Other claims stay out of the credential, since Troop gives members such as `consumer` a meaning. */
+function personOf({ sub, preferred_username, name, email }: JsonObject): Row {
+  const members = Object.entries({ sub, preferred_username, name, email, username: preferred_username })
+  return Object.fromEntries(members.filter(([, value]) => typeof value === 'string')) as Row
+}
+
+function hasToken(value: string, { accessToken, idToken }: Caller): boolean {
+  return value === idToken || value.endsWith(headerValue(accessToken))
+}
+
+function forbidden(message: string): Refusal {
+  return new Refusal(403, message, { 'WWW-Authenticate': 'Bearer error="insufficient_scope"' })
+}
+
+function findConsumer(
+  catalog: View,
+  name: string,
+  [field, ...others]: readonly string[],
+): Row | null | Promise<Row | null> {
+  if (field === undefined) return null
+  const found =
+    field === 'id' && !isUuid(name) ? null : catalog.one(consumers, lookupBy(consumers, field), name)
+  return andThen(found, (consumer) => consumer ?? findConsumer(catalog, name, others))
+}
+
+/** One entry is enough. An entry with spaces is one name, or several that are all needed. */
+function meets(words: readonly string[], required: readonly string[] | null): boolean {
+  const has = (word: string) => words.includes(word)
+  return !required?.length || required.some((entry) => has(entry) || entry.split(' ').every(has))
+}
+
+function claimAt(claims: JsonObject, path: readonly string[]): Json | undefined {
+  return path.reduce<Json | undefined>(
+    (inner, name) => (isObject(inner) && Object.hasOwn(inner, name) ? inner[name] : undefined),
+    claims,
+  )
+}
+
+/** Entra ID does this for users with many groups (OpenID Connect Core, 5.6.2). */
+function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
+  if (name === undefined || Object.hasOwn(claims, name)) return false
+  return (
+    claimAt(claims, ['_claim_names', name]) !== undefined || (name === 'groups' && claims.hasgroups === true)
+  )
+}
+
+/** The session may be of a route that asks for no user info, or the issuer may have refused it. */
+function lacksUserInfo({ idToken, userInfo, hasAllClaims }: Caller, settings: Settings): boolean {
+  return settings.search_user_info && idToken !== undefined && !userInfo && !hasAllClaims
+}
+
+function nameAt(claims: JsonObject, path: readonly string[]): string | undefined {
+  const value = claimAt(claims, path)
+  return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
+}
+
+/** Only scopes are lists with spaces (RFC 6749, 3.3). The group `Former Admins` is one name. */
+function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false): string[] {
+  const hasSpaces = areScopes || ['scope', 'scp'].includes(path.at(-1) ?? '')
+  const value = claimAt(claims, path)
+  const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()
+  return parts.flatMap((part) =>
+    part === undefined || part === '' || typeof part === 'object' ? [] : String(part),
+  )
+}
+
+function textOf(value: unknown): string {
+  if (Array.isArray(value)) return value.map(textOf).join(', ')
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}

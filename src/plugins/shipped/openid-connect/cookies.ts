@@ -1,0 +1,61 @@
+// The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no token.
+import { cookiePairs, cookieValues } from '../../../base/http/cookie.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { clientUrl } from '../../kit/client-url.ts'
+import type { Settings } from './settings.ts'
+
+/** An answer has one value for each header, so its cookies are set in the phase `headers`. */
+export interface Reply {
+  readonly answer: PluginAnswer
+  readonly cookies: readonly string[]
+}
+
+/** Tells the gateway's cookie from one of the same name that the service or the session plugin has set. */
+const mark = 'oidc.'
+
+/** Each cookie costs a lookup, and clients choose how many they send. */
+const triedMax = 3
+
+export function redirect(location: string, cookies: readonly string[]): Reply {
+  return { answer: { status: 302, headers: { Location: location, 'Cache-Control': 'no-store' } }, cookies }
+}
+
+/** Returns the secrets of the request's sessions, and removes their cookies, which the service must not get. */
+export function takeSecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
+  const fields = headers.all('Cookie')
+  const values = cookieValues(fields, name).filter((value) => value.startsWith(mark))
+  if (values.length === 0) return values
+  const others = cookiePairs(fields).filter((pair) => !pair.startsWith(`${name}=${mark}`))
+  if (others.length > 0) headers.set('Cookie', others.join('; '))
+  else headers.remove('Cookie')
+  return values.slice(0, triedMax).map((value) => value.slice(mark.length))
+}
+
+/** @param secret  null deletes the cookie */
+export function sessionCookie(request: PluginRequest, settings: Settings, secret: string | null): string {
+  const { session_cookie_name: name, session_cookie_same_site: sameSite } = settings
+  const pair = secret === null ? `${name}=; Max-Age=0` : `${name}=${mark}${secret}`
+  const domain = settings.session_cookie_domain ? `; Domain=${settings.session_cookie_domain}` : ''
+  return (
+    pair + domain + attributesOf(request, settings) + (sameSite === 'Default' ? '' : `; SameSite=${sameSite}`)
+  )
+}
+
+/** The browser comes back from another site, so `Strict` would withhold this cookie. */
+export function attemptCookie(
+  request: PluginRequest,
+  settings: Settings,
+  pair: string,
+  lifeSeconds: number,
+): string {
+  const sameSite = settings.session_cookie_same_site === 'None' ? 'None' : 'Lax'
+  return `${pair}; Max-Age=${lifeSeconds}${attributesOf(request, settings)}; SameSite=${sameSite}`
+}
+
+function attributesOf(request: PluginRequest, { session_cookie_secure, redirect_uri }: Settings): string {
+  // Behind a load balancer that is not trusted, only the configuration knows that browsers use HTTPS.
+  const isHttps =
+    clientUrl(request).scheme === 'https' ||
+    (redirect_uri?.[0] && redirect_uri.every((uri) => uri.startsWith('https:')))
+  return `; Path=/; HttpOnly${(session_cookie_secure ?? isHttps) ? '; Secure' : ''}`
+}

@@ -1,0 +1,296 @@
+// Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an unauthenticated caller.
+import { memoize } from '../../../base/memoize.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import type { PluginResponse } from '../../api/response.ts'
+import { Authenticator, Denial } from '../../kit/auth/authenticator.ts'
+import { removeOwnCopies } from '../../kit/auth/identity.ts'
+import { clientUrl } from '../../kit/client-url.ts'
+import { FailureLog } from '../../kit/failure-log.ts'
+import { isGrpcCall } from '../../kit/grpc-call.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { AccessTokens, hideToken, tokensOf } from './access-tokens.ts'
+import { admit } from './admission.ts'
+import { type Reply, redirect, takeSecrets } from './cookies.ts'
+import { IssuerAway } from './errors.ts'
+import { Issuers } from './issuers.ts'
+import { Logout } from './logout.ts'
+import { redactReply } from './redaction.ts'
+import { Refresher } from './refresher.ts'
+import { RefusalLog } from './refusal-log.ts'
+import { type Found, SessionStore, type Stored } from './session-store.ts'
+import { type Caller, type Settings, uses } from './settings.ts'
+import {
+  callbackState,
+  canShowPage,
+  hasOwnForm,
+  isAtRedirectUri,
+  isRepeated,
+  landingOf,
+  pageNear,
+  returnedFrom,
+  SignIn,
+} from './sign-in.ts'
+import { covers, wishesOf } from './wishes.ts'
+
+type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
+
+interface Access {
+  readonly request: PluginRequest
+  readonly settings: Settings
+  readonly tools: AccessTools
+}
+
+const noToken = new Denial({ message: 'Unauthorized' })
+const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
+const strayCallback = 'This browser has not begun this sign-in, or it took too long'
+
+/** `Authorization` stays until the plugin replaces it, since it holds the credentials for this plugin and for others. */
+const ownNamesOf = memoize(({ headers }: Settings) =>
+  headers.map(([name]) => name).filter((name) => name.toLowerCase() !== 'authorization'),
+)
+
+export class Guard {
+  readonly #authenticator: Authenticator
+  readonly #issuers: Issuers
+  readonly #tokens: AccessTokens
+  readonly #refusals: RefusalLog
+  readonly #unknownGroups: FailureLog
+  readonly #store: SessionStore
+  readonly #refresher: Refresher
+  readonly #signIn: SignIn
+  readonly #logout: Logout
+  readonly #cookies = new PerRequest<readonly string[]>()
+  /** The sessions that end with the response. If `access` removed them and ran again, it would redirect in place of the 403. */
+  readonly #forbidden = new PerRequest<readonly Stored[]>()
+
+  constructor(host: PluginHost) {
+    this.#authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'id' })
+    this.#issuers = new Issuers(host)
+    this.#tokens = new AccessTokens(this.#issuers, host.clock)
+    this.#refusals = new RefusalLog(host)
+    this.#unknownGroups = new FailureLog(
+      host,
+      'callers were refused, since the issuer left their groups out of their tokens',
+      (requests) => ({ requests }),
+    )
+    this.#store = new SessionStore(host)
+    this.#refresher = new Refresher(host, this.#store, this.#issuers)
+    this.#signIn = new SignIn(host, this.#store, this.#issuers)
+    this.#logout = new Logout(host.clock, this.#store, this.#issuers)
+  }
+
+  access(request: PluginRequest, settings: Settings, tools: AccessTools): Outcome {
+    const ownNames = ownNamesOf(settings)
+    if (ownNames.length > 0) removeOwnCopies(request.headers, ownNames)
+    const access = { request, settings, tools }
+    const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
+    if (settings.skips(request)) return undefined
+    const decide = () => (secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access))
+    const page = settings.unauthorized_redirect_uri?.[0]
+    const outcome = page && !isGrpcCall(request) ? redirectingUnauthorized(page, decide) : decide()
+    return outcome instanceof Promise ? outcome.catch(refuseIfAway) : outcome
+  }
+
+  headers({ headers }: PluginResponse, request: PluginRequest): void {
+    for (const cookie of this.#cookies.get(request) ?? []) headers.append('Set-Cookie', cookie)
+    const forbidden = this.#forbidden.get(request)
+    if (forbidden) this.#store.inBackground(this.#store.remove(...forbidden))
+  }
+
+  stop(): void {
+    this.#issuers.stop()
+    this.#refusals.stop()
+  }
+
+  #withSessions(access: Access, secrets: readonly string[]): Outcome {
+    const { request, settings, tools } = access
+    const { method } = request.incoming
+    const path = request.matchedPath ?? clientUrl(request).path
+    const findAll = () => this.#store.findAll(secrets, settings, tools.catalog)
+    const suffix = settings.backchannel_logout_uri_suffix
+    if (suffix !== null && method === 'POST' && path.endsWith(suffix))
+      return this.#reply(access, 200, 'it takes a logout token of the issuer', () =>
+        this.#logout.byIssuer(request, settings),
+      )
+    if (settings.isLogout(method, path))
+      return this.#reply(access, 302, 'it ends the session', async () =>
+        this.#logout.byBrowser(request, settings, await findAll()),
+      )
+    const state = uses(settings, 'authorization_code') ? callbackState(request) : undefined
+    const returned = state && returnedFrom(request, settings, state)
+    if (returned)
+      return this.#reply(access, 302, 'it finishes a sign-in', async () =>
+        this.#signIn.finish(request, settings, returned, await findAll()),
+      )
+    const found = andThen(
+      this.#store.findNewest(secrets, settings, tools.catalog),
+      (newest) => newest && this.#choose(access, newest),
+    )
+    return andThen(found, (stored) => {
+      if (state && (state === stored?.session.state || isAtRedirectUri(request, settings)))
+        return this.#withStaleCallback(access, state, stored)
+      return stored ? this.#withSession(access, stored, findAll) : this.#withoutSession(access)
+    })
+  }
+
+  /** Returns the browser's session that was made with the wishes of the route, or else its newest one. */
+  #choose({ settings, tools }: Access, newest: Stored): Found {
+    const fits = ({ session }: Stored) => covers(session.wishes, wishesOf(settings))
+    const use = (stored: Stored) => (tools.explain ? stored : this.#use(stored, settings))
+    if (fits(newest) || !newest.session.earlier?.length) return use(newest)
+    // Only the newest session leads to the others, so it must not end as idle.
+    if (!tools.explain) this.#store.extend(newest, settings)
+    return this.#store
+      .withEarlier(newest, settings, tools.catalog)
+      .then((all) => use(all.find(fits) ?? newest))
+  }
+
+  /** Only a page can be fetched again after a further sign-in. The claims of the session decide about other requests. */
+  #withSession(access: Access, { session }: Stored, findAll: () => Promise<Stored[]>): Outcome {
+    const { request, settings } = access
+    const identify = () => this.#identify(access, session.grant)
+    if (request.incoming.method !== 'GET' || !uses(settings, 'authorization_code') || !canShowPage(request))
+      return identify()
+    if (!covers(session.wishes, wishesOf(settings))) return this.#beginSignIn(access)
+    if (!settings.forbidden_destroy_session || !isOpenedByUser(request) || access.tools.explain)
+      return identify()
+    return catching(identify, async (error) => {
+      if (isRefusal(error, 403)) this.#forbidden.set(request, await findAll())
+      throw error
+    })
+  }
+
+  /** The Back button brings such a callback, and so does a page of the issuer that was left open. */
+  #withStaleCallback(access: Access, state: string, stored?: Stored): Outcome {
+    const { request, settings } = access
+    if (stored) {
+      const page = landingOf(settings, stored.session.target ?? pageNear(request, settings))
+      return this.#reply(access, 302, 'the browser has signed in already', async () => redirect(page, []))
+    }
+    if (isRepeated(state) || !canShowPage(request)) throw new Refusal(401, strayCallback)
+    return this.#reply(access, 302, 'it begins a stale sign-in again', () =>
+      this.#signIn.repeat(request, settings),
+    )
+  }
+
+  #use(stored: Stored, settings: Settings): Found {
+    return andThen(this.#refresher.current(stored, settings), (current) => {
+      if (current) this.#store.extend(current, settings)
+      return current
+    })
+  }
+
+  #withoutSession(access: Access): Outcome {
+    const { request, settings, tools } = access
+    if (settings.anonymous !== null && request.credential) return undefined
+    return andThen(tokensOf(request, settings), ([token, other]): Outcome => {
+      if (token === undefined) return this.#withoutToken(access)
+      // The service might read another token than the verified one.
+      if (other !== undefined) return this.#refuseToken(access, 'the request has two different tokens')
+      if (tools.explain) {
+        const reason = this.#tokens.foresee(token, settings)
+        if (reason) return this.#refuseToken(access, reason)
+        return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
+      }
+      return andThen(this.#tokens.verify(token, settings, access.request), (verdict) =>
+        typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#acceptToken(access, verdict),
+      )
+    })
+  }
+
+  #acceptToken(access: Access, caller: Caller): Outcome {
+    const { request, settings } = access
+    if (!settings.hide_credentials) return this.#identify(access, caller)
+    return andThen(hideToken(request, settings), () => this.#identify(access, caller))
+  }
+
+  #refuseToken(access: Access, reason: string): Outcome {
+    const { explain } = access.tools
+    if (explain) explain(`the token is refused: ${reason}`)
+    else this.#refusals.add(access.settings.issuer, reason)
+    return this.#identify(access, invalidToken)
+  }
+
+  #withoutToken(access: Access): Outcome {
+    const { request, settings } = access
+    if (!uses(settings, 'authorization_code') || !canShowPage(request)) return this.#identify(access, noToken)
+    const state = callbackState(request)
+    return state && hasOwnForm(state) ? this.#withStaleCallback(access, state) : this.#beginSignIn(access)
+  }
+
+  #beginSignIn(access: Access): Outcome {
+    const { request, settings } = access
+    return this.#reply(access, 302, `it redirects to the sign-in at ${settings.issuer}`, () =>
+      this.#signIn.begin(request, settings),
+    )
+  }
+
+  #identify({ request, settings, tools }: Access, caller: Caller | Denial): Outcome {
+    return this.#authenticator.authenticate(request, settings, tools.catalog, () =>
+      caller instanceof Denial
+        ? caller
+        : admit(request, caller, settings, tools.catalog, this.#unknownGroups),
+    )
+  }
+
+  /** `troop explain` gets the usual status and the reason, and nothing is sent or written for it. */
+  async #reply(
+    { request, settings, tools }: Access,
+    status: number,
+    reason: string,
+    make: () => Promise<Reply>,
+  ): Promise<PluginAnswer> {
+    if (tools.explain) {
+      tools.explain(reason)
+      return { status }
+    }
+    // A code or a logout works only once.
+    const { answer, cookies } = await tools.once(`reply ${settings.issuer}`, make)
+    this.#cookies.set(request, cookies)
+    redactReply(request)
+    return answer
+  }
+}
+
+/**
+ * A forbidden frame or prefetched link must not end the session of the page around it, which would sign in and load it again.
+ * A program that has borrowed the cookie could not sign in at all.
+ */
+function isOpenedByUser({ headers }: PluginRequest): boolean {
+  const isWindow = (headers.get('sec-fetch-dest') ?? 'document') === 'document'
+  const isPrefetch = ['sec-purpose', 'purpose'].some((name) => headers.get(name)?.includes('prefetch'))
+  return isWindow && !isPrefetch && Boolean(headers.get('accept')?.includes('text/html'))
+}
+
+async function redirectingUnauthorized(
+  page: string,
+  decide: () => Outcome,
+): Promise<PluginAnswer | undefined> {
+  try {
+    const answer = await decide()
+    if (answer?.status !== 401) return answer
+  } catch (error) {
+    if (!isRefusal(error, 401)) throw error
+  }
+  return redirect(page, []).answer
+}
+
+/** Stays synchronous as long as `decide` is, and succeeds. */
+function catching(decide: () => Outcome, onError: (error: unknown) => Promise<never>): Outcome {
+  try {
+    const outcome = decide()
+    return outcome instanceof Promise ? outcome.catch(onError) : outcome
+  } catch (error) {
+    return onError(error)
+  }
+}
+
+function isRefusal(error: unknown, status: number): boolean {
+  return error instanceof Refusal && error.answer.status === status
+}
+
+function refuseIfAway(error: unknown): never {
+  throw error instanceof IssuerAway ? new Refusal(503, 'The identity provider is unavailable') : error
+}

@@ -1,0 +1,198 @@
+// Asks issuers for their discovery documents and keys, and verifies their signatures.
+import QuickLRU from 'quick-lru'
+import { isObject, type JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import { BadToken, type Token } from '../../kit/auth/token.ts'
+import { algorithmNames, publicKeyKind } from '../../kit/auth/token-algorithms.ts'
+import { TokenCache } from '../../kit/auth/token-cache.ts'
+import { FailureLog } from '../../kit/failure-log.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http-client.ts'
+import { IssuerAway } from './errors.ts'
+import { Fetched } from './fetched.ts'
+import { IssuerKeys } from './issuer-keys.ts'
+import { endpointsOf, type Settings } from './settings.ts'
+
+/** The discovery document (OpenID Connect Discovery, 3). */
+export type Metadata = JsonObject & { readonly issuer: string }
+
+interface Documents {
+  readonly metadata: Fetched<Metadata>
+  readonly keys: Fetched<IssuerKeys>
+}
+
+const wellKnown = '/.well-known/openid-configuration'
+
+/** Bounds the documents that outlive their configurations. */
+const issuersMax = 1000
+
+/** Algorithms with a shared secret are left out: an attacker could use the text of a public key as the secret. */
+const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undefined)
+
+export class Issuers {
+  readonly #host: PluginHost
+  readonly #forClients: HttpClient
+  /** Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its end, with made-up tokens. */
+  readonly #forGateway: HttpClient
+  readonly #failures: FailureLog
+  readonly #tokens = new TokenCache({ algorithms, isAnyType: true })
+  /** Configurations of one issuer share its documents, so a changed configuration works while the issuer is away. */
+  readonly #shared = new QuickLRU<string, Documents>({ maxSize: issuersMax })
+
+  constructor(host: PluginHost) {
+    this.#host = host
+    const { clock, authorities, outgoingProxy } = host
+    this.#forClients = new HttpClient(host, outgoingProxy)
+    this.#forGateway = new HttpClient({ clock, authorities }, outgoingProxy)
+    this.#failures = new FailureLog(host, 'calls to an OpenID issuer failed', (calls) => ({ calls }))
+  }
+
+  /** @throws {IssuerAway} */
+  metadata(settings: Settings): Metadata | Promise<Metadata> {
+    return this.#documentsOf(settings).metadata.get(() => this.#discover(settings))
+  }
+
+  /** Returns the token without verifying it; undefined if it is no JWT with an algorithm for public keys. */
+  read(text: string): Token | undefined {
+    try {
+      return this.#tokens.read(text)
+    } catch (error) {
+      if (error instanceof BadToken) return undefined
+      throw error
+    }
+  }
+
+  /** Compares two verified ID tokens. A subject is unique only under one name of an issuer (OpenID Connect Core, 5.7). */
+  isSameUser(idToken: string, otherIdToken: string): boolean {
+    const [one, other] = [this.read(idToken)?.claims, this.read(otherIdToken)?.claims]
+    return one !== undefined && one.sub === other?.sub && one.iss === other?.iss
+  }
+
+  /**
+   * Returns whether the token has the issuer's name and signature.
+   * @throws {IssuerAway}
+   */
+  hasSigned(settings: Settings, token: Token): boolean | Promise<boolean> {
+    return andThen(this.metadata(settings), (metadata) => {
+      if (!isAllowedIssuer(settings, metadata, token.claims.iss)) return false
+      // Each set of keys is tried once, since a signature is expensive.
+      let tried: IssuerKeys | undefined
+      let isSigned = false
+      const hasKey = (keys: IssuerKeys) => {
+        if (keys !== tried) isSigned = keys.some(token, (verify) => this.#tokens.isSigned(token, verify))
+        tried = keys
+        return isSigned
+      }
+      const { keys } = this.#documentsOf(settings)
+      return andThen(
+        keys.get(() => this.#fetchKeys(settings, metadata), hasKey),
+        hasKey,
+      )
+    })
+  }
+
+  /**
+   * A call with a `signal` serves one client, and counts towards the bound of the worker.
+   * @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now
+   * @throws {Refusal} at the bound, and if the client has left
+   */
+  async send(settings: Settings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
+    const result = await (call.signal ? this.#forClients : this.#forGateway)
+      .send({
+        isRepeatable: true,
+        ...call,
+        timeoutMs: settings.timeout,
+        skipsVerification: !settings.ssl_verify,
+      })
+      .catch((error: Error) => {
+        throw error instanceof Refusal ? error : this.away(call.url, error.message)
+      })
+    if (result.status >= 500 || result.status === 429) throw this.away(call.url, `status ${result.status}`)
+    return result
+  }
+
+  /** Logs a failure, and returns its error. */
+  away(url: URL | string, reason: string): IssuerAway {
+    const { origin, pathname } = new URL(url)
+    const error = new IssuerAway(`${origin}${pathname}: ${reason}`)
+    this.#failures.add(1, error)
+    return error
+  }
+
+  stop(): void {
+    this.#forClients.close()
+    this.#forGateway.close()
+  }
+
+  readonly #documentsOf = memoize((settings: Settings): Documents => {
+    const { issuer, issuers_allowed, ssl_verify, jwks_endpoint, extra_jwks_uris } = settings
+    const { clock } = this.#host
+    const key = JSON.stringify([
+      issuer,
+      issuers_allowed,
+      ssl_verify,
+      endpointsOf(settings),
+      jwks_endpoint,
+      extra_jwks_uris,
+    ])
+    const documents = this.#shared.get(key) ?? { metadata: new Fetched(clock), keys: new Fetched(clock) }
+    this.#shared.set(key, documents)
+    return documents
+  })
+
+  async #discover(settings: Settings): Promise<Metadata> {
+    const given = withoutFinalSlash(settings.issuer)
+    const isDocument = given.includes('/.well-known/')
+    const url = isDocument ? given : given + wellKnown
+    const document = await this.#fetchObject(settings, url)
+    const { issuer } = document
+    if (typeof issuer !== 'string') throw this.away(url, 'the document names no issuer')
+    if (isDocument || withoutFinalSlash(issuer) === given || settings.issuers_allowed?.length)
+      return { ...document, ...endpointsOf(settings), issuer }
+    throw this.away(url, `the issuer calls itself ${issuer}; if that is right, add it to issuers_allowed`)
+  }
+
+  async #fetchKeys(settings: Settings, metadata: Metadata): Promise<IssuerKeys> {
+    const urls = [
+      settings.jwks_endpoint ?? this.#keysUrl(settings, metadata),
+      ...(settings.extra_jwks_uris ?? []),
+    ]
+    const sets = urls.map(async (url) => {
+      const { keys } = await this.#fetchObject(settings, url)
+      if (!Array.isArray(keys)) throw this.away(url, 'the document has no keys')
+      return keys
+    })
+    return new IssuerKeys((await Promise.all(sets)).flat())
+  }
+
+  #keysUrl({ issuer }: Settings, { jwks_uri }: Metadata): string {
+    const url = URL.parse(String(jwks_uri))
+    if (url?.protocol !== 'https:' && url?.protocol !== new URL(issuer).protocol)
+      throw this.away(issuer, 'jwks_uri is missing, or lacks https')
+    return String(url)
+  }
+
+  async #fetchObject(settings: Settings, url: string): Promise<JsonObject> {
+    const { status, body } = await this.send(settings, {
+      url: new URL(url),
+      headers: { accept: 'application/json' },
+    })
+    if (status !== 200) throw this.away(url, `status ${status}`)
+    try {
+      const value = JSON.parse(body.toString())
+      if (isObject(value)) return value
+    } catch {
+      // Reported below.
+    }
+    throw this.away(url, 'the response is no JSON object')
+  }
+}
+
+export function isAllowedIssuer({ issuers_allowed }: Settings, { issuer }: Metadata, name: unknown): boolean {
+  return issuers_allowed?.length ? issuers_allowed.includes(name as string) : name === issuer
+}
+
+function withoutFinalSlash(url: string): string {
+  return url.replace(/\/$/, '')
+}

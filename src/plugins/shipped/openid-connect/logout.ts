@@ -1,0 +1,91 @@
+// Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout 1.0).
+import type { Clock } from '../../../base/clock.ts'
+import { isObject, type JsonObject } from '../../../base/json.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { isTime } from '../../kit/auth/token-times.ts'
+import { Parameters, queryValues } from '../../kit/query.ts'
+import { faultOfTimes, formOf } from './access-tokens.ts'
+import { type Reply, redirect, sessionCookie } from './cookies.ts'
+import { GrantRefused, IssuerAway } from './errors.ts'
+import { type Grant, IssuerClient } from './issuer-client.ts'
+import type { Issuers } from './issuers.ts'
+import type { SessionStore, Stored } from './session-store.ts'
+import { clientIdOf, type Settings } from './settings.ts'
+
+const logoutEvent = 'http://schemas.openid.net/event/backchannel-logout'
+const done = { status: 200, headers: { 'Cache-Control': 'no-store' } }
+
+export class Logout {
+  readonly #clock: Clock
+  readonly #store: SessionStore
+  readonly #issuers: Issuers
+
+  constructor(clock: Clock, store: SessionStore, issuers: Issuers) {
+    this.#clock = clock
+    this.#store = store
+    this.#issuers = issuers
+  }
+
+  /** The browser's sessions end even if the issuer is away. */
+  async byBrowser(request: PluginRequest, settings: Settings, sessions: readonly Stored[]): Promise<Reply> {
+    const grants = sessions.map(({ session }) => session.grant)
+    const [grant] = grants
+    await this.#store.remove(...sessions)
+    if (settings.logout_revoke) await Promise.all(grants.map((one) => this.#revoke(one, settings)))
+    // A form on another site arrives without the cookie, and must not be able to delete it.
+    const cookies = grant ? [sessionCookie(request, settings, null)] : []
+    const next = (await this.#pageOf(settings, grant)) ?? settings.logout_redirect_uri?.[0]
+    return next === undefined ? { answer: done, cookies } : redirect(next, cookies)
+  }
+
+  async byIssuer(request: PluginRequest, settings: Settings): Promise<Reply> {
+    const [text = ''] = queryValues(await formOf(request), 'logout_token')
+    const token = this.#issuers.read(text)
+    const isFitting =
+      token &&
+      isLogoutToken(token.claims, settings) &&
+      !faultOfTimes(token.claims, settings, this.#clock.now())
+    if (!isFitting || !(await this.#issuers.hasSigned(settings, token)))
+      throw new Refusal(400, { error: 'invalid_request' })
+    const claim = token.claims.sid ? 'sid' : 'sub'
+    await this.#store.logOut(settings, claim, String(token.claims[claim]), Number(token.claims.iat))
+    return { answer: done, cookies: [] }
+  }
+
+  async #revoke({ refreshToken, accessToken }: Grant, settings: Settings): Promise<void> {
+    const client = new IssuerClient(this.#issuers, settings)
+    const revoke = (token: string) =>
+      client.revoke(token).catch((error) => {
+        if (error instanceof GrantRefused) this.#issuers.away(settings.issuer, `revocation: ${error.message}`)
+      })
+    await Promise.all([refreshToken, accessToken].map((token) => token && revoke(token)))
+  }
+
+  async #pageOf(settings: Settings, grant: Grant | undefined): Promise<string | undefined> {
+    const { logoutPage: own, logout_redirect_uri } = settings
+    const page = own?.url ?? (await this.#issuersPage(settings))
+    if (page === undefined) return undefined
+    const parameters = new Parameters(undefined)
+    if (!own) parameters.append('client_id', clientIdOf(settings) as string)
+    if (grant && (own?.getsIdToken ?? true)) parameters.append('id_token_hint', grant.idToken)
+    if (logout_redirect_uri?.[0]) parameters.append('post_logout_redirect_uri', logout_redirect_uri[0])
+    return parameters.text ? `${page}${page.includes('?') ? '&' : '?'}${parameters.text}` : page
+  }
+
+  async #issuersPage(settings: Settings): Promise<string | undefined> {
+    try {
+      return URL.parse(String((await this.#issuers.metadata(settings)).end_session_endpoint))?.href
+    } catch (error) {
+      if (error instanceof IssuerAway) return undefined
+      throw error
+    }
+  }
+}
+
+/** The missing nonce and the event tell it from an ID token (Back-Channel Logout, 2.6). */
+function isLogoutToken({ events, nonce, aud, iat, sid, sub }: JsonObject, settings: Settings): boolean {
+  const hasEvent = isObject(events) && isObject(events[logoutEvent])
+  const isForClient = [aud].flat<unknown[]>().includes(clientIdOf(settings))
+  return hasEvent && isForClient && nonce === undefined && isTime(iat) && Boolean(sid || sub)
+}

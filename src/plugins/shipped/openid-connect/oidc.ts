@@ -1,0 +1,292 @@
+// Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to configurations of openid-connect.
+import type { Json } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import {
+  described,
+  integer,
+  list,
+  notForConsumers,
+  record,
+  required,
+  text,
+  withoutEffect,
+} from '../../../model/fields.ts'
+import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
+import type { Field, Format } from '../../../model/schema.ts'
+import type { ValuesOf } from '../../../model/values.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import type { Token } from '../../kit/auth/token.ts'
+import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
+import { forHttp, httpUrl } from '../../kit/schema-fields.ts'
+import { droppedAt } from './kong-fields.ts'
+import {
+  clientAuthMethod,
+  headerName,
+  location,
+  type OpenidConfig,
+  openidFields,
+  secret,
+  unverified,
+  url,
+  warnOfRedirectForm,
+} from './openid-fields.ts'
+import { openPhases } from './phases.ts'
+import { encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
+import { hasAudience } from './token-kinds.ts'
+
+const yesOrNo = (usual: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: usual })
+const no = yesOrNo('no')
+
+const patternList: Format = (value) => {
+  try {
+    patternsIn(value)
+    return undefined
+  } catch (error) {
+    return new Fault('plugin', (error as Error).message)
+  }
+}
+
+const oidcFields = {
+  discovery: described(text({ ...required, format: httpUrl }), "The URL of the issuer's discovery document."),
+  client_id: described(text({ ...required, referenceable: true }), "The gateway's id at the issuer."),
+  client_secret: described({ ...secret, ...required }, "The gateway's secret at the issuer."),
+  token_endpoint_auth_method: described(
+    { ...clientAuthMethod, default: 'client_secret_post' },
+    'How the gateway sends its secret.',
+  ),
+  introspection_endpoint: described(
+    url,
+    'The URL for introspection. With it, requests can have bearer tokens.',
+  ),
+  introspection_endpoint_auth_method: described(
+    clientAuthMethod,
+    'Replaces `token_endpoint_auth_method` if `bearer_only` is `yes`.',
+  ),
+  introspection_cache_ignore: described(no, 'Asks the issuer about a token for each request.'),
+  bearer_only: described(no, 'Takes bearer tokens alone, and has no sign-in.'),
+  use_jwks: described(no, "Verifies bearer tokens by the issuer's keys, in place of introspection."),
+  bearer_jwt_auth_enable: described(
+    no,
+    "Verifies bearer tokens for the allowed audiences by the issuer's keys.",
+  ),
+  bearer_jwt_auth_allowed_auds: described(
+    list(text()),
+    'The allowed audiences. If this is not set, `client_id` is the only one.',
+  ),
+  bearer_jwt_auth_signing_algs: described(
+    list(text(), { ...required, default: ['RS256'] }),
+    'The algorithms that these tokens can have.',
+  ),
+  realm: described(text({ default: 'kong' }), 'The realm in the header `WWW-Authenticate` of refusals.'),
+  scope: described(
+    text({ ...required, default: 'openid' }),
+    'The scopes that a sign-in asks for, with spaces between them.',
+  ),
+  validate_scope: described(no, 'Demands these scopes of callers.'),
+  response_type: described(text({ one_of: ['code'], default: 'code' }), 'The flow of a sign-in.'),
+  use_nonce: withoutEffect(no, 'each sign-in has a nonce'),
+  use_pkce: withoutEffect(no, 'each sign-in has PKCE'),
+  redirect_uri: described(
+    text({ format: location, warn: warnOfRedirectForm }),
+    'The URL or path to which the issuer sends browsers back.',
+  ),
+  redirect_uri_path: described(text({ format: location }), 'The former name of `redirect_uri`.'),
+  unauth_action: described(
+    text({ one_of: ['auth', 'deny'], default: 'auth' }),
+    'Decides whether a request without a session is sent to the sign-in, or is refused.',
+  ),
+  recovery_page_path: withoutEffect(text(), 'a sign-in that fails gets 401'),
+  session_secret: openidFields.session_secret,
+  logout_path: described(text({ default: '/logout' }), 'The path that ends a session, with any method.'),
+  redirect_after_logout_uri: described(
+    text({ default: '/', format: location }),
+    "Where a browser goes after a logout. With null, it goes to the issuer's page for that.",
+  ),
+  redirect_after_logout_with_id_token_hint: described(no, 'Adds the ID token to that URL.'),
+  post_logout_redirect_uri: described(url, 'Where the issuer sends a browser after a logout.'),
+  revoke_tokens_on_logout: described(no, 'Asks the issuer to revoke the tokens of a session at its logout.'),
+  filters: described(
+    text({ format: patternList }),
+    'Lua patterns, with commas between them. Paths that contain a match pass without authentication.',
+  ),
+  ignore_auth_filters: described(text({ format: patternList }), 'Further patterns like `filters`.'),
+  skip_already_auth_requests: described(no, 'Lets requests pass that an earlier plugin has authenticated.'),
+  groups_claim: described(text({ default: 'groups' }), 'The claim with the groups for the plugin acl.'),
+  header_claims: openidFields.upstream_headers_claims,
+  header_names: openidFields.upstream_headers_names,
+  userinfo_header_name: described(
+    { ...headerName, default: 'X-USERINFO' },
+    "The header with the caller's claims, as JSON in base64.",
+  ),
+  id_token_header_name: described(
+    { ...headerName, default: 'X-ID-Token' },
+    'The header with the claims of the ID token, as JSON in base64.',
+  ),
+  access_token_header_name: described(
+    { ...headerName, default: 'X-Access-Token' },
+    'The header with the access token.',
+  ),
+  access_token_as_bearer: described(no, 'Writes `Bearer` before the access token.'),
+  disable_userinfo_header: described(no, "Leaves out the header with the caller's claims."),
+  disable_id_token_header: described(no, 'Leaves out the header for the ID token.'),
+  disable_access_token_header: described(no, 'Leaves out the header with the access token.'),
+  timeout: described(
+    integer(1, 60_000),
+    'Milliseconds that the issuer has for each response. If this is not set, it has 10,000.',
+  ),
+  ssl_verify: described(
+    { ...yesOrNo('yes'), warn: (value) => (value === 'no' ? unverified : undefined) },
+    "Verifies the issuer's certificate.",
+  ),
+}
+
+type OidcConfig = ValuesOf<typeof oidcFields>
+
+export const oidc = defineShippedPlugin({
+  name: 'oidc',
+  about: {
+    group: 'Authenticate callers',
+    purpose: "Runs configurations of the community's kong-oidc. For new ones, use openid-connect.",
+    usualFields: ['discovery', 'client_id', 'client_secret', 'scope', 'bearer_only'],
+  },
+  priority: 1000,
+  foresees: true,
+  authenticates: 'token',
+  checkStored: ({ client_id }) => (client_id ? undefined : 'client_id has no value in its vault'),
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record(oidcFields, {
+        shorthand_fields: Object.fromEntries(
+          ['http_proxy', 'https_proxy'].map((name) => droppedAt(name, null)),
+        ),
+        warn: (config: Json) => warningOf(config as OidcConfig),
+      }),
+    },
+  },
+  open: (host) => openPhases(host, translate),
+})
+
+function warningOf(config: OidcConfig): string | undefined {
+  const methods = methodsOf(config)
+  if (
+    methods.includes('introspection') ||
+    (methods.includes('bearer') && config.bearer_jwt_auth_enable !== 'yes')
+  )
+    return 'tokens that the issuer has made for any other application pass: use bearer_jwt_auth_enable alone, or openid-connect with audience_required'
+  return config.use_jwks === 'yes' && !methods.includes('bearer')
+    ? 'use_jwks has no effect without introspection_endpoint or bearer_only'
+    : undefined
+}
+
+function translate(config: OidcConfig): Settings {
+  const settings = settingsOf(openidConfigOf(config))
+  const patterns = [config.filters, config.ignore_auth_filters].flatMap((list) => patternsIn(list ?? ''))
+  const page = config.redirect_after_logout_uri
+  const getsIdToken = config.redirect_after_logout_with_id_token_hint === 'yes'
+  return {
+    ...settings,
+    isCommunity: true,
+    realm: config.realm,
+    headers: [...settings.headers, ...tokenHeaders(config)],
+    skips: (request) =>
+      (config.skip_already_auth_requests === 'yes' && request.credential !== null) ||
+      (patterns.length > 0 && isFiltered(clientUrl(request).path, patterns)),
+    // The community plugin has this switch for ID tokens, so these pass too.
+    misfitOf:
+      config.bearer_jwt_auth_enable === 'yes' ? (token) => misfitOf(token, config) : settings.misfitOf,
+    isLogout: (_method, path) => path === config.logout_path,
+    logoutPage: page === null ? undefined : { url: page, getsIdToken },
+  }
+}
+
+function openidConfigOf(config: OidcConfig): OpenidConfig {
+  const defaults = Object.fromEntries(
+    Object.entries<Field>(openidFields).map(([name, field]) => [name, field.default ?? null]),
+  ) as OpenidConfig
+  const forIntrospection = config.bearer_only === 'yes' ? config.introspection_endpoint_auth_method : null
+  return {
+    ...defaults,
+    issuer: config.discovery,
+    client_id: [config.client_id],
+    client_secret: [config.client_secret],
+    client_auth: listOf(forIntrospection ?? config.token_endpoint_auth_method),
+    auth_methods: methodsOf(config),
+    bearer_token_param_type: ['header'],
+    introspection_endpoint: config.introspection_endpoint,
+    cache_introspection: config.introspection_cache_ignore !== 'yes',
+    scopes: config.scope.split(' '),
+    scopes_required: config.validate_scope === 'yes' ? [config.scope] : null,
+    redirect_uri: listOf(config.redirect_uri ?? config.redirect_uri_path),
+    forbidden_destroy_session: false,
+    search_user_info: true,
+    authenticated_groups_claim: listOf(config.groups_claim),
+    upstream_headers_claims: config.header_claims,
+    upstream_headers_names: config.header_names,
+    upstream_access_token_header: null,
+    logout_redirect_uri: listOf(config.post_logout_redirect_uri),
+    logout_revoke: config.revoke_tokens_on_logout === 'yes',
+    session_secret: config.session_secret,
+    timeout: config.timeout ?? defaults.timeout,
+    ssl_verify: config.ssl_verify !== 'no',
+  }
+}
+
+function methodsOf(config: OidcConfig): OpenidConfig['auth_methods'] {
+  const isBearerOnly = config.bearer_only === 'yes'
+  // The community plugin reads `use_jwks` only where it would introspect.
+  const wouldIntrospect = isBearerOnly || config.introspection_endpoint !== null
+  const usesKeys = (config.use_jwks === 'yes' && wouldIntrospect) || config.bearer_jwt_auth_enable === 'yes'
+  const introspects = config.introspection_endpoint ? config.use_jwks !== 'yes' : isBearerOnly && !usesKeys
+  const isUsed = {
+    bearer: usesKeys,
+    introspection: introspects,
+    session: !isBearerOnly,
+    authorization_code: !isBearerOnly && config.unauth_action !== 'deny',
+  }
+  return (Object.keys(isUsed) as (keyof typeof isUsed)[]).filter((method) => isUsed[method])
+}
+
+/** A header that is switched off stays in the list without a value, so that a client cannot send its own. */
+function tokenHeaders(config: OidcConfig): UpstreamHeader[] {
+  const header = (
+    name: string | null,
+    isOff: string | null,
+    valueFor: UpstreamHeader[1],
+  ): UpstreamHeader[] => (name === null ? [] : [[name, isOff === 'yes' ? () => undefined : valueFor]])
+  const prefix = config.access_token_as_bearer === 'yes' ? 'Bearer ' : ''
+  return [
+    ...header(config.userinfo_header_name, config.disable_userinfo_header, ({ userInfo, claims }) =>
+      encodedJson(userInfo ?? claims),
+    ),
+    ...header(
+      config.id_token_header_name,
+      config.disable_id_token_header,
+      ({ idToken }) => idToken && Buffer.from(idToken.split('.')[1] ?? '', 'base64url').toString('base64'),
+    ),
+    ...header(
+      config.access_token_header_name,
+      config.disable_access_token_header,
+      ({ accessToken }) => prefix + accessToken,
+    ),
+  ]
+}
+
+function isFiltered(path: string, patterns: readonly LuaPattern[]): boolean {
+  return patterns.some((pattern) => pattern.isIn(path)) && !hasHiddenParent(path)
+}
+
+function misfitOf({ algorithm, claims }: Token, config: OidcConfig): string | undefined {
+  if (!config.bearer_jwt_auth_signing_algs.includes(algorithm)) return 'its algorithm is not allowed'
+  const audiences = config.bearer_jwt_auth_allowed_auds ?? [config.client_id]
+  return hasAudience(claims, audiences) ? undefined : 'its audience is not allowed'
+}
+
+function patternsIn(list: string): LuaPattern[] {
+  return list.split(',').flatMap((source) => (source === '' ? [] : new LuaPattern(source)))
+}
+
+function listOf<Value extends Json>(value: Value | null): Value[] | null {
+  return value === null ? null : [value]
+}

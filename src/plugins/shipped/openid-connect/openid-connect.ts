@@ -1,0 +1,98 @@
+// Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a session.
+import type { Json } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import { notForConsumers, record } from '../../../model/fields.ts'
+import type { Alias } from '../../../model/schema.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { kongFields } from './kong-fields.ts'
+import { type OpenidConfig, openidFields } from './openid-fields.ts'
+import { openPhases } from './phases.ts'
+import { clientIdOf, requirements, settingsOf, uses } from './settings.ts'
+import { clientClaims } from './token-kinds.ts'
+
+/** Kong has lists for these fields, and people write texts. */
+const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri'].map(
+  (name): [string, Alias] => [name, { type: 'string', replace: (value) => ({ [name]: listOf(value) }) }],
+)
+
+/** Kong can sign a browser in for one request. Troop redirects after the sign-in, so it needs a session. */
+const withSession: Alias = {
+  type: 'array',
+  replace(value) {
+    const isLone = Array.isArray(value) && value.includes('authorization_code') && !value.includes('session')
+    return { auth_methods: isLone ? [...value, 'session'] : value }
+  },
+}
+
+export const openidConnect = defineShippedPlugin({
+  name: 'openid-connect',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Signs users in and verifies tokens with your identity provider.',
+    usualFields: ['issuer', 'client_id', 'client_secret', 'auth_methods', 'scopes', 'audience_required'],
+  },
+  priority: 1050,
+  foresees: true,
+  authenticates: 'token',
+  checkStored(config) {
+    const missing = ['client_id', 'client_secret'].find((name) => isEmptyList(config[name]))
+    return missing && `${missing} has no value in its vault`
+  },
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record(openidFields, {
+        shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues), auth_methods: withSession },
+        check(config: Json) {
+          const fault = faultOf(config as OpenidConfig)
+          return fault === undefined ? undefined : new Fault('plugin', fault)
+        },
+        warn: (config: Json) => warningOf(config as OpenidConfig),
+      }),
+    },
+  },
+  open: (host) => openPhases(host, settingsOf),
+})
+
+/** An empty list is stored as null, so a list that a node finds empty has lost its value from a vault. */
+function listOf(value: Json): Json {
+  if (typeof value === 'string') return [value]
+  return isEmptyList(value) ? null : value
+}
+
+function isEmptyList(value: Json | undefined): boolean {
+  return Array.isArray(value) && value.length === 0
+}
+
+const pairs = [
+  ['upstream_headers_claims', 'upstream_headers_names'],
+  ['authorization_query_args_names', 'authorization_query_args_values'],
+] as const
+
+function faultOf(config: OpenidConfig): string | undefined {
+  const uneven = pairs.find(([one, other]) => (config[one]?.length ?? 0) !== (config[other]?.length ?? 0))
+  if (uneven) return `${uneven.join(' and ')} must have the same length`
+  if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
+  return 'no caller could authenticate: auth_methods needs bearer, or a client_id with session or introspection'
+}
+
+function warningOf(config: OpenidConfig): string | undefined {
+  if (!uses(config, 'bearer') && !uses(config, 'introspection')) return undefined
+  const audiences = requiredOf(config, 'aud')
+  if (audiences.length === 0 && clientClaims.every((claim) => requiredOf(config, claim).length === 0))
+    return 'tokens that the issuer has made for any other application pass: set audience_required for the claim aud, or take bearer and introspection out of auth_methods'
+  const own = clientIdOf(config) ?? ''
+  const isMeant = config.require_at_jwt || config.id_token_audiences?.includes(own)
+  return uses(config, 'bearer') && audiences.includes(own) && !isMeant
+    ? 'ID tokens of this client pass as bearer tokens if the issuer does not mark them: require another audience than client_id, set require_at_jwt, or take bearer out of auth_methods'
+    : undefined
+}
+
+/** Returns the entries that the configuration requires of a claim, by any of its lists. */
+function requiredOf(config: OpenidConfig, claim: string): string[] {
+  return requirements.flatMap((kind) =>
+    config[`${kind}_claim`].join('.') === claim ? (config[`${kind}_required`] ?? []) : [],
+  )
+}

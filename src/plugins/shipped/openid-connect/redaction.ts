@@ -1,0 +1,31 @@
+// Keeps tokens and the secrets of cookies out of the records of logging plugins.
+import type { Json } from '../../../base/json.ts'
+import type { LogRecord } from '../../api/request.ts'
+import type { NotedRequest } from '../../api/shipped.ts'
+
+type Headers = Record<string, Json>
+
+const redacted = 'REDACTED'
+
+/** @param names  of the headers with tokens that the service gets */
+export function redactTokens(request: NotedRequest, names: readonly string[]): void {
+  edit(request, 'request', (headers) => {
+    for (const name of names)
+      if (Object.hasOwn(headers, name.toLowerCase())) headers[name.toLowerCase()] = redacted
+  })
+}
+
+/** For the plugin's own answers, which set cookies and send the ID token to the issuer's page for logouts. */
+export function redactReply(request: NotedRequest): void {
+  edit(request, 'response', (headers) => {
+    if (headers['set-cookie']) headers['set-cookie'] = redacted
+    if (typeof headers.location === 'string')
+      headers.location = headers.location.replace(/(?<=[?&]id_token_hint=)[^&]*/, redacted)
+  })
+}
+
+function edit(request: NotedRequest, side: 'request' | 'response', change: (headers: Headers) => void): void {
+  const changeSide = (record: LogRecord) => change((record[side] as { headers: Headers }).headers)
+  // Other edits, such as edits by Lua code, may remove the headers from the record.
+  request.recordEdits = [changeSide, ...(request.recordEdits ?? [])]
+}

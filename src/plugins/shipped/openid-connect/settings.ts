@@ -1,0 +1,88 @@
+// The form in which both plugins of this folder hand their configurations to the code that they share.
+import type { JsonObject } from '../../../base/json.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { staysPreflight } from '../../kit/auth/authenticator.ts'
+import type { Token } from '../../kit/auth/token.ts'
+import type { OpenidConfig } from './openid-fields.ts'
+import { hasAudience, isIdToken } from './token-kinds.ts'
+
+/** An authenticated caller. It stays the same object while its token or session is cached. */
+export interface Caller {
+  readonly claims: JsonObject
+  readonly accessToken: string
+  /** Only sessions have these three. */
+  readonly idToken?: string
+  readonly userInfo?: JsonObject | undefined
+  /** True if the issuer has no endpoint for user info, so that no claims are missing without it. */
+  readonly hasAllClaims?: boolean
+}
+
+export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => unknown]
+
+export interface Settings extends OpenidConfig {
+  readonly realm: string | null
+  readonly headers: readonly UpstreamHeader[]
+  /** True for a request that passes without authentication. */
+  readonly skips: (request: PluginRequest) => boolean
+  /** Returns why the issuer's keys must not decide about a token. Only this function keeps ID tokens out. */
+  readonly misfitOf: (token: Token) => string | undefined
+  readonly isLogout: (method: string, path: string) => boolean
+  /** True for the plugin oidc, which keeps the redirect URIs, the claims and the credential of the community plugin. */
+  readonly isCommunity?: true
+  /** Where a browser goes after a logout, in place of the issuer's page for that. */
+  readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined
+}
+
+/** Each has a field that ends in `_claim`, and one that ends in `_required`. */
+export const requirements = ['audience', 'scopes', 'roles', 'groups'] as const
+
+export function settingsOf(config: OpenidConfig): Settings {
+  const { logout_uri_suffix: suffix, logout_methods } = config
+  return {
+    ...config,
+    search_user_info: config.search_user_info || config.upstream_user_info_header !== null,
+    realm: null,
+    headers: headersOf(config),
+    skips: (request) => !config.run_on_preflight && staysPreflight(request),
+    misfitOf: (token) =>
+      isIdToken(token) && !hasAudience(token.claims, config.id_token_audiences)
+        ? 'it is an ID token'
+        : undefined,
+    isLogout: (method, path) =>
+      suffix !== null && path.endsWith(suffix) && logout_methods.some((one) => one === method),
+  }
+}
+
+function headersOf(config: OpenidConfig): UpstreamHeader[] {
+  const headers = (config.upstream_headers_names ?? []).map((name, i): UpstreamHeader => {
+    const claim = config.upstream_headers_claims?.[i] ?? ''
+    return [name, ({ claims }) => (Object.hasOwn(claims, claim) ? claims[claim] : undefined)]
+  })
+  const [name, scheme] = config.upstream_access_token_header?.split(':') ?? []
+  if (name) headers.push([name, ({ accessToken }) => (scheme ? `Bearer ${accessToken}` : accessToken)])
+  if (config.upstream_id_token_header)
+    headers.push([config.upstream_id_token_header, ({ idToken }) => idToken])
+  if (config.upstream_user_info_header)
+    headers.push([config.upstream_user_info_header, ({ userInfo }) => userInfo && encodedJson(userInfo)])
+  return headers
+}
+
+export function encodedJson(claims: JsonObject): string {
+  return Buffer.from(JSON.stringify(claims)).toString('base64')
+}
+
+/** Returns the members of the discovery document that the configuration replaces. */
+export function endpointsOf(config: OpenidConfig): Record<string, string> {
+  const names = ['authorization', 'token', 'userinfo', 'revocation', 'end_session'] as const
+  const given = names.map((name) => [`${name}_endpoint`, config[`${name}_endpoint`]])
+  return Object.fromEntries(given.filter(([, url]) => url))
+}
+
+export function clientIdOf({ client_id }: OpenidConfig): string | undefined {
+  return client_id?.[0]
+}
+
+/** All methods but `bearer` need a client at the issuer. */
+export function uses(config: OpenidConfig, method: OpenidConfig['auth_methods'][number]): boolean {
+  return config.auth_methods.includes(method) && (method === 'bearer' || clientIdOf(config) !== undefined)
+}

@@ -1,0 +1,77 @@
+// Tells access tokens from the other tokens of an issuer, which have the same signature and often the same audience
+// (RFC 8725, 3.12). The lists name the harmless kinds, so a kind that an issuer invents is refused.
+import type { JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { Token } from '../../kit/auth/token.ts'
+
+/** `application/` is optional (RFC 7515, 4.1.9). These types name a format, and no kind. */
+const plainType = /^(?:application\/)?(?:jwt|jws|jose)$/i
+const atJwtType = /^(?:application\/)?at\+jwt$/i
+const accessType =
+  /^(?:bearer|(?:application\/)?at\+jwt|(?:urn:ietf:params:oauth:token-type:)?access(?:[_-]?token)?)$/i
+const idType = /^(?:application\/)?id(?:[_-]?token)?(?:\+jwt)?$/i
+
+/** The claims with the id of the client: of RFC 9068, OpenID Connect, Okta and Entra ID. */
+export const clientClaims = ['client_id', 'azp', 'cid', 'appid']
+/** Results of introspection can have `username` in place of `sub`. */
+const callerClaims = ['sub', ...clientClaims, 'username']
+
+const otherType = 'its type is not that of an access token'
+
+/** Returns why a JWT is neither an access token nor an ID token. */
+export function faultOfSigned({ header, claims }: Token): string | undefined {
+  const isKnown = typesOf(claims, header).every((type) => accessType.test(type) || idType.test(type))
+  return isKnown ? faultOfBearer(claims) : otherType
+}
+
+/** Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from these. */
+export function faultOfIntrospected(claims: JsonObject): string | undefined {
+  const types = typesOf(claims)
+  if (!types.every((type) => accessType.test(type))) return otherType
+  if (types.length === 0 && claims.aud === undefined)
+    return 'the issuer names neither its type nor its audience'
+  return types.length === 0 && looksLikeIdToken(claims) ? 'it is an ID token' : faultOfBearer(claims)
+}
+
+/** An ID token proves a sign-in to one client and grants no access; a logout even puts it into a URL. */
+export const isIdToken = memoize((token: Token): boolean => {
+  const { header, claims } = token
+  if (typesOf(claims, header).some((type) => idType.test(type))) return true
+  return !isAtJwt(token) && claims.typ !== 'Bearer' && looksLikeIdToken(claims)
+})
+
+export function isAtJwt({ header: { typ } }: Token): boolean {
+  return typeof typ === 'string' && atJwtType.test(typ)
+}
+
+export function hasAudience({ aud }: JsonObject, allowed: readonly string[] | null): boolean {
+  return allowed?.some((one) => [aud].flat().includes(one)) ?? false
+}
+
+/** Returns the subject, or else the client. */
+export function callerNameOf(claims: JsonObject): string | undefined {
+  const name = callerClaims
+    .map((claim) => claims[claim])
+    .find((value) => typeof value === 'number' || (typeof value === 'string' && value !== ''))
+  return name?.toString()
+}
+
+function faultOfBearer(claims: JsonObject): string | undefined {
+  if (claims.events !== undefined) return 'it reports an event, such as a logout'
+  if (claims.cnf !== undefined) return 'it is bound to a key or a certificate'
+  // Keycloak signs its answer to a sign-in for anybody who asks (JARM), also if that answer is an error.
+  return callerNameOf(claims) === undefined ? 'it names neither a subject nor a client' : undefined
+}
+
+/** Keycloak names the kind in the claim `typ`, Cognito in `token_use`, and ForgeRock in `tokenName`. */
+function typesOf({ typ, token_use, token_type, tokenName }: JsonObject, header: JsonObject = {}): string[] {
+  return [header.typ, typ, token_use, token_type, tokenName]
+    .filter((type) => type !== undefined && type !== null)
+    .map((type) => (typeof type === 'string' ? type : JSON.stringify(type)))
+    .filter((type) => !plainType.test(type))
+}
+
+/** Some issuers copy the nonce into access tokens, but these have a scope. */
+function looksLikeIdToken({ nonce, at_hash, c_hash, s_hash, scope, scp }: JsonObject): boolean {
+  return (nonce ?? at_hash ?? c_hash ?? s_hash) !== undefined && (scope ?? scp) === undefined
+}

@@ -1,0 +1,161 @@
+// Continues or begins a trace for each request, and sends its spans to a receiver of OTLP over HTTP.
+
+import type { Json } from '../../../base/json.ts'
+import { packageVersion } from '../../../base/os/version.ts'
+import { described, number, record, required, text, withoutEffect } from '../../../model/fields.ts'
+import type { ValuesOf } from '../../../model/values.ts'
+import type { PluginHost } from '../../api/host.ts'
+import type { Phases } from '../../api/plugin.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { HttpSender } from '../../kit/logging/http-sender.ts'
+import { queueFields } from '../../kit/logging/queue-fields.ts'
+import { receiverTls } from '../../kit/logging/receiver-tls.ts'
+import { sendRecords } from '../../kit/logging/record-queues.ts'
+import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
+import { headerType, propagationField, propagationOf, traceIdHeader } from '../../kit/tracing/propagation.ts'
+import { senderOptions, timeoutFields } from '../../kit/tracing/span-receiver.ts'
+import { timelineOf } from '../../kit/tracing/timeline.ts'
+import { Tracer } from '../../kit/tracing/tracer.ts'
+import { httpSpans } from './http-spans.ts'
+import { encodeBatch, encodeSpan } from './otlp.ts'
+import { checkResponse } from './otlp-response.ts'
+
+const endpoint = { referenceable: true, format: httpUrl } as const
+
+const fields = {
+  traces_endpoint: described(
+    text({ ...endpoint, warn: warnOfEndpoint }),
+    'The whole URL that gets the spans, usually with the port 4318 and the path `/v1/traces`.',
+  ),
+  logs_endpoint: withoutEffect(
+    text({ ...endpoint, warn: () => 'has no effect: Troop sends spans by OTLP, but not its log' }),
+    'Troop does not send its log by OTLP',
+  ),
+  headers: described(
+    { type: 'map', keys: text({ format: fieldName }), values: text({ referenceable: true }) },
+    'Further headers of the requests that carry the spans, such as a token.',
+  ),
+  resource_attributes: described(
+    { type: 'map', keys: text(required), values: text(required) },
+    'Attributes that describe the gateway, such as `service.name`.',
+  ),
+  sampling_rate: described(
+    number(0, 1, { required: false }),
+    'The share of traces whose spans are sent. If not set, the setting `proxy.trace_sampling_rate` counts.',
+  ),
+  // Kong Enterprise has the same names. The field has no default, since Kong 3.9 would refuse a dump that has it.
+  sampling_strategy: described(
+    text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'], isAdded: true }),
+    'With `parent_probability_fallback`, a trace that the client samples is always sampled. Otherwise it goes through the rate.',
+  ),
+  http_response_header_for_traceid: traceIdHeader,
+  propagation: propagationField('w3c'),
+  header_type: { ...headerType, required: false },
+  ...timeoutFields(1000),
+  queue: { ...queueFields.queue, default: { max_batch_size: 200 } },
+  batch_span_count: { type: 'integer', deprecation: { old_default: 200, removal_in_version: '4.0' } },
+  batch_flush_delay: { type: 'integer', deprecation: { old_default: 3, removal_in_version: '4.0' } },
+} as const
+
+type Config = ValuesOf<typeof fields>
+
+export const opentelemetry = defineShippedPlugin({
+  name: 'opentelemetry',
+  about: {
+    group: 'Count and trace',
+    purpose: 'Sends traces to an OpenTelemetry collector.',
+    usualFields: ['traces_endpoint', 'sampling_rate', 'headers'],
+  },
+  priority: 14,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record(fields, {
+        entity_checks: [{ at_least_one_of: ['traces_endpoint', 'logs_endpoint'] }],
+        shorthand_fields: {
+          endpoint: {
+            ...text(endpoint),
+            deprecation: { removal_in_version: '4.0' },
+            replace: (value: Json) => (value === null ? {} : { traces_endpoint: value }),
+          },
+        },
+      }),
+    },
+  },
+  open(host) {
+    const tracer = new Tracer(host.random, (config: Config) => ({
+      propagation: propagationOf(config),
+      responseHeader: config.http_response_header_for_traceid,
+      traceIdBytes: 16,
+      rate: config.sampling_rate ?? host.traceSamplingRate ?? 1,
+      obeysCaller: config.sampling_strategy === 'parent_probability_fallback',
+      joinsB3Spans: false,
+    }))
+    return {
+      ...tracer.phases,
+      ...sendSpans(host, tracer),
+      logs: (config, request) =>
+        config.traces_endpoint !== null && request !== undefined && tracer.traceOf(request, config).isSampled,
+    }
+  },
+})
+
+/** OTLP forbids a retry after any other status, and the refused batch would hold up all later ones. */
+const retriedStatuses = [429, 502, 503, 504]
+
+function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config> {
+  return sendRecords(
+    host,
+    (config: Config) => ({
+      ...senderOptions(config.traces_endpoint as string, 'application/x-protobuf', withFormerNames(config)),
+      retriedStatuses,
+      attributes: config.resource_attributes,
+    }),
+    (options) => {
+      const resource = { ...resourceOf(host), ...options.attributes }
+      return new HttpSender(
+        options,
+        () => receiverTls(host),
+        (spans) => encodeBatch(resource, spans),
+        checkResponse,
+      )
+    },
+    (record, config, request, times) => {
+      if (!request) return []
+      const traced = {
+        request,
+        record,
+        trace: tracer.traceOf(request, config),
+        timeline: timelineOf(record, times),
+      }
+      return httpSpans(traced, tracer.ids).map(encodeSpan)
+    },
+  )
+}
+
+/** The name is Kong's, since existing dashboards select by it. */
+function resourceOf({ nodeId }: PluginHost) {
+  return { 'service.name': 'kong', 'service.version': packageVersion(), 'service.instance.id': nodeId?.() }
+}
+
+/** Former names count unless they have their former defaults. */
+function withFormerNames(config: Config): Config {
+  const { batch_span_count: count, batch_flush_delay: delay } = config
+  const queue = {
+    ...config.queue,
+    ...(count !== null && count !== 200 && { max_batch_size: count }),
+    ...(delay !== null && delay !== 3 && { max_coalescing_delay: delay }),
+  }
+  return { ...config, queue }
+}
+
+function warnOfEndpoint(value: Json): string | undefined {
+  const url = URL.parse(String(value))
+  if (url?.port === '4317')
+    return 'port 4317 is usually for gRPC, but Troop sends OTLP over HTTP: use port 4318'
+  return url?.pathname === '/'
+    ? 'has no path, and Troop appends none: receivers usually expect /v1/traces'
+    : undefined
+}

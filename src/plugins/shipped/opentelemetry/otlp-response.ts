@@ -1,0 +1,46 @@
+// Reads the `ExportTraceServiceResponse` of a receiver (opentelemetry/proto/collector/trace/v1/trace_service.proto).
+import { PartlyRejected } from '../../kit/logging/record-queue.ts'
+import { shortened } from '../../kit/tracing/span-receiver.ts'
+
+/** The keys have the number of the field and its wire type. */
+const keys = { partialSuccess: 0x0a, rejectedSpans: 0x08, errorMessage: 0x12 } as const
+
+/** By wire type. */
+const fixedSizes: Readonly<Record<number, number>> = { 1: 8, 5: 4 }
+
+/** @throws {PartlyRejected} if the receiver has rejected spans; a body that is not protobuf counts as a success */
+export function checkResponse(body: Buffer): void {
+  const partialSuccess = fieldsOf(body).get(keys.partialSuccess)
+  if (!partialSuccess) return
+  const fields = fieldsOf(partialSuccess as Buffer)
+  const count = Number(fields.get(keys.rejectedSpans) ?? 0)
+  const reason = shortened(String(fields.get(keys.errorMessage) ?? 'it gives no reason'))
+  if (count > 0) throw new PartlyRejected(`the receiver has rejected ${count} of the spans: ${reason}`, count)
+}
+
+/** Returns the values by their keys, up to the first malformed field. A message that is cut off keeps its beginning. */
+function fieldsOf(message: Buffer): Map<number, number | Buffer> {
+  const fields = new Map<number, number | Buffer>()
+  let offset = 0
+  /** Returns NaN at the end of the message. */
+  function readVarint(): number {
+    for (let value = 0, scale = 1; offset < message.length; scale *= 128) {
+      const byte = message.readUInt8(offset++)
+      value += (byte % 128) * scale
+      if (byte < 128) return value
+    }
+    return Number.NaN
+  }
+  while (offset < message.length) {
+    const key = readVarint()
+    const wireType = key % 8
+    if (wireType === 0) fields.set(key, readVarint())
+    else {
+      const size = wireType === 2 ? readVarint() : fixedSizes[wireType]
+      if (size === undefined) break
+      fields.set(key, message.subarray(offset, offset + size))
+      offset += size
+    }
+  }
+  return fields
+}

@@ -1,0 +1,86 @@
+// Encodes spans as the protobuf messages of OTLP (opentelemetry/proto/trace/v1/trace.proto). Encoded parts are texts with one
+// character for each byte, since the queue keeps texts, and a batch is then their concatenation.
+import { shortened } from '../../kit/tracing/span-receiver.ts'
+
+/** Numbers are whole and not negative. Undefined values are left out, and long texts are cut. */
+export type Attributes = Readonly<Record<string, string | number | undefined>>
+
+export interface Span {
+  /** 32 hex digits; the ids of spans have 16. */
+  readonly traceId: string
+  readonly id: string
+  readonly parentId: string | undefined
+  readonly traceState: string | undefined
+  readonly name: string
+  readonly kind: keyof typeof kinds
+  readonly startUs: number
+  readonly endUs: number
+  readonly attributes: Attributes
+  readonly isError: boolean
+}
+
+const kinds = { server: 2, client: 3 } as const
+const errorStatus = 2
+
+/** Returns one element of `ScopeSpans.spans`. */
+export function encodeSpan(span: Span): string {
+  const parts = [
+    idField(1, span.traceId),
+    idField(2, span.id),
+    span.traceState ? textField(3, span.traceState) : '',
+    span.parentId ? idField(4, span.parentId) : '',
+    textField(5, span.name),
+    numberField(6, kinds[span.kind]),
+    timeField(7, span.startUs),
+    timeField(8, span.endUs),
+    attributeFields(9, span.attributes),
+    span.isError ? bytesField(15, numberField(3, errorStatus)) : '',
+  ]
+  return bytesField(2, parts.join(''))
+}
+
+/** Returns an `ExportTraceServiceRequest`. @param spans  from `encodeSpan` */
+export function encodeBatch(resource: Attributes, spans: readonly string[]): Buffer {
+  const scopeSpans = bytesField(1, textField(1, 'troop')) + spans.join('')
+  const resourceSpans = bytesField(1, attributeFields(1, resource)) + bytesField(2, scopeSpans)
+  return Buffer.from(bytesField(1, resourceSpans), 'latin1')
+}
+
+function attributeFields(field: number, attributes: Attributes): string {
+  let fields = ''
+  for (const [key, value] of Object.entries(attributes)) {
+    if (value === undefined) continue
+    const anyValue = typeof value === 'number' ? numberField(3, value) : textField(1, shortened(value))
+    fields += bytesField(field, textField(1, key) + bytesField(2, anyValue))
+  }
+  return fields
+}
+
+/** A receiver refuses the whole batch if one text is not valid UTF-8. */
+function textField(field: number, text: string): string {
+  return bytesField(field, /[^ -~]/.test(text) ? Buffer.from(text).toString('latin1') : text)
+}
+
+function idField(field: number, hex: string): string {
+  return bytesField(field, Buffer.from(hex, 'hex').toString('latin1'))
+}
+
+/** Nanoseconds since 1970 exceed the precision of a number. */
+function timeField(field: number, us: number): string {
+  const bytes = Buffer.allocUnsafe(8)
+  bytes.writeBigUInt64LE(BigInt(us) * 1000n)
+  return varint(field * 8 + 1) + bytes.toString('latin1')
+}
+
+function bytesField(field: number, bytes: string): string {
+  return varint(field * 8 + 2) + varint(bytes.length) + bytes
+}
+
+function numberField(field: number, value: number): string {
+  return varint(field * 8) + varint(value)
+}
+
+function varint(value: number): string {
+  if (value >= 128) return String.fromCharCode(128 + (value % 128)) + varint(Math.floor(value / 128))
+  return String.fromCharCode(value)
+}

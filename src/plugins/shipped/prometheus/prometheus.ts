@@ -1,0 +1,87 @@
+// Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
+import { described, record, withoutEffect } from '../../../model/fields.ts'
+import { workspace } from '../../../model/logged-row.ts'
+import type { LogRecord } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { bandwidthBytes, latencies, requestsTotal, seriesMetrics, sessionsTotal } from './metrics.ts'
+
+const off = { type: 'boolean', default: false } as const
+
+export const prometheus = defineShippedPlugin({
+  name: 'prometheus',
+  about: { group: 'Count and trace', purpose: 'Counts requests, latency and bytes for Prometheus.' },
+  priority: 13,
+  streams: 'logs',
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        per_consumer: described(off, "Labels the counts of requests and bytes with the consumer's username."),
+        status_code_metrics: described(off, 'Counts requests by their status.'),
+        latency_metrics: described(
+          off,
+          'Measures the time that requests spend in the gateway, in the service and in all.',
+        ),
+        bandwidth_metrics: described(off, 'Counts the bytes of requests and responses.'),
+        upstream_health_metrics: withoutEffect(off, 'the health of targets is always shown'),
+        ai_metrics: withoutEffect(off, 'Troop has no AI plugins'),
+      }),
+    },
+  },
+  metrics: seriesMetrics,
+  open: ({ series }) => ({
+    log(logged, config) {
+      const record = logged as Counted
+      if (!series || !record.route) return
+      const service = String(record.service?.name ?? record.service?.host ?? '')
+      const route = String(record.route.name ?? record.route.id ?? '')
+      const username = config.per_consumer ? record.consumer?.username : undefined
+      const consumer = typeof username === 'string' ? username : ''
+      const { name: space } = workspace
+      const { session, request, response } = record
+      if (config.status_code_metrics && session) {
+        const source = session.status === 200 ? 'service' : 'kong'
+        series.add(sessionsTotal, [service, route, String(session.status), source, space], 1)
+      } else if (config.status_code_metrics) {
+        const code = String(response?.status)
+        const source = record.source === 'upstream' ? 'service' : 'kong'
+        series.add(requestsTotal, [service, route, code, source, space, consumer], 1)
+      }
+      if (config.bandwidth_metrics) {
+        series.add(
+          bandwidthBytes,
+          [service, route, 'ingress', space, consumer],
+          Number(request?.size ?? session?.received),
+        )
+        series.add(
+          bandwidthBytes,
+          [service, route, 'egress', space, consumer],
+          Number(response?.size ?? session?.sent),
+        )
+      }
+      if (config.latency_metrics) {
+        const labels = [service, route, space]
+        for (const [name, metric] of latencyMetrics) {
+          const ms = Number(record.latencies?.[name])
+          // It is -1 if no service was asked. Requests and connections each lack some of the latencies.
+          if (ms >= 0) series.add(metric, labels, ms)
+        }
+      }
+    },
+  }),
+})
+
+/** The members of a record that are counted. Plugins that log earlier can have changed or removed each. */
+type Counted = LogRecord & {
+  readonly [Name in
+    | 'service'
+    | 'route'
+    | 'consumer'
+    | 'request'
+    | 'response'
+    | 'session'
+    | 'latencies']?: LogRecord
+}
+
+const latencyMetrics = Object.entries(latencies)

@@ -1,0 +1,75 @@
+// The stored responses in the Admin API: they are read from this node, and dropped on all nodes.
+import type { AdminReply, AdminResponse, AdminRoute } from '../../api/admin.ts'
+import type { NodeAdminHost } from '../../api/shipped.ts'
+import { type CachedResponse, readResponse } from './cached-response.ts'
+import { purgeAll } from './purges.ts'
+
+const count = { type: 'integer', minimum: 0 }
+
+const stored: AdminResponse = {
+  description: 'The response',
+  schema: {
+    type: 'object',
+    required: ['status', 'headers', 'body', 'ttl'],
+    properties: { status: count, headers: {}, body: { type: 'string' }, ttl: count },
+  },
+}
+const dropped: AdminResponse = { description: 'All nodes have dropped it', namesNodes: true }
+
+const notFound: AdminReply = { status: 404, body: { message: 'Not found' } }
+
+export const adminRoutes: readonly AdminRoute[] = [
+  {
+    method: 'delete',
+    path: '/proxy-cache',
+    summary: 'Drops all stored responses on all nodes',
+    responses: { 204: dropped },
+    handle: async (_, host) => ({ status: 204, nodes: (await purgeAll(host)).nodes }),
+  },
+  ...entryRoutes('/proxy-cache/:key'),
+  ...entryRoutes('/proxy-cache/:plugin/caches/:key'),
+]
+
+function entryRoutes(path: string): readonly AdminRoute[] {
+  const parameters = { plugin: 'id of the plugin', key: 'as in `X-Cache-Key`' }
+  return [
+    {
+      method: 'get',
+      path,
+      summary: 'A response that the plugin proxy-cache stores on this node',
+      parameters,
+      responses: { 200: stored, 404: 'This node does not have it' },
+      handle({ params }, { responseCache }: NodeAdminHost) {
+        const found = readResponse(responseCache, params.key as string)
+        return found && (params.plugin ?? found.plugin) === found.plugin ? show(found) : notFound
+      },
+    },
+    {
+      method: 'delete',
+      path,
+      summary: 'Drops a stored response on all nodes',
+      parameters,
+      responses: { 204: dropped, 404: 'No node has it' },
+      async handle({ params }, host) {
+        const { isFound, nodes } = await purgeAll(host, params.key)
+        return isFound ? { status: 204, nodes } : notFound
+      },
+    },
+  ]
+}
+
+function show({ status, headers, body, storedAtMs, ttlSeconds }: CachedResponse): AdminReply {
+  return {
+    status: 200,
+    body: {
+      status,
+      headers,
+      body: body.toString(),
+      body_len: body.length,
+      req_body: '',
+      timestamp: Math.floor(storedAtMs / 1000),
+      ttl: ttlSeconds,
+      version: 1,
+    },
+  }
+}

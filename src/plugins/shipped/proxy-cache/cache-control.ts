@@ -1,0 +1,83 @@
+// Decides by `Cache-Control`, `Expires` and `Age` whether a response is stored and used (RFC 9111, 3, 4.2 and 5).
+import type { PluginHeaders } from '../../api/request.ts'
+
+type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
+
+/** By lower-case name; true for one without a value. */
+export type Directives = ReadonlyMap<string, string | true>
+
+export function directivesOf(headers: Fields): Directives {
+  const parts = headers.all('cache-control').flatMap((value) => value.split(','))
+  return new Map(
+    parts.map((part) => {
+      const [name = '', value] = part.trim().split('=', 2)
+      return [name.toLowerCase(), value?.replaceAll('"', '') ?? true]
+    }),
+  )
+}
+
+/**
+ * False for a response that is meant for one client. One that sets a cookie counts as such unless it says otherwise: its
+ * body may belong to the session that the cookie begins.
+ */
+export function isShareable(headers: Fields): boolean {
+  const directives = directivesOf(headers)
+  if (directives.has('private') || directives.has('no-store')) return false
+  return !headers.has('set-cookie') || directives.has('public') || directives.has('s-maxage')
+}
+
+/** What the service says about the time for which its response may be used. */
+export interface Freshness {
+  /** Seconds from its arrival until it is stale. */
+  readonly ttlSeconds: number
+  /** Seconds that it had spent in other caches when it arrived. */
+  readonly initialAgeSeconds: number
+  /** True if not even a client that asks for it may get it once it is stale. */
+  readonly forbidsStale: boolean
+}
+
+export function freshnessOf(headers: Fields, nowMs: number): Freshness {
+  const directives = directivesOf(headers)
+  const initialAgeSeconds = parseSeconds(headers.get('age')?.split(',')[0]) ?? 0
+  const lifetime = parseSeconds(directives.get('s-maxage')) ?? parseSeconds(directives.get('max-age'))
+  const left =
+    lifetime === undefined ? secondsUntil(headers.get('expires'), nowMs) : lifetime - initialAgeSeconds
+  return {
+    ttlSeconds: directives.has('no-cache') ? 0 : left,
+    initialAgeSeconds,
+    forbidsStale: ['must-revalidate', 'proxy-revalidate', 's-maxage'].some((name) => directives.has(name)),
+  }
+}
+
+/**
+ * @param storedSeconds  time since the response arrived
+ * @param directives     of the request, which can ask for a newer response, or take an older one
+ */
+export function isFresh(
+  { ttlSeconds, initialAgeSeconds, forbidsStale }: Freshness,
+  storedSeconds: number,
+  directives: Directives,
+): boolean {
+  const leftSeconds = ttlSeconds - storedSeconds
+  const maxStale = directives.get('max-stale')
+  const staleSeconds = maxStale === true ? Infinity : (parseSeconds(maxStale) ?? 0)
+  return (
+    initialAgeSeconds + storedSeconds <= (parseSeconds(directives.get('max-age')) ?? Infinity) &&
+    leftSeconds >= (parseSeconds(directives.get('min-fresh')) ?? -Infinity) &&
+    leftSeconds > (forbidsStale ? 0 : -staleSeconds)
+  )
+}
+
+/** Larger numbers count as this one (RFC 9111, 1.2.2). */
+const secondsMax = 2 ** 31
+
+/** Returns undefined for anything but a number. */
+function parseSeconds(value: string | true | undefined): number | undefined {
+  return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), secondsMax) : undefined
+}
+
+/** An invalid date is in the past (RFC 9111, 5.3). `Date.parse` alone would take `3600` for a year. */
+function secondsUntil(date: string | undefined, nowMs: number): number {
+  const atMs = date?.includes(':') ? Date.parse(date) : Number.NaN
+  return Number.isNaN(atMs) ? 0 : Math.floor((atMs - nowMs) / 1000)
+}

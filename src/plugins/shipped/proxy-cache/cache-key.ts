@@ -1,0 +1,97 @@
+// The cache key: requests with the same key get the same stored response. It has the request both as the client sent it
+// and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
+import { cookiePairs } from '../../../base/http/cookie.ts'
+import { type CacheKey, SharedCache } from '../../../base/threads/shared-cache.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import type { NotedRequest } from '../../api/shipped.ts'
+import { Parameters } from '../../kit/query.ts'
+
+export interface KeyConfig {
+  /** Null or empty: all parameters. */
+  readonly vary_query_params: readonly string[] | null
+  readonly vary_headers: readonly string[] | null
+  readonly ignore_uri_case: boolean | null
+}
+
+/** @param body  of the request */
+export function cacheKeyOf(request: NotedRequest, config: KeyConfig, plugin: string, body: Buffer): CacheKey {
+  const { incoming, route, service, consumer, credential, callerToken } = request
+  const sent = incoming.headers.toObject()
+  const parts = [
+    [plugin, route?.id, service?.id, consumer?.id, credential?.id, callerToken],
+    [incoming.method, incoming.encrypted, urlParts(clientUrlOf(request), config)],
+    [request.method, urlParts(request, config), body.toString('latin1')],
+    // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between browsers.
+    cookiesOf(request),
+    headersWhere(sent, namesCaller),
+    headersWhere(request.headers.toObject(), (name) => namesCaller(name) || selecting.test(name)),
+    config.vary_headers?.map((name) => headerText(request, name)),
+  ]
+  if (request.variantKey) parts.push([request.variantKey])
+  return SharedCache.keyOf(JSON.stringify(parts))
+}
+
+/** Returns the name of what a request reads or changes. It is the same for all callers, routes and query strings. */
+export function resourceOf(request: PluginRequest): string {
+  const { host, path } = clientUrlOf(request)
+  return `${host}${path.toLowerCase()}`
+}
+
+/** Returns the text by which requests are compared in a header that `Vary` or `vary_headers` names. */
+export function headerText({ incoming, headers, clientAddress }: PluginRequest, name: string): string {
+  // The gateway adds these two after all plugins.
+  const address = /^x-(?:forwarded-for|real-ip)$/i.test(name) ? clientAddress : null
+  return JSON.stringify([incoming.headers.all(name), headers.all(name), address])
+}
+
+type Url = Pick<PluginRequest, 'host' | 'path' | 'query'>
+
+/** The host has no port, so that nodes on different ports have the same keys. */
+function clientUrlOf({ incoming: { target, headers } }: PluginRequest): Url {
+  const [, authority = headers.get('host') ?? '', path = '', query] =
+    /^(?:https?:\/\/([^/?]*))?([^?]*)(?:\?(.*))?$/is.exec(target) ?? []
+  return { host: authority.toLowerCase().replace(/:\d*$/, ''), path, query }
+}
+
+function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_params: names }: KeyConfig) {
+  const parameters = new Parameters(query)
+  if (names?.length) parameters.keep((name) => names.includes(name) || namesCaller(name))
+  parameters.sort()
+  // As in Kong, a URL without a query differs from one whose parameters are all ignored.
+  return [host, ignore_uri_case ? path.toLowerCase() : path, query && (parameters.text ?? '')]
+}
+
+function cookiesOf({ headers }: PluginRequest): string[] {
+  return cookiePairs(headers.all('cookie')).filter((pair) => !ofAnalytics.test(pair))
+}
+
+/**
+ * Scripts of Google, Meta, Microsoft, Hotjar and Matomo keep these cookies for themselves. Each browser has other values,
+ * and some change with each page, so no browser would ever get a stored response.
+ */
+const ofAnalytics =
+  /^(?:_ga|_ga_\w+|_gid|_gat|_g(?:at|ac|cl)_[\w-]+|__utm[a-z]|_fb[pc]|_cl[cs]k|_uet[sv]id|_hj\w+|_pk_[\w.]+)=/
+
+/** Leaves out `Cookie`, which `cookiesOf` reads. */
+function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: string) => boolean) {
+  const names = Object.keys(headers).filter((name) => name !== 'cookie' && isKept(name))
+  return names.sort().map((name) => [name, headers[name]])
+}
+
+/**
+ * True for a header or parameter by which a service may tell callers apart. Such services seldom say so in `Vary`. The key
+ * cannot have all headers instead: tracers and load balancers add some that differ in each request.
+ */
+function namesCaller(name: string): boolean {
+  return callerWords.test(name) && !notOfCaller.test(name)
+}
+
+const callerWords =
+  /auth|cookie|key|token|secret|passw|session|jwt|credential|signature|cert|user|account|tenant|client.?id/i
+
+/** These have such a word, but differ between the requests of one caller, or between programs. */
+const notOfCaller = /user-agent$|^(?:sec-fetch-user|postman-token|idempotency-key|session-.*timeout)$/i
+
+/** Headers that select a form or a part of the response, or that stand for a part of the request line. */
+const selecting =
+  /^(?:accept(?:-.*)?|origin|(?:if-)?range|content-(?:type|encoding)|x-forwarded-(?!for$).*|x-(?:original|rewrite)-ur[il]|x-.*method-override)$/

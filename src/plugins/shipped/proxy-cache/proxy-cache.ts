@@ -1,0 +1,255 @@
+// Answers repeated requests from memory.
+
+import type { JsonObject } from '../../../base/json.ts'
+import { SharedCache, sharedCacheBuffer } from '../../../base/threads/shared-cache.ts'
+import { Fault } from '../../../model/fault.ts'
+import {
+  described,
+  flag,
+  integer,
+  list,
+  record,
+  required,
+  text,
+  withoutEffect,
+} from '../../../model/fields.ts'
+import { smallBodyBytes } from '../../api/body-hold.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import type { PluginAnswer, PluginRequest, ResponseObserver } from '../../api/request.ts'
+import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
+import { adminRoutes } from './admin-routes.ts'
+import { type Directives, directivesOf, isFresh } from './cache-control.ts'
+import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
+import { type CachedResponse, readResponse } from './cached-response.ts'
+import { answers } from './purges.ts'
+import { configuredFreshness, ResponseRecorder, usualTtl } from './response-recorder.ts'
+
+/** Enough for a single thread. */
+const ownBytes = 16 * 2 ** 20
+
+/** The memory has no other name, as a node has one. */
+const memoryName = 'kong_db_cache'
+
+const methods = ['HEAD', 'GET', 'POST', 'PATCH', 'PUT'] as const
+
+export const proxyCache = defineShippedPlugin({
+  name: 'proxy-cache',
+  about: {
+    group: 'Respond without the service',
+    purpose: 'Answers repeated requests from a cache.',
+    usualFields: ['strategy', 'cache_ttl', 'content_type', 'cache_control'],
+  },
+  // Runs after authentication, limits and transformers.
+  priority: 100,
+  streams: 'skips',
+  foresees: true,
+  needsVariant: true,
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        strategy: described(
+          text({ ...required, one_of: ['memory'] }),
+          'Where responses are kept. Each node has them in its own memory.',
+        ),
+        response_code: described(
+          list(integer(100, 900), { ...required, default: [200, 301, 404], len_min: 1 }),
+          'The statuses of the responses that are cached.',
+        ),
+        request_method: described(
+          list(text({ one_of: methods }), { ...required, default: ['GET', 'HEAD'] }),
+          'The methods of the requests whose responses are cached.',
+        ),
+        content_type: described(
+          list(text(), { ...required, default: ['text/plain', 'application/json'] }),
+          'The values of `Content-Type` of the responses that are cached.',
+        ),
+        cache_ttl: described(
+          { type: 'integer', default: usualTtl, gt: 0 },
+          'Seconds for which a response is fresh.',
+        ),
+        storage_ttl: described(
+          { type: 'integer' },
+          'Seconds after which a response is dropped, even if it is fresh or a client accepts stale ones.',
+        ),
+        cache_control: described(
+          flag(false),
+          'Obeys the `Cache-Control` of clients, and takes the time for which a response is fresh from its `Cache-Control`, `Expires` and `Age`.',
+        ),
+        ignore_uri_case: described(
+          { type: 'boolean', required: false, default: false },
+          'Lets paths that differ only in the case of letters share a response.',
+        ),
+        vary_query_params: described(
+          list(text()),
+          'The query parameters that tell responses apart. All do if the list is empty or not set.',
+        ),
+        vary_headers: described(
+          list(text({ format: fieldName })),
+          'Further request headers that tell responses apart.',
+        ),
+        response_headers: record({
+          age: described(
+            { type: 'boolean', default: true },
+            'Sends the header `Age` with responses from the cache.',
+          ),
+          'X-Cache-Status': described(
+            { type: 'boolean', default: true },
+            'Sends the header `X-Cache-Status`, which tells whether the cache had the response.',
+          ),
+          'X-Cache-Key': described(
+            { type: 'boolean', default: true },
+            'Sends the header `X-Cache-Key`, by which the Admin API addresses a stored response.',
+          ),
+        }),
+        memory: record({
+          dictionary_name: withoutEffect(
+            text({ ...required, default: memoryName }),
+            'a node has one cache, so no other value is accepted',
+          ),
+        }),
+      }),
+    },
+    entity_checks: [{ custom_entity_check: { field_sources: ['config'] }, check: checkMemory }],
+  },
+  adminRoutes,
+  answers,
+  open: ({ clock, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
+    access(request, config, { plugin }) {
+      const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
+      const outcome: Outcome = { status: 'Bypass' }
+      outcomes.set(request, outcome)
+      if (isWrite(request, config.request_method)) request.observeResponse(outdating(request, cache))
+      if (!isCacheable(request, config.request_method, directives)) return undefined
+      const { purges } = cache
+      const id = plugin.id as string
+      return andThen(bodyOf(request), (body): PluginAnswer | undefined => {
+        const key = cacheKeyOf(request, config, id, body)
+        outcome.key = key
+        const version = cache.versionOf(resourceOf(request))
+        const found = readResponse(cache, key)
+        const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
+        const isKnown =
+          found?.version === version &&
+          isKept(storedSeconds, config.storage_ttl) &&
+          isSameVariant(found, request)
+        if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+          // The response of the service needs no memory, since it passes in chunks.
+          if (!directives.has('only-if-cached') && !hasRoomFor(found, request)) return undefined
+          Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
+          return { status: found.status, headers: found.headers, body: found.body }
+        }
+        if (directives.has('only-if-cached')) {
+          outcomes.set(request, undefined)
+          throw notCached
+        }
+        request.observeResponse(
+          new ResponseRecorder({
+            request,
+            config,
+            cache,
+            key,
+            purges,
+            version,
+            plugin: id,
+            nowMs: () => clock.now(),
+            onStored() {
+              outcome.status = isKnown ? 'Refresh' : 'Miss'
+            },
+          }),
+        )
+        return undefined
+      })
+    },
+    headers({ headers }, { response_headers: shown }, request) {
+      const outcome = outcomes.get(request)
+      if (!outcome) return
+      const { status, key, ageSeconds } = outcome
+      if (shown['X-Cache-Status']) headers.set('X-Cache-Status', status)
+      if (shown['X-Cache-Key'] && key !== undefined) headers.set('X-Cache-Key', key)
+      if (shown.age && ageSeconds !== undefined) headers.set('Age', String(ageSeconds))
+    },
+  }),
+})
+
+/** Clients see it in headers. */
+interface Outcome {
+  status: 'Hit' | 'Miss' | 'Refresh' | 'Bypass'
+  key?: string
+  ageSeconds?: number
+}
+
+const outcomes = new PerRequest<Outcome | undefined>()
+
+const noDirectives: Directives = new Map()
+
+/** A request has to send a longer body each time, so the cache would save little. */
+const requestBytesMax = 64 * 1024
+
+function isCacheable(
+  { method, incoming: { headers, body } }: PluginRequest,
+  methods: readonly string[],
+  directives: Directives,
+): boolean {
+  return (
+    methods.includes(method) &&
+    !headers.has('upgrade') &&
+    (body === null || Number(headers.get('content-length') ?? Infinity) <= requestBytesMax) &&
+    !directives.has('no-store') &&
+    !directives.has('no-cache')
+  )
+}
+
+/** RFC 9111, 5.2.1.7. */
+const notCached = new Refusal(504, 'The response is not in the cache')
+
+const safeMethods = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+
+/** Methods whose responses are cached only read, as POST does for a search. */
+function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean {
+  return !safeMethods.includes(method) && !cached.includes(method)
+}
+
+/** A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). */
+function outdating(request: PluginRequest, cache: SharedCache): ResponseObserver {
+  return {
+    onHead(status) {
+      if (status < 400) cache.outdate(resourceOf(request))
+    },
+    onData() {},
+    onEnd() {},
+  }
+}
+
+/** Without a positive `storage_ttl`, a response stays until newer ones need its memory. */
+function isKept(storedSeconds: number, storageTtl: number | null): boolean {
+  return storageTtl === null || storageTtl <= 0 || storedSeconds < storageTtl
+}
+
+/** The body can be the client's, or one that a plugin has set. */
+function bodyOf(request: PluginRequest): Buffer | Promise<Buffer> {
+  return request.incoming.body || request.headers.has('content-length') ? request.readBody() : noBytes
+}
+
+const noBytes = Buffer.alloc(0)
+
+/** Each hit is a copy, which stays in the worker's memory until the client has taken it. The gateway counts it when it responds. */
+function hasRoomFor({ body }: CachedResponse, request: PluginRequest): boolean {
+  if (body.length <= smallBodyBytes) return true
+  const hold = holdBodyOf(request)
+  const hasRoom = hold.keep(body.length)
+  hold.release()
+  return hasRoom
+}
+
+/** Compares the headers that the upstream named in `Vary`. */
+function isSameVariant({ vary }: CachedResponse, request: PluginRequest): boolean {
+  return Object.entries(vary).every(([name, text]) => headerText(request, name) === text)
+}
+
+function checkMemory({ config }: JsonObject): Fault | undefined {
+  const { dictionary_name: name } = ((config as JsonObject).memory ?? {}) as JsonObject
+  return name === memoryName ? undefined : new Fault('plugin', `missing shared dict '${name}'`)
+}

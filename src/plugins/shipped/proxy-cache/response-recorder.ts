@@ -1,0 +1,146 @@
+// Stores the upstream's response, if the configuration and its headers allow it.
+
+import { withCharset } from '../../../base/http/charset.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { SharedCache } from '../../../base/threads/shared-cache.ts'
+import { appendChunk, type BodyHold } from '../../api/body-hold.ts'
+import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../api/request.ts'
+import { holdBodyOf } from '../../api/shipped.ts'
+import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
+import { headerText } from './cache-key.ts'
+import { type CachedHead, encodeResponse } from './cached-response.ts'
+
+export interface StorageConfig {
+  readonly cache_control: boolean
+  readonly cache_ttl: number | null
+  readonly response_code: readonly number[]
+  readonly content_type: readonly string[]
+}
+
+export interface RecorderOptions {
+  readonly request: PluginRequest
+  readonly config: StorageConfig
+  readonly cache: SharedCache
+  readonly key: string
+  /** Those of the cache before the request went upstream. */
+  readonly purges: bigint
+  /** That of the resource at the same time. */
+  readonly version: number
+  /** Id of the plugin's row. */
+  readonly plugin: string
+  readonly nowMs: () => number
+  /** Called before the client gets the response. */
+  readonly onStored: () => void
+}
+
+/** A thread records at once what so many responses of the greatest length take. Further ones are not stored. */
+const longestAtOnce = 4
+
+/** Bytes that the recorders of a thread hold. */
+const recordedIn = memoize((_cache: SharedCache) => ({ bytes: 0 }))
+
+export const usualTtl = 300
+
+/** Returns the service's times with `cache_control`, and otherwise those of the configuration. */
+export function configuredFreshness(freshness: Freshness, config: StorageConfig): Freshness {
+  return config.cache_control ? freshness : { ...freshness, ttlSeconds: config.cache_ttl ?? usualTtl }
+}
+
+/** These answer the conditions of one request, such as `If-None-Match`. */
+const conditionalStatuses = [304, 412]
+
+export class ResponseRecorder implements ResponseObserver {
+  readonly #options: RecorderOptions
+  #head: CachedHead | undefined
+  #chunks: Uint8Array[] = []
+  #bytes = 0
+  #hold: BodyHold | undefined
+
+  constructor(options: RecorderOptions) {
+    this.#options = options
+  }
+
+  onHead(status: number, headers: PluginHeaders): void {
+    const { request, config, cache, plugin, version, nowMs, onStored } = this.#options
+    const storedAtMs = nowMs()
+    const freshness = configuredFreshness(freshnessOf(headers, storedAtMs), config)
+    const vary = headers.all('vary').flatMap((value) => value.toLowerCase().split(/[\s,]+/))
+    const isStored =
+      freshness.ttlSeconds > 0 &&
+      isShareable(headers) &&
+      !vary.includes('*') &&
+      isConfigured(status, headers.get('content-type') ?? '', config) &&
+      Number(headers.get('content-length') ?? 0) <= cache.bytesMax
+    if (!isStored) return
+    this.#head = {
+      status,
+      headers: sharedHeaders(headers, request.method),
+      plugin,
+      version,
+      storedAtMs,
+      ...freshness,
+      vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, headerText(request, name)])),
+    }
+    onStored()
+  }
+
+  onData(chunk: Uint8Array): void {
+    if (!this.#head) return
+    const { cache, request } = this.#options
+    const recorded = recordedIn(cache)
+    this.#bytes += chunk.length
+    appendChunk(this.#chunks, chunk, this.#bytes)
+    recorded.bytes += chunk.length
+    this.#hold ??= holdBodyOf(request)
+    const isTooMuch = this.#bytes > cache.bytesMax || recorded.bytes > longestAtOnce * cache.bytesMax
+    if (isTooMuch || !this.#hold.keep(this.#bytes)) this.onClose()
+  }
+
+  onEnd(): void {
+    const { cache, key, purges } = this.#options
+    if (this.#head) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
+    this.onClose()
+  }
+
+  /** Drops the recorded body. */
+  onClose(): void {
+    recordedIn(this.#options.cache).bytes -= this.#bytes
+    this.#hold?.release()
+    this.#bytes = 0
+    this.#chunks = []
+    this.#head = undefined
+  }
+}
+
+/** The configuration can name the type as the service sends it, or as clients see it. */
+function isConfigured(status: number, type: string, config: StorageConfig): boolean {
+  if (!config.response_code.includes(status) || conditionalStatuses.includes(status)) return false
+  return [type, withCharset(type, status) ?? type].some(typeRule(config))
+}
+
+/** Returns whether responses of a type are stored. `text/*` has no parameters, and so fits only types without any. */
+const typeRule = memoize(({ content_type }: StorageConfig) => {
+  const rules = content_type.map(parseType)
+  return (text: string) => {
+    const [type, parameters] = parseType(text)
+    return rules.some(
+      ([rule, own]) =>
+        own === parameters &&
+        (rule === type || rule === '*/*' || (rule.endsWith('/*') && type.startsWith(rule.slice(0, -1)))),
+    )
+  }
+})
+
+function parseType(text: string): [type: string, parameters: string] {
+  const [type = '', ...parameters] = text.toLowerCase().split(';')
+  return [type.trim(), parameters.map((parameter) => parameter.trim()).join(';')]
+}
+
+/** Headers for a single client: cookies and remaining limits. */
+const ownHeader = /^(?:set-cookie|age|x-cache-(?:status|key)|x-kong-.*)$|ratelimit-remaining/
+
+function sharedHeaders(headers: PluginHeaders, method: string): Record<string, string> {
+  const shared = Object.entries(headers.toObject()).filter(([name]) => !ownHeader.test(name))
+  // The gateway sets the length of bodies.
+  return Object.fromEntries(shared.filter(([name]) => name !== 'content-length' || method === 'HEAD'))
+}

@@ -1,0 +1,43 @@
+// Decides which requests share a count.
+import { hash } from 'node:crypto'
+import type { Json, Row } from '../../../base/json.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { addressOr } from '../../kit/limits/limit-key.ts'
+import { type Identifier, identifiersOf, type WindowConfig } from './window-fields.ts'
+
+/** The key is hashed, since a header can be long or secret. It holds no limit, so counts survive a change of the limits. */
+export function counterKey(request: PluginRequest, config: WindowConfig, plugin: Row): string {
+  const subjects = identifiersOf(config).map(
+    (identifier) => subjectOf(identifier, request, config, plugin) ?? request.clientAddress,
+  )
+  return hash('sha256', JSON.stringify([config.namespace ?? namespaceOf(plugin), subjects]), 'base64url')
+}
+
+/** The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another group. */
+function namespaceOf({ id, route, service, consumer_group }: Row): unknown {
+  return consumer_group ? [route, service] : [id]
+}
+
+function subjectOf(
+  identifier: Identifier,
+  request: PluginRequest,
+  { header_name, path }: WindowConfig,
+  plugin: Row,
+): Json | undefined {
+  switch (identifier) {
+    case 'service':
+    case 'route':
+      return request[identifier]?.id
+    case 'consumer-group':
+      return plugin.consumer_group
+    case 'path':
+      return request.matchedPath === path ? path : undefined
+    case 'header': {
+      const value = request.headers.get(header_name ?? '')
+      // The prefix keeps the sender from using up the limit of an address or a consumer.
+      return value ? `header ${value}` : undefined
+    }
+    default:
+      return addressOr(request, identifier)
+  }
+}

@@ -1,0 +1,50 @@
+// The fields of Kong's plugin that Troop does not store. Dumps list all of them, so they pass unless they turn a feature on.
+import { isObject, type Json } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import type { Alias } from '../../../model/schema.ts'
+
+type Aliases = Readonly<Record<string, Alias>>
+
+export const kongFields: Aliases = {
+  ...withoutEffect(['dictionary_name', 'lock_dictionary_name', 'consumer_groups']),
+  ...lacking(['enforce_consumer_groups'], 'this field: add the plugin to each consumer group instead'),
+  ...lacking(['throttling'], 'throttling.enabled: it refuses requests above the limit at once', 'enabled'),
+  ...lacking(['counter_key'], 'this field: use identifier or compound_identifier'),
+}
+
+export const kongRedisFields: Aliases = {
+  ...withoutEffect(['connect_timeout', 'send_timeout', 'keepalive_backlog', 'keepalive_pool_size']),
+  ...withoutEffect(['cluster_max_redirections', 'connection_is_proxied', 'redis_proxy_type']),
+  ...withoutEffect(['sentinel_username', 'sentinel_password']),
+  ...lacking(
+    ['sentinel_master', 'sentinel_role', 'sentinel_nodes', 'sentinel_addresses'],
+    'Redis Sentinel: use redis.host, or the strategy cluster',
+  ),
+  ...lacking(
+    ['cluster_nodes', 'cluster_addresses'],
+    'Redis Cluster: use redis.host, or the strategy cluster',
+  ),
+  ...lacking(['cloud_authentication'], 'this field: use redis.username and redis.password', 'auth_provider'),
+  read_timeout: { type: 'integer', replace: (timeout) => (timeout === null ? {} : { timeout }) },
+}
+
+function withoutEffect(names: readonly string[]): Aliases {
+  return Object.fromEntries(names.map((name) => [name, { type: 'string', replace: () => ({}) }]))
+}
+
+/** @param member  turns the feature on, if the field is a record */
+function lacking(names: readonly string[], feature: string, member?: string): Aliases {
+  const fault = new Fault('plugin', `Troop lacks ${feature}`)
+  const isUsed = (value: Json) => isOn(member && isObject(value) ? value[member] : value)
+  return Object.fromEntries(
+    names.map((name): [string, Alias] => [
+      name,
+      { type: 'string', fault, replace: (value) => (isUsed(value) ? { [name]: value } : {}) },
+    ]),
+  )
+}
+
+/** A form sends `false` as a text. */
+function isOn(value: Json | undefined): boolean {
+  return Array.isArray(value) ? value.length > 0 : Boolean(value) && value !== 'false'
+}

@@ -1,0 +1,94 @@
+// Limits the number of requests in sliding or fixed windows of any size.
+import { memoize } from '../../../base/memoize.ts'
+import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
+import { type AccessTools, andThen } from '../../api/plugin.ts'
+import { defineShippedPlugin, type WindowAsk, type WindowTally } from '../../api/shipped.ts'
+import { limitRefusal } from '../../kit/limits/limit-refusal.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { counterKey } from './counter-key.ts'
+import { groupCheck, strategyOf, type WindowConfig, windowConfig } from './window-fields.ts'
+import { type Decision, setWindowHeaders } from './window-headers.ts'
+import { hasPassed, WindowStores } from './window-stores.ts'
+
+export const rateLimitingAdvanced = defineShippedPlugin({
+  name: 'rate-limiting-advanced',
+  about: {
+    group: 'Limit',
+    purpose: 'Limits the requests in sliding windows of any length.',
+    usualFields: ['limit', 'window_size', 'identifier', 'strategy'],
+  },
+  priority: 910,
+  foresees: true,
+  example: { limit: [100], window_size: [60] },
+  schema: { fields: { ...forHttp, config: windowConfig }, entity_checks: [groupCheck] },
+  open(host) {
+    const stores = new WindowStores(host)
+    const decisions = new PerRequest<Decision>()
+    return {
+      access(request, config, tools) {
+        const ask = { key: counterKey(request, config, tools.plugin), ...rulesOf(config) }
+        const { explain } = tools
+        if (explain)
+          return stores.read(ask, config).then((counts): undefined => {
+            explain(describeUse(ask, counts))
+            if (roomOf(counts, ask.windows) < 1) throw limitRefusal(config)
+          })
+        return andThen(takeOnce(stores, ask, config, tools), (tally): undefined => {
+          const isRefused = !hasPassed(tally, ask)
+          decisions.set(request, { ask, counts: tally.counts, isRefused })
+          if (isRefused) throw limitRefusal(config)
+        })
+      },
+      headers({ headers }, { hide_client_headers, retry_after_jitter_max }, request) {
+        const decision = decisions.get(request)
+        if (!decision || hide_client_headers) return
+        const choices = Math.floor(retry_after_jitter_max ?? 0) + 1
+        setWindowHeaders(
+          headers,
+          decision,
+          decision.isRefused ? Math.floor(host.random.fraction() * choices) : 0,
+        )
+      },
+      stop: () => stores.stop(),
+    }
+  },
+})
+
+/** If a size appears twice, its lower limit applies. */
+const rulesOf = memoize(
+  ({ limit, window_size, window_type, sync_rate }: WindowConfig): Omit<WindowAsk, 'key'> => {
+    const bySize = Map.groupBy(limit, (_, i) => window_size[i] as number)
+    const windows = [...bySize].map(([seconds, limits]) => ({ seconds, limit: Math.min(...limits) }))
+    return { windows, slides: window_type !== 'fixed', ahead: (sync_rate ?? 0) > 0 }
+  },
+)
+
+/** `access` runs again after a change of the configuration. Each counter gets the request once, even if the sizes have changed. */
+function takeOnce(
+  stores: WindowStores,
+  ask: WindowAsk,
+  config: WindowConfig,
+  { once }: AccessTools,
+): WindowTally | Promise<WindowTally> {
+  const taken = once(`${strategyOf(config)} ${ask.key}`, (): WindowCount[] => [])
+  const complete = ({ counted, counts }: WindowTally): WindowTally => {
+    const known = [...taken, ...counts]
+    if (counted) taken.push(...counts)
+    return {
+      counted,
+      counts: ask.windows.map(
+        ({ seconds }) => known.find((count) => count.seconds === seconds) as WindowCount,
+      ),
+    }
+  }
+  const windows = ask.windows.filter(({ seconds }) => !taken.some((count) => count.seconds === seconds))
+  if (windows.length === 0) return complete({ counted: true, counts: [] })
+  return andThen(stores.take({ ...ask, windows }, config), complete)
+}
+
+function describeUse({ windows }: WindowAsk, counts: readonly WindowCount[]): string {
+  return counts
+    .map((count, i) => `${usedOf(count)} of ${windows[i]?.limit} used in ${count.seconds} s`)
+    .join(', ')
+}

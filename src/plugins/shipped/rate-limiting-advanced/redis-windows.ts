@@ -1,0 +1,48 @@
+// Counts batches for windows of any size in Redis.
+import type { CountBatch, CountRequest, CountResult } from '../../kit/limits/batch.ts'
+import type { RedisConnection } from '../../kit/limits/redis-connection.ts'
+
+/**
+ * Does the same as the SQL function of migrations/gateway/0020_window_limits.ts, with a hash for each size. The server's clock decides, so
+ * that all nodes agree on the window. Returns the granted calls, then the counts, the previous counts and the times left.
+ */
+const script = `
+local granted, forced, slides, n = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), #KEYS
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local windows, reply = {}, {}
+for i, key in ipairs(KEYS) do
+  local size = ARGV[3 + i] * 1000
+  local number = math.floor(now / size)
+  local held = redis.call('HMGET', key, 'number', 'current', 'previous')
+  local age = number - (held[1] or -2)
+  local current = forced + (age == 0 and held[2] or 0)
+  local previous = age == 0 and held[3] or age == 1 and held[2] or 0
+  local left = (number + 1) * size - now
+  granted = math.min(granted, math.max(0, ARGV[3 + n + i] - current - math.ceil(slides * previous * left / size)))
+  windows[i] = {size, number, current, previous, left}
+end
+for i, key in ipairs(KEYS) do
+  local size, number, current, previous, left = unpack(windows[i])
+  if granted + forced > 0 then
+    redis.call('HSET', key, 'number', number, 'current', current + granted, 'previous', previous)
+    redis.call('PEXPIRE', key, left + size)
+  end
+  reply[i], reply[n + i], reply[2 * n + i] = current + granted, slides * previous, left
+end
+return {granted, unpack(reply, 1, 3 * n)}`
+
+export function countWindowsInRedis(connection: RedisConnection): CountBatch {
+  return (requests) => Promise.all(requests.map((request) => count(connection, request)))
+}
+
+async function count(connection: RedisConnection, request: CountRequest): Promise<CountResult> {
+  const { identifier, sizes = [], limits, slides, wanted, forced } = request
+  const [granted = 0, ...numbers] = await connection.run(
+    script,
+    // The braces keep the keys of one caller on one shard.
+    sizes.map((seconds) => `ratelimit:{${identifier}}:${seconds}`),
+    [wanted, forced, Number(slides), ...sizes, ...limits.map(Number)],
+  )
+  return { granted, used: numbers.slice(0, 2 * sizes.length), leftMs: numbers.slice(2 * sizes.length) }
+}

@@ -1,0 +1,50 @@
+// Tells a client about its limits.
+import { usedOf, type WindowCount, waitMsOf } from '../../../base/window-count.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import type { WindowAsk } from '../../api/shipped.ts'
+
+export interface Decision {
+  readonly ask: WindowAsk
+  readonly counts: readonly WindowCount[]
+  readonly isRefused: boolean
+}
+
+/** Other sizes appear as their seconds. */
+const sizeNames: Readonly<Record<number, string>> = {
+  1: 'Second',
+  60: 'Minute',
+  3600: 'Hour',
+  86400: 'Day',
+  2592000: 'Month',
+  31536000: 'Year',
+}
+
+export function setWindowHeaders(
+  headers: PluginHeaders,
+  { ask, counts, isRefused }: Decision,
+  jitterSeconds: number,
+): void {
+  const windows = ask.windows.map(({ seconds, limit }, i) => {
+    const count = counts[i] as WindowCount
+    const resetMs = isRefused ? waitMsOf(count, limit, ask.slides) : count.leftMs
+    return {
+      name: sizeNames[seconds] ?? seconds,
+      limit,
+      remaining: Math.max(0, limit - usedOf(count)),
+      resetMs,
+    }
+  })
+  for (const { name, limit, remaining } of windows) {
+    headers.set(`X-RateLimit-Limit-${name}`, String(limit))
+    headers.set(`X-RateLimit-Remaining-${name}`, String(remaining))
+  }
+  // Among windows that are used up, the longest wait decides when the client passes again.
+  const tightest = windows.reduce((a, b) =>
+    (b.remaining - a.remaining || a.resetMs - b.resetMs) < 0 ? b : a,
+  )
+  const reset = Math.max(1, Math.ceil(tightest.resetMs / 1000))
+  headers.set('RateLimit-Limit', String(tightest.limit))
+  headers.set('RateLimit-Remaining', String(tightest.remaining))
+  headers.set('RateLimit-Reset', String(reset))
+  if (isRefused) headers.set('Retry-After', String(reset + jitterSeconds))
+}

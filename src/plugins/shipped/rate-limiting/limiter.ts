@@ -1,0 +1,105 @@
+// Counts requests and refuses those beyond a limit, for both models.
+import { type Period, type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
+import type { Ask, Counting, Limits, Tally } from '../../api/host.ts'
+import type { AccessTools, Phases, Refusal } from '../../api/plugin.ts'
+import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { takeOnce } from './request-tallies.ts'
+
+/** Differences between the two models. */
+export interface LimitRules<Config> {
+  countingOf(config: Config): Counting
+  askOf(request: PluginRequest, config: Config, tools: AccessTools): Ask
+  refusal(config: Config): Refusal
+  /** Throws unless requests pass that cannot be counted. */
+  onFailure(error: unknown, config: Config): void
+  setHeaders(headers: PluginHeaders, decision: Decision, config: Config): void
+  stop?(): Promise<void>
+}
+
+/** The decision about a request. */
+export interface Decision {
+  readonly limits: Limits
+  readonly tally: Tally
+  readonly isRefused: boolean
+  /** In milliseconds since 1970. */
+  readonly at: number
+}
+
+export function limitRequests<Config>(
+  { clock, pluginCounters }: NodeHost,
+  rules: LimitRules<Config>,
+): Phases<Config> {
+  const decisions = new PerRequest<Decision>()
+  return {
+    access(request, config, tools) {
+      const ask = rules.askOf(request, config, tools)
+      const { limits } = ask
+      const decide = (tally: Tally): undefined => {
+        const isRefused = !isWithin(limits, tally)
+        decisions.set(request, { limits, tally, isRefused, at: clock.now() })
+        if (isRefused) throw rules.refusal(config)
+      }
+      const { explain } = tools
+      const fail = (error: unknown): undefined => {
+        rules.onFailure(error, config)
+        if (!explain) pluginCounters?.add('uncountedRequests')
+      }
+      if (explain) {
+        const used = rules.countingOf(config).read(ask)
+        const foresee = (used: PerPeriod<number>): undefined => {
+          const period = tightestPeriod(limits, used)
+          explain(`${used[period]} of ${limits[period]} used this ${period}`)
+          if (used[period] >= Number(limits[period])) throw rules.refusal(config)
+        }
+        return used instanceof Promise ? used.then(foresee, fail) : foresee(used)
+      }
+      const tally = takeOnce(tools, rules.countingOf(config), ask)
+      return tally instanceof Promise ? tally.then(decide, fail) : decide(tally)
+    },
+    headers({ headers }, config, request) {
+      const decision = decisions.get(request)
+      if (decision) rules.setHeaders(headers, decision, config)
+    },
+    stop: () => rules.stop?.(),
+  }
+}
+
+/** Returns the period that allows the fewest further requests. */
+function tightestPeriod(limits: Limits, used: PerPeriod<number>): Period {
+  const left = (period: Period) => (limits[period] ?? Number.POSITIVE_INFINITY) - used[period]
+  return periods.reduce((a, b) => (left(b) < left(a) ? b : a))
+}
+
+/** Compares with each limit again, as limits may have changed since the request was counted. */
+function isWithin(limits: Limits, { counted, used }: Tally): boolean {
+  if (!counted) return false
+  for (const period of periods)
+    if (used[period] - 1 >= (limits[period] ?? Number.POSITIVE_INFINITY)) return false
+  return true
+}
+
+/** @param spell  returns a period as the headers spell it */
+export function limitHeaders(
+  spell: (period: Period) => string,
+): (headers: PluginHeaders, decision: Decision) => void {
+  const names = perPeriod(
+    periods.map(spell).map((period) => ({
+      limit: `X-RateLimit-Limit-${period}`,
+      remaining: `X-RateLimit-Remaining-${period}`,
+    })),
+  )
+  return (headers, decision) => {
+    for (const period of periods) {
+      const limit = decision.limits[period]
+      if (limit === undefined) continue
+      headers.set(names[period].limit, String(limit))
+      headers.set(names[period].remaining, String(remainingOf(decision, period)))
+    }
+  }
+}
+
+export function remainingOf({ limits, tally }: Decision, period: Period): number {
+  return Math.max(0, (limits[period] ?? 0) - tally.used[period])
+}

@@ -1,0 +1,26 @@
+// Counts each request once, even if `access` runs again after a configuration change.
+
+import type { Ask, Counting, Tally } from '../../api/host.ts'
+import { type AccessTools, andThen } from '../../api/plugin.ts'
+
+/**
+ * Like `Counting.take`, but returns the first tally for a request that was counted before. Refused requests were not
+ * counted and are checked again.
+ */
+export function takeOnce({ once }: AccessTools, counting: Counting, ask: Ask): Tally | Promise<Tally> {
+  const { api, identifier } = ask
+  const earlier = once('tallies', (): Counted[] => [])
+  const before = earlier.find(
+    (one) => one.counting === counting && one.api === api && one.identifier === identifier,
+  )
+  if (before) return before.tally
+  return andThen(counting.take(ask), (tally) => {
+    if (tally.counted) earlier.push({ counting, api, identifier, tally })
+    return tally
+  })
+}
+
+interface Counted extends Pick<Ask, 'api' | 'identifier'> {
+  readonly counting: Counting
+  readonly tally: Tally
+}

@@ -1,0 +1,62 @@
+// Refuses requests with a body above a limit.
+import { described, flag, record, required, text } from '../../../model/fields.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+
+const bytesPerUnit = { megabytes: 1024 * 1024, kilobytes: 1024, bytes: 1 } as const
+
+const usualSize = 128
+
+export const requestSizeLimiting = defineShippedPlugin({
+  name: 'request-size-limiting',
+  about: { group: 'Limit', purpose: 'Refuses requests with a large body.' },
+  priority: 951,
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        allowed_payload_size: described(
+          { type: 'integer', default: usualSize },
+          'The size of the largest body that passes, in `size_unit`.',
+        ),
+        size_unit: described(
+          text({
+            ...required,
+            default: 'megabytes',
+            one_of: ['megabytes', 'kilobytes', 'bytes'],
+          }),
+          'The unit of `allowed_payload_size`. A kilobyte has 1,024 bytes, and a megabyte 1,048,576.',
+        ),
+        require_content_length: described(
+          flag(false),
+          'Refuses requests that have neither `Content-Length` nor `Transfer-Encoding`, even those without a body.',
+        ),
+      }),
+    },
+  },
+  phases: {
+    access(request, { allowed_payload_size: size, size_unit, require_content_length }) {
+      const { headers } = request.incoming
+      if (require_content_length && !headers.has('content-length') && !headers.has('transfer-encoding'))
+        throw new Refusal(411, 'A valid Content-Length header is required')
+      return limitBody(request, (size ?? usualSize) * bytesPerUnit[size_unit])
+    },
+  },
+})
+
+/** Bodies without `Content-Length` are counted as they stream through. @throws {Refusal} */
+export function limitBody(request: PluginRequest, bytesMax: number, refusal = tooLarge): undefined {
+  if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw refusal
+  const { bodyLimit } = request
+  if (!bodyLimit || bytesMax < bodyLimit.bytesMax) request.bodyLimit = { bytesMax, answer: refusal.answer }
+}
+
+/** It closes the connection, which the unread rest of the body makes useless. */
+export function sizeRefusal(status: number): Refusal {
+  return new Refusal(status, 'Request size limit exceeded', { Connection: 'close' })
+}
+
+const tooLarge = sizeRefusal(413)

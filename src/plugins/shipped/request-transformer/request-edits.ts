@@ -1,0 +1,100 @@
+// Edits of the parts of a request, for both models.
+import type { PluginRequest } from '../../api/request.ts'
+import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
+import { bodyReader } from '../../kit/editing/named-values.ts'
+import { Parameters } from '../../kit/query.ts'
+
+/** @param uri  may have a query of its own, which comes first */
+export function replacePath(request: PluginRequest, uri: string): void {
+  const [path = '', query] = uri.split(/\?(.*)/s, 2).map(encodeTarget)
+  request.path = path.startsWith('/') ? path : `/${path}`
+  if (query !== undefined) request.query = joinQueries(query, request.query)
+}
+
+/** Methods whose requests have no body get the parameters of a form in their query. */
+export function copyFormToQuery(request: PluginRequest): undefined | Promise<undefined> {
+  const { headers, method } = request
+  const type = headers.get('content-type')?.trim().toLowerCase()
+  if (!type?.startsWith('application/x-www-form-urlencoded') || headers.has('content-encoding'))
+    return undefined
+  if (method !== 'GET' && method !== 'HEAD' && method !== 'TRACE') return undefined
+  return request.readBody().then((body) => {
+    request.query = joinQueries(request.query, encodeTarget(body.toString()))
+    return undefined
+  })
+}
+
+function joinQueries(first: string | undefined, second: string | undefined): string | undefined {
+  return [first, second].filter(Boolean).join('&') || undefined
+}
+
+/** Percent-encodes characters that a request line must not contain. */
+function encodeTarget(text: string): string {
+  return text.toWellFormed().replace(/[^!-~]|#/gu, encodeURIComponent)
+}
+
+export function editHeaders(request: PluginRequest, edits: Edits): void {
+  if (!isEmpty(edits)) edit(headersOf(request), edits)
+}
+
+/** @param isSorted  sorts a changed query by name, as upstreams of Kong 3 get it */
+export function editQuery(request: PluginRequest, edits: Edits, isSorted: boolean): void {
+  if (isEmpty(edits)) return
+  const query = new Parameters(request.query)
+  edit(query, edits)
+  if (isSorted && query.isChanged) query.sort()
+  request.query = query.text
+}
+
+export function editBody(request: PluginRequest, edits: Edits): undefined | Promise<undefined> {
+  const read = isEmpty(edits) ? undefined : bodyReader(request)
+  return read && changeBody(request, read, edits)
+}
+
+async function changeBody(
+  request: PluginRequest,
+  read: NonNullable<ReturnType<typeof bodyReader>>,
+  edits: Edits,
+): Promise<undefined> {
+  const given = await request.readBody()
+  if (given.length === 0 && bodiless.has(request.method)) return
+  const body = read(given)
+  // A body that does not match its type passes unchanged.
+  if (!body) return
+  edit(body, edits)
+  const bytes = body.bytes()
+  if (bytes) request.setBody(bytes)
+}
+
+/** Requests with these methods get no body: it has no defined meaning, and some servers refuse it (RFC 9110, 9.3). */
+const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
+
+/** `Host` always exists and is set by `request.host`. */
+function headersOf(request: PluginRequest): Editable {
+  const headers = editableHeaders(request.headers)
+  const isHost = (name: string) => name.toLowerCase() === 'host'
+  return {
+    has: (name) => isHost(name) || headers.has(name),
+    set(name, value) {
+      if (isHost(name)) request.host = value
+      else headers.set(name, value)
+    },
+    append(name, value) {
+      if (isHost(name)) request.host = value
+      else headers.append(name, value)
+    },
+    remove(name) {
+      if (!isHost(name)) headers.remove(name)
+    },
+    rename(name, to) {
+      if (isHost(name)) {
+        headers.set(to, request.host)
+      } else if (isHost(to)) {
+        request.host = request.headers.get(name) as string
+        headers.remove(name)
+      } else {
+        headers.rename(name, to)
+      }
+    },
+  }
+}

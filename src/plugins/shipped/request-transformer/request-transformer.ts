@@ -1,0 +1,159 @@
+// Changes method, path, headers, query string and body of requests. Values can be templates, such as `$(headers.host)`.
+import { describeError } from '../../../base/errors.ts'
+import type { JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, record, text } from '../../../model/fields.ts'
+import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
+import type { Format } from '../../../model/schema.ts'
+import type { PluginHost } from '../../api/host.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { headerValue } from '../../kit/auth/identity.ts'
+import { headerNames, headerPairs, headerRenames, names, pairs } from '../../kit/editing/edit-schema.ts'
+import { type Edits, editsOf, headerEditsOf, mapValues } from '../../kit/editing/edits.ts'
+import { queryValues } from '../../kit/query.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
+import { encodeForUri, parseTemplate, type Template, type TemplateInput, warnOfTemplate } from './template.ts'
+
+const template = { format: faultOfTemplate, warn: warnOfTemplate }
+
+/** @param action  ends a sentence that begins with "Headers" */
+function values(action: string) {
+  const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
+  return {
+    headers: described(headerPairs(template), help('Headers')),
+    querystring: described(pairs(template), help('Query parameters')),
+    body: described(pairs(template), help('Fields of a form or JSON body')),
+  }
+}
+
+export const requestTransformer = defineShippedPlugin({
+  name: 'request-transformer',
+  about: {
+    group: 'Change requests and responses',
+    purpose: 'Changes the headers, query, path or body of requests.',
+    usualFields: ['add.headers', 'replace.headers', 'remove.headers', 'replace.uri'],
+  },
+  priority: 801,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        http_method: described(
+          text({ match: new LuaPattern('^%u+$'), format: method }),
+          'The method that the service gets, in capitals.',
+        ),
+        remove: record({
+          headers: described(headerNames, 'The names of the headers to remove.'),
+          querystring: described(names, 'The names of the query parameters to remove.'),
+          body: described(names, 'The names of the fields to remove from a form or JSON body.'),
+        }),
+        rename: record({
+          headers: described(headerRenames, 'Headers to rename, each as `old:new`.'),
+          querystring: described(pairs(), 'Query parameters to rename, each as `old:new`.'),
+          body: described(pairs(), 'Fields of a form or JSON body to rename, each as `old:new`.'),
+        }),
+        replace: record({
+          uri: described(
+            text({ format: path, warn: warnOfTemplate }),
+            'The path that the service gets. It can be a template, such as `/v2/$(uri_captures.id)`.',
+          ),
+          ...values('to replace if they exist'),
+        }),
+        add: record(values('to add if they are missing')),
+        append: record(values('to add beside any values that they have')),
+      }),
+    },
+  },
+  open: (host) => ({
+    access(request, config) {
+      const { uri, headers, querystring, body } = changesOf(config)(request, host)
+      if (uri !== undefined) replacePath(request, uri)
+      if (config.http_method !== null) request.method = config.http_method
+      return andThen(config.http_method === null ? undefined : copyFormToQuery(request), () => {
+        editHeaders(request, headers)
+        // A template can be empty for callers without credentials, and services refuse an empty field.
+        if (request.headers.get('authorization') === '') request.headers.remove('authorization')
+        return andThen(editBody(request, body), () => {
+          editQuery(request, querystring, true)
+          return undefined
+        })
+      })
+    },
+  }),
+})
+
+interface Changes {
+  readonly uri: string | undefined
+  readonly headers: Edits
+  readonly querystring: Edits
+  readonly body: Edits
+}
+
+/** Templates see the request as it was before the first change. */
+const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: PluginHost) => Changes) => {
+  const { uri } = config.replace as { readonly uri?: string | null }
+  const parse = (edits: Edits) => mapValues(edits, (text) => parseTemplate(text))
+  const headers = parse(headerEditsOf(config))
+  const [querystring, body] = [parse(editsOf(config, 'querystring')), parse(editsOf(config, 'body'))]
+  const path = uri ? parseTemplate(uri, encodeForUri) : undefined
+  const fill = (input: TemplateInput): Changes => {
+    const render = (template: Template) => template(input)
+    return {
+      uri: path?.(input),
+      // People put a blank after the colon.
+      headers: mapValues(headers, (template) => headerValue(template(input).trim())),
+      querystring: mapValues(querystring, render),
+      body: mapValues(body, render),
+    }
+  }
+  if (JSON.stringify(config).includes('$(')) return (request, host) => fill(inputOf(request, host))
+  const changes = fill({} as TemplateInput)
+  return () => changes
+})
+
+function faultOfTemplate(value: string): ReturnType<Format> {
+  try {
+    parseTemplate(value)
+    return undefined
+  } catch (error) {
+    return new Fault('plugin', `template '${value.trim()}': ${describeError(error)}`)
+  }
+}
+
+function path(uri: string): ReturnType<Format> {
+  if (/^\w+:\/\//.test(uri))
+    return new Fault('plugin', `expected a path such as /v2/$(uri_captures.id), got '${uri}'`)
+  return faultOfTemplate(uri)
+}
+
+function method(name: string): ReturnType<Format> {
+  return name === 'CONNECT' ? new Fault('plugin', 'CONNECT opens a tunnel, which no service has') : undefined
+}
+
+/** Returns the parts of a request that templates can read. */
+function inputOf(request: PluginRequest, host: PluginHost): TemplateInput {
+  const { headers, incoming, query, captures } = request
+  const header = (name: string) => {
+    const values = (name.toLowerCase() === 'host' ? incoming.headers : headers).all(name)
+    // Fields are bytes; several of one name are a list (RFC 9110, 5.3).
+    return values.length === 0 ? undefined : Buffer.from(values.join(', '), 'latin1').toString()
+  }
+  return {
+    host,
+    request,
+    // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
+    headers: (name) => header(name) ?? (name.includes('_') ? header(name.replaceAll('_', '-')) : undefined),
+    query_params(name) {
+      const values = queryValues(query, name)
+      // `?flag` is true.
+      return values.length === 0 ? undefined : (values[0] ?? true)
+    },
+    uri_captures: (name) => captures?.[name],
+  }
+}

@@ -1,0 +1,102 @@
+// Values with `$(expression)` in them. An expression beyond the subset of lua-expression.ts runs in Lua.
+
+import type { PluginHost } from '../../api/host.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginRequest } from '../../api/request.ts'
+import { compileLuaTemplate } from '../../lua/lua.ts'
+import { parseExpression, type Tables } from './lua-expression.ts'
+import type { Value } from './lua-functions.ts'
+
+/** The subset reads the tables, and Lua reads the request. */
+export interface TemplateInput extends Tables {
+  readonly host: PluginHost
+  readonly request: PluginRequest
+}
+
+/** Returns the text for a request. @throws {TypeError | LuaError} for an expression that fails */
+export type Template = (input: TemplateInput) => string
+
+interface ExpressionPart {
+  readonly render: Template
+  /** The index after its closing bracket. */
+  readonly end: number
+  warn(): string | undefined
+}
+
+/** Encodes what an expression gives. @param before  the fixed text of the template up to the expression */
+type Encode = (value: string, before: string) => string
+
+/** @throws {SyntaxError} */
+export function parseTemplate(text: string, encode: Encode = String): Template {
+  const parts = partsOf(text)
+  if (parts.length === 1) return () => text
+  let fixed = ''
+  const templates = parts.map((part): Template => {
+    const before = fixed
+    if (typeof part !== 'string') return (input) => encode(part.render(input), before)
+    fixed += part
+    return () => part
+  })
+  return (input) => templates.map((template) => template(input)).join('')
+}
+
+/** @param text  a valid template */
+export function warnOfTemplate(text: string): string | undefined {
+  return partsOf(text).flatMap((part) => (typeof part === 'string' ? [] : (part.warn() ?? [])))[0]
+}
+
+function partsOf(text: string): (string | ExpressionPart)[] {
+  const parts: (string | ExpressionPart)[] = []
+  let at = 0
+  for (let start = text.indexOf('$('); start >= 0; start = text.indexOf('$(', at)) {
+    const parsed = subsetPart(text, start + 2) ?? luaPart(text, start + 2)
+    parts.push(text.slice(at, start), parsed)
+    at = parsed.end
+  }
+  return [...parts, text.slice(at)]
+}
+
+function subsetPart(text: string, from: number): ExpressionPart | undefined {
+  try {
+    const { expression, end, warnings } = parseExpression(text, from)
+    return { render: (tables) => textOf(expression(tables)), end, warn: () => warnings[0] }
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  }
+}
+
+function luaPart(text: string, from: number): ExpressionPart {
+  const end = from + lengthWithinBrackets(text.slice(from))
+  const { run, warn } = compileLuaTemplate(text.slice(from, end))
+  return { render: ({ host, request }) => run(host, request), end: end + 1, warn }
+}
+
+/** Brackets in quotes do not count. */
+function lengthWithinBrackets(text: string): number {
+  let depth = 1
+  for (const { 0: token, index } of text.matchAll(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[()]/gs)) {
+    if (token === '(') depth++
+    else if (token === ')' && --depth === 0) return index
+  }
+  throw new SyntaxError('a closing bracket is missing')
+}
+
+function textOf(value: Value): string {
+  return value === undefined || value === false ? '' : String(value)
+}
+
+/**
+ * Encodes a value for `replace.uri`. In the path it must not start a query or leave its directory, and as the value of
+ * a parameter it must not add another one.
+ * @throws {Refusal} for `..` between slashes
+ */
+export function encodeForUri(value: string, before: string): string {
+  const isInQuery = before.includes('?')
+  if (!isInQuery && dotSegment.test(value)) throw new Refusal(400, 'Bad request')
+  const encoded = value.replace(/%(?![\da-f]{2})|[?#]/gi, encodeURIComponent)
+  return isInQuery && /=[^&?]*$/.test(before) ? encoded.replace(/[&;+]/g, encodeURIComponent) : encoded
+}
+
+/** In each way to write it: some services decode slashes and backslashes, and servlet containers drop text after `;`. */
+const dotSegment = /(?:^|[/\\]|%2f|%5c)(?:\.|%2e){1,2}(?:$|[/\\;]|%2f|%5c|%3b)/i

@@ -1,0 +1,4 @@
+import { counterTable } from '../../kit/limits/counter-table.ts'
+
+/** Both models count here. Its migration belongs to the plugin for APIs, which has been released with it. */
+export const metrics = counterTable('response_ratelimiting_metrics')

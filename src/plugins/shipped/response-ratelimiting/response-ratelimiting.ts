@@ -1,0 +1,102 @@
+// Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream reports it.
+import type { JsonObject } from '../../../base/json.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, flag, record, required, text } from '../../../model/fields.ts'
+import { Refusal } from '../../api/plugin.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { isFieldName } from '../../kit/header-field.ts'
+import { addressOr } from '../../kit/limits/limit-key.ts'
+import {
+  faultTolerant,
+  hideClientHeaders,
+  orderFault,
+  periodFields,
+  policyField,
+} from '../../kit/limits/limits.ts'
+import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
+import { formerRedisFields, redis, redisChecks } from '../../kit/limits/redis-fields.ts'
+import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+import { metrics } from './metrics.ts'
+import { limitUsage, setLimitHeaders } from './usage-limiter.ts'
+
+export const responseRatelimiting = defineShippedPlugin({
+  name: 'response-ratelimiting',
+  about: {
+    group: 'Limit',
+    purpose: 'Limits the usage that the service reports in a header.',
+    usualFields: ['limits', 'limit_by', 'policy'],
+  },
+  priority: 900,
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record(
+        {
+          header_name: described(
+            text({ default: 'x-kong-limit', format: fieldName }),
+            'The response header in which the service reports what was used, such as `video=3`.',
+          ),
+          limit_by: described(
+            text({ default: 'consumer', one_of: ['consumer', 'credential', 'ip'] }),
+            "What has a count of its own. If a request lacks it, the client's address is counted.",
+          ),
+          policy: policyField,
+          fault_tolerant: faultTolerant,
+          redis,
+          block_on_first_violation: described(
+            flag(false),
+            'Refuses requests before they reach the service as soon as one of the limits is used up.',
+          ),
+          hide_client_headers: hideClientHeaders,
+          limits: described(
+            {
+              type: 'map',
+              ...required,
+              len_min: 1,
+              keys: text(),
+              values: record(periodFields, {
+                entity_checks: [{ at_least_one_of: Object.keys(periodFields) }],
+              }),
+              check: checkLimits,
+            },
+            'The limits by the name of what is used, such as `{video: {minute: 5, day: 20}}`.',
+          ),
+        },
+        { shorthand_fields: formerRedisFields },
+      ),
+    },
+    entity_checks: redisChecks,
+  },
+  open(host) {
+    const counters = new PolicyCounters(host, ({ api, identifier }, startsAt, period) => {
+      const [name, who] = identifier.split(' ')
+      return `response-ratelimit:${api}:${who}:${startsAt}:${name}:${period}`
+    })
+    return limitUsage(host, metrics.entity.name, {
+      countingOf: (config) => counters.of(config),
+      subjectOf: (request, config, { plugin }) => ({
+        api: counters.placeOf(plugin, config),
+        identifier: addressOr(request, config.limit_by ?? 'consumer'),
+      }),
+      onFailure(_error, { fault_tolerant }) {
+        if (!fault_tolerant) throw new Refusal(500, 'An unexpected error occurred')
+      },
+      setHeaders(headers, quota, increment, { hide_client_headers }) {
+        if (hide_client_headers) return
+        setLimitHeaders(headers, quota, increment)
+        headers.set(`X-RateLimit-Remaining-${quota.name}`, String(Math.max(0, quota.leastLeft)))
+      },
+      stop: () => counters.stop(),
+    })
+  },
+})
+
+/** Names become parts of header names. */
+function checkLimits(limits: JsonObject): Fault | undefined {
+  const wrong = Object.keys(limits).find((name) => !isFieldName(name))
+  if (wrong !== undefined) return new Fault('plugin', `'${wrong}' cannot be part of a header name`)
+  return Object.values(limits)
+    .map((each) => orderFault(each as JsonObject, 'the'))
+    .find((fault) => fault !== undefined)
+}

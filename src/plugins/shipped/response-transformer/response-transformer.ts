@@ -1,0 +1,97 @@
+// Changes headers and JSON bodies of responses.
+import type { JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { Fault, RecordFaults } from '../../../model/fault.ts'
+import { described, list, record, required, text } from '../../../model/fields.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { headerValue } from '../../kit/auth/identity.ts'
+import {
+  headerNames,
+  headerPairs,
+  headerRenames,
+  memberPairs,
+  memberRenames,
+  names,
+} from '../../kit/editing/edit-schema.ts'
+import { editsOf, headerEditsOf, mapValues, type Pair, pairOf } from '../../kit/editing/edits.ts'
+import type { Scalar } from '../../kit/editing/json-members.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+import { transformResponses } from './response-edits.ts'
+
+const types = ['boolean', 'number', 'string'] as const
+
+/** @param action  ends a sentence that begins with "Headers" */
+function values(action: string) {
+  const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
+  return record(
+    {
+      headers: described(headerPairs(), help('Headers')),
+      json: described(memberPairs, help('Members of a JSON body')),
+      json_types: described(
+        list(text({ one_of: types }), { ...required, default: [] }),
+        'The type of each value in `json`, in the same order. A value without a type is a string.',
+      ),
+    },
+    { check: checkNumbers },
+  )
+}
+
+export const responseTransformer = defineShippedPlugin({
+  name: 'response-transformer',
+  about: {
+    group: 'Change requests and responses',
+    purpose: 'Changes the headers or JSON of responses.',
+    usualFields: ['add.headers', 'replace.headers', 'remove.headers', 'remove.json'],
+  },
+  priority: 800,
+  streams: 'skips',
+  foresees: true,
+  schema: {
+    fields: {
+      ...forHttp,
+      config: record({
+        remove: record({
+          headers: described(headerNames, 'The names of the headers to remove.'),
+          json: described(names, 'The names of the members to remove from a JSON body.'),
+        }),
+        rename: record({
+          headers: described(headerRenames, 'Headers to rename, each as `old:new`.'),
+          json: described(memberRenames, 'Members of a JSON body to rename, each as `old:new`.'),
+        }),
+        replace: values('to replace if they exist'),
+        add: values('to add if they are missing'),
+        append: values('to add beside any values that they have'),
+      }),
+    },
+  },
+  phases: transformResponses(
+    memoize((config) => {
+      const headers = mapValues(headerEditsOf(config), headerValue)
+      const json = editsOf(config, 'json')
+      const typed = (action: 'replace' | 'add' | 'append') => typedPairs(config[action] as JsonObject)
+      return {
+        headers: {
+          ...headers,
+          // The last one of each name counts.
+          add: [...new Map(headers.add.map((pair) => [pair[0].toLowerCase(), pair])).values()],
+        },
+        json: { ...json, replace: typed('replace'), add: typed('add'), append: typed('append') },
+      }
+    }),
+  ),
+})
+
+/** Types belong to the values at the same place. */
+function typedPairs({ json = [], json_types = [] }: JsonObject): Pair<Scalar>[] {
+  return (json as readonly string[]).map((text, i) => {
+    const [name, value] = pairOf(text)
+    const type = (json_types as readonly string[])[i]
+    if (type === 'boolean') return [name, value === 'true']
+    return [name, type === 'number' ? Number(value) : value]
+  })
+}
+
+function checkNumbers(values: JsonObject): RecordFaults | undefined {
+  const wrong = typedPairs(values).find(([, value]) => Number.isNaN(value))
+  return wrong && RecordFaults.of({ json: new Fault('plugin', `the value of '${wrong[0]}' is not a number`) })
+}

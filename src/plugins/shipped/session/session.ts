@@ -1,0 +1,40 @@
+// Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
+// follow need `anonymous`.
+
+import { notForConsumers, record } from '../../../model/fields.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { sessionEntity } from '../../kit/auth/session-entity.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { warnOfCookies } from './cookie-warning.ts'
+import { formerSessionFields, sessionFields } from './session-fields.ts'
+import { Sessions } from './sessions.ts'
+
+export const session = defineShippedPlugin({
+  name: 'session',
+  about: {
+    group: 'Authenticate callers',
+    purpose: 'Remembers an authenticated caller with a cookie.',
+    usualFields: ['secret', 'storage', 'cookie_name', 'idling_timeout'],
+  },
+  priority: 1900,
+  streams: 'skips',
+  foresees: true,
+  // A stored placeholder arrives here as null.
+  checkStored: ({ secret }) =>
+    secret ? undefined : 'secret is missing, or is the placeholder of the schema',
+  gatewayEntities: [sessionEntity],
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      ...notForConsumers,
+      config: record(sessionFields, { shorthand_fields: formerSessionFields, warn: warnOfCookies }),
+    },
+  },
+  open(host) {
+    const sessions = new Sessions(host)
+    return {
+      access: (request, config, tools) => sessions.access(request, config, tools),
+      headers: (response, config, request) => sessions.headers(response, config, request),
+    }
+  },
+})

@@ -1,0 +1,217 @@
+// Follows sessions through requests: finds callers by their cookies, and gives cookies to callers that authenticated
+// otherwise.
+import type { Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { View } from '../../../catalog/catalog.ts'
+import type { PluginHost } from '../../api/host.ts'
+import type { AccessTools } from '../../api/plugin.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { PluginAnswer, PluginHeaders, PluginRequest } from '../../api/request.ts'
+import type { PluginResponse } from '../../api/response.ts'
+import { identifyConsumer, setIdentityHeader } from '../../kit/auth/identity.ts'
+import { PerRequest } from '../../kit/per-request.ts'
+import { callerOf, consumerOf, isSameCaller } from './caller.ts'
+import { isLogout } from './logout.ts'
+import { dueTickets, type Held, lastEndOf, renewed, replacementOf, type Shown } from './renewal.ts'
+import { endsOf, SessionCookie } from './session-cookie.ts'
+import type { SessionAttribute, SessionConfig } from './session-fields.ts'
+import { type Session, SessionRows } from './session-rows.ts'
+import type { Caller, Ticket } from './ticket.ts'
+
+export class Sessions {
+  readonly #host: PluginHost
+  readonly #rows: SessionRows
+  readonly #held = new PerRequest<Held | 'ended'>()
+
+  constructor(host: PluginHost) {
+    this.#host = host
+    this.#rows = new SessionRows(host)
+  }
+
+  /** Identifies the request if it has a session, or ends the session if it asks for that. */
+  access(
+    request: PluginRequest,
+    config: SessionConfig,
+    { catalog, explain, once }: AccessTools,
+  ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
+    // If `access` runs again after a logout, it no longer finds the session.
+    const logout = once('logout', () => ({ isDone: false }))
+    if (logout.isDone) return this.#answerLogout(request)
+    for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
+    const now = this.#now()
+    const shown = cookiesOf(config).flatMap((cookie) =>
+      cookie.read(request, now).map((ticket) => ({ cookie, ticket })),
+    )
+    return andThen(this.#find(shown, config, catalog), (held) => {
+      if (!held) return undefined
+      return andThen(isLogout(request, config), (isLogout) => {
+        if (isLogout) return explain ? ended : this.#end(request, config, shown, logout)
+        return andThen(
+          consumerOf(held.session.caller, config.secret as string, catalog, this.#host),
+          (consumer) => {
+            if (consumer) this.#identify(request, config, consumer, held)
+            return undefined
+          },
+        )
+      })
+    })
+  }
+
+  /** Sets the cookies that the client lacks, or that are due. */
+  headers({ headers }: PluginResponse, config: SessionConfig, request: PluginRequest): void {
+    const held = this.#held.get(request)
+    if (held === 'ended') {
+      for (const cookie of cookiesOf(config)) cookie.clear(headers)
+      return
+    }
+    const caller = callerOf(request, config.secret as string)
+    if (!caller) return
+    const now = this.#now()
+    const isSame = held && isSameCaller(held.session.caller, caller)
+    const issued = isSame ? this.#continue(held, config, now) : this.#begin(caller, config, now)
+    for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
+    const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as Held).first
+    setSessionHeaders(headers, config.response_headers, config, request.consumer as Row, ticket, now)
+  }
+
+  /** Returns the session of the first ticket that counts. */
+  #find(
+    shown: readonly Shown[],
+    config: SessionConfig,
+    catalog: View,
+  ): Held | undefined | Promise<Held | undefined> {
+    const [first, ...others] = shown
+    if (!first) return undefined
+    const { ticket } = first
+    const found = config.storage === 'kong' ? this.#rows.read(ticket, catalog) : sessionIn(ticket)
+    return andThen(found, (session) => {
+      const isOver = !session || (replacementOf(first, session)?.until ?? Infinity) <= this.#now()
+      if (isOver) return this.#find(others, config, catalog)
+      return { session, first, shown: shown.filter((each) => each.ticket.id === ticket.id) }
+    })
+  }
+
+  async #end(
+    request: PluginRequest,
+    { storage }: SessionConfig,
+    shown: readonly Shown[],
+    logout: { isDone: boolean },
+  ): Promise<PluginAnswer> {
+    const ids = new Set(shown.map(({ ticket }) => ticket.id))
+    if (storage === 'kong') await Promise.all([...ids].map((id) => this.#rows.remove(id)))
+    logout.isDone = true
+    return this.#answerLogout(request)
+  }
+
+  #answerLogout(request: PluginRequest): PluginAnswer {
+    this.#held.set(request, 'ended')
+    return ended
+  }
+
+  #identify(request: PluginRequest, config: SessionConfig, consumer: Row, held: Held): void {
+    const { credential, groups } = held.session.caller
+    this.#held.set(request, held)
+    request.headers.remove('X-Anonymous-Consumer')
+    identifyConsumer(request, consumer)
+    request.credential = { id: credential, consumer: consumer.id as string }
+    if (groups) request.authenticatedGroups = groups
+    setIdentityHeader(request.headers, 'X-Credential-Identifier', credential)
+    const { ticket } = held.first
+    setSessionHeaders(request.headers, config.request_headers, config, consumer, ticket, this.#now())
+  }
+
+  /** Returns the tickets of a new session. */
+  #begin(caller: Caller, config: SessionConfig, now: number): readonly Shown[] {
+    const isStored = config.storage === 'kong'
+    const id = this.#host.random.hex(24)
+    const ticket = { id, madeAt: now, renewedAt: now, usedAt: now, caller: isStored ? null : caller }
+    const issued = cookiesOf(config).map((cookie) => ({ cookie, ticket }))
+    if (isStored) this.#rows.insert(id, { caller, replaced: {}, endsAt: lastEndOf(issued) })
+    return issued
+  }
+
+  /** Returns the tickets that are due. */
+  #continue(held: Held, config: SessionConfig, now: number): readonly Shown[] {
+    const issued = dueTickets(held, cookiesOf(config), now)
+    if (config.storage === 'kong' && issued.some(({ ticket }) => ticket.renewedAt === now))
+      this.#rows.update(held.first.ticket.id, renewed(held, issued, now, config.stale_ttl ?? 0))
+    return issued
+  }
+
+  #now(): number {
+    return Math.floor(this.#host.clock.now() / 1000)
+  }
+}
+
+const ended: PluginAnswer = { status: 200 }
+
+/** Returns the session of a ticket that needs no row. */
+function sessionIn({ caller }: Ticket): Session | undefined {
+  return caller ? { caller, replaced: {}, endsAt: Infinity } : undefined
+}
+
+const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {
+  const { secret, audience } = config
+  if (!secret) throw new Error('the session plugin has no secret')
+  const common = {
+    secret,
+    audience,
+    path: config.cookie_path,
+    domain: config.cookie_domain,
+    sameSite: config.cookie_same_site,
+    isSecure: config.cookie_secure !== false,
+    isHttpOnly: config.cookie_http_only !== false,
+  }
+  const session = new SessionCookie({
+    ...common,
+    name: config.cookie_name ?? 'session',
+    timeouts: {
+      idling: config.idling_timeout,
+      rolling: config.rolling_timeout,
+      absolute: config.absolute_timeout,
+    },
+    isPersistent: false,
+  })
+  if (!config.remember) return [session]
+  const remember = new SessionCookie({
+    ...common,
+    name: config.remember_cookie_name ?? 'remember',
+    timeouts: {
+      idling: null,
+      rolling: config.remember_rolling_timeout,
+      absolute: config.remember_absolute_timeout,
+    },
+    isPersistent: true,
+  })
+  return [session, remember]
+})
+
+/** Sets the headers that a configuration names. Timeouts are the seconds that are left. */
+function setSessionHeaders(
+  headers: PluginHeaders,
+  names: readonly SessionAttribute[] | null,
+  { audience, ...config }: SessionConfig,
+  { id, username, custom_id }: Row,
+  ticket: Ticket,
+  now: number,
+): void {
+  if (!names || names.length === 0) return
+  const { idling_timeout: idling, rolling_timeout: rolling, absolute_timeout: absolute } = config
+  const ends = endsOf(ticket, { idling, rolling, absolute })
+  const left = (end: number) => (Number.isFinite(end) ? String(end - now) : null)
+  const values = {
+    id: ticket.id,
+    audience,
+    subject: username ?? custom_id ?? id,
+    timeout: left(Math.min(ends.idling, ends.rolling, ends.absolute)),
+    'idling-timeout': left(ends.idling),
+    'rolling-timeout': left(ends.rolling),
+    'absolute-timeout': left(ends.absolute),
+  }
+  for (const name of names) setIdentityHeader(headers, headerOf(name), values[name])
+}
+
+/** `id` becomes `Session-Id`. */
+function headerOf(name: SessionAttribute): string {
+  return `session-${name}`.replace(/(?<![a-z])[a-z]/g, (letter) => letter.toUpperCase())
+}

@@ -1,0 +1,49 @@
+// The content of a cookie: only nodes that have the same secret can read or make one.
+import { hash } from 'node:crypto'
+import type { Random } from '../../../base/random.ts'
+import { sealJson, unsealJson } from '../../kit/auth/sealed-json.ts'
+
+/** Times are in seconds since 1970. */
+export interface Ticket {
+  /** Of the session: all its cookies and their successors have the same. */
+  readonly id: string
+  /** When the caller authenticated. */
+  readonly madeAt: number
+  /** When it replaced its predecessor, or else was made. */
+  readonly renewedAt: number
+  /** When it was last used, give or take a minute. */
+  readonly usedAt: number
+  /** Null if a row has it. */
+  readonly caller: Caller | null
+}
+
+/** The consumer and credential of a session. */
+export interface Caller {
+  readonly consumer: string
+  readonly credential: string
+  /** Name of the table that has the credential. Custom plugins and nodes of 0.2.0 name none. */
+  readonly table?: string | undefined
+  /** Stands for the password or key of the credential at the login. Nodes before 0.4.0 set none. */
+  readonly fingerprint?: string | undefined
+  readonly groups: readonly string[] | null
+}
+
+type Packed = readonly [id: string, madeAt: number, renewedAt: number, usedAt: number, caller: Caller | null]
+
+export function keyOf(secret: string): Buffer {
+  return hash('sha256', `session ${secret}`, 'buffer')
+}
+
+/** @param purpose  tells apart tickets of the same secret that must not stand for each other */
+export function seal(ticket: Ticket, key: Buffer, purpose: string, random: Random): string {
+  const { id, madeAt, renewedAt, usedAt, caller } = ticket
+  return sealJson([id, madeAt, renewedAt, usedAt, caller], key, purpose, random)
+}
+
+/** Returns undefined for anything that `seal` has not made. */
+export function unseal(text: string, key: Buffer, purpose: string): Ticket | undefined {
+  const packed = unsealJson<Packed>(text, key, purpose)
+  if (!packed) return undefined
+  const [id, madeAt, renewedAt, usedAt, caller] = packed
+  return { id, madeAt, renewedAt, usedAt, caller }
+}

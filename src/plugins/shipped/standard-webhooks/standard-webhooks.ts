@@ -1,0 +1,83 @@
+// Accepts only webhooks that are signed with the secret (https://www.standardwebhooks.com).
+import { createSecretKey } from 'node:crypto'
+import { memoize } from '../../../base/memoize.ts'
+import { withoutPartialReference } from '../../../model/checks/formats.ts'
+import { Fault } from '../../../model/fault.ts'
+import { described, notForConsumers, record, required, text } from '../../../model/fields.ts'
+import { Refusal } from '../../api/plugin.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { hmacVerifier } from '../../kit/auth/mac.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
+
+const prefix = 'whsec_'
+
+export const standardWebhooks = defineShippedPlugin({
+  name: 'standard-webhooks',
+  about: { group: 'Allow or refuse', purpose: 'Verifies the signature of a webhook.' },
+  priority: 760,
+  foresees: true,
+  checkStored: ({ secret_v1: secret }) =>
+    lacksKey(String(secret)) ? `secret_v1 has no key after ${prefix}` : undefined,
+  schema: {
+    fields: {
+      ...forHttp,
+      ...notForConsumers,
+      config: record({
+        secret_v1: described(
+          text({ ...required, referenceable: true, encrypted: true, format: checkSecret }),
+          'The secret of the sender, as text, or in base64 with or without `whsec_` before it. `whsec_` alone is refused.',
+        ),
+        tolerance_second: described(
+          { type: 'integer', ...required, default: 300, gt: -1 },
+          "Seconds by which `webhook-timestamp` may differ from the node's clock.",
+        ),
+      }),
+    },
+  },
+  open: ({ clock }) => ({
+    async access(request, config) {
+      const [id, timestamp, signatures] = ['id', 'timestamp', 'signature'].map((name) =>
+        request.headers.get(`webhook-${name}`),
+      )
+      const isFresh = Math.abs(clock.now() / 1000 - Number(timestamp)) <= config.tolerance_second
+      if (!id || !timestamp || !signatures || !isFresh) throw refusal
+      // The sender has signed the body before request-transformer edited it.
+      const body = await request.readIncomingBody()
+      const text = `${id}.${timestamp}.${body.toString('latin1')}`
+      // Clients choose how many signatures there are, and how long the body is.
+      const verifiers = keysOf(config).map((key) => hmacVerifier('sha256', key, text))
+      const isSigned = signatures.split(' ').some((signature) => {
+        const [version, code = ''] = signature.split(',')
+        const given = Buffer.from(code, 'base64')
+        return version === 'v1' && verifiers.some((isRight) => isRight(given))
+      })
+      if (!isSigned) throw refusal
+      return undefined
+    },
+  }),
+})
+
+const refusal = new Refusal(400, 'Bad request')
+
+/** An empty variable in `whsec_$SECRET` leaves the prefix alone, with which anybody could sign. */
+function lacksKey(secret: string): boolean {
+  return secret.trim() === prefix
+}
+
+function checkSecret(secret: string): Fault | undefined {
+  if (lacksKey(secret)) return new Fault('plugin', `must have a key after ${prefix}`)
+  return withoutPartialReference(secret)
+}
+
+/** Kong signs with the text of the secret, the standard with the bytes that it has in base64. */
+const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | null }) => {
+  if (secret === null) throw new Error('no vault has the secret')
+  const keys = [Buffer.from(secret), Buffer.from(base64In(secret), 'base64')]
+  return keys.filter(({ length }) => length > 0).map((key) => createSecretKey(key))
+})
+
+/** The prefix is optional. Other text than base64 is not decoded: the characters that remain would make a short key. */
+function base64In(secret: string): string {
+  if (secret.startsWith(prefix)) return secret.slice(prefix.length)
+  return /^[A-Za-z\d+/]+={0,2}$/.test(secret) ? secret : ''
+}

@@ -1,0 +1,48 @@
+// Sends the record of each request over TCP, one JSON object per line.
+
+import { described, flag, record, required, text } from '../../../model/fields.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
+import { connectionTimeFields, host, port } from '../../kit/logging/receiver-fields.ts'
+import { receiverTls } from '../../kit/logging/receiver-tls.ts'
+import { connectionTimes, receiverHost, sendRecords } from '../../kit/logging/record-queues.ts'
+import { TcpSender } from '../../kit/logging/tcp-sender.ts'
+import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { customFields, recordTextFor } from '../../lua/fields/custom-fields.ts'
+
+export const tcpLog = defineShippedPlugin({
+  name: 'tcp-log',
+  about: {
+    group: 'Log',
+    purpose: 'Sends a record of each request over TCP.',
+    usualFields: ['host', 'port', 'tls'],
+  },
+  priority: 7,
+  streams: 'logs',
+  schema: {
+    fields: {
+      ...forAllProtocols,
+      config: record({
+        host: described(host(required), 'The name or address of the server that gets the records.'),
+        port: described(port(required), 'The TCP port of the server.'),
+        ...connectionTimeFields,
+        tls: described(flag(false), 'Connects to the server with TLS.'),
+        tls_sni: described(text(), 'The server name that Troop asks for over TLS, if it is not `host`.'),
+        ...customFields,
+      }),
+    },
+  },
+  open: (host) =>
+    sendRecords(
+      host,
+      (config) => ({
+        host: receiverHost(config.host),
+        port: config.port,
+        lineEnd: '\n' as const,
+        ...connectionTimes(config),
+        tls: config.tls ? { servername: config.tls_sni ?? undefined } : undefined,
+      }),
+      (options) =>
+        new TcpSender({ ...options, tls: options.tls && { ...options.tls, ...receiverTls(host) } }),
+      recordTextFor(host),
+    ),
+})

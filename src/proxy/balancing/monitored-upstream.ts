@@ -1,0 +1,377 @@
+// An upstream as the main thread sees it: which addresses its targets have, and how these are.
+import type { ConnectionOptions } from 'node:tls'
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../base/clock.ts'
+import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import type { Row } from '../../base/json.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import { formatAddress, parseAddress } from '../../base/net/address.ts'
+import type { AddressFailure, Outage } from '../../reports/cluster-activity.ts'
+import type { Outcome } from './health.ts'
+import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'
+import { preferPort, type ResolvedAddress } from './srv-records.ts'
+import type { TargetResolver } from './target-resolver.ts'
+import { type UpstreamSettings, upstreamSettings } from './upstream-settings.ts'
+import { type BalancerSettings, isEnough, type UpstreamState } from './upstream-state.ts'
+
+/** An upstream with its targets, and the row that its `client_certificate` names. */
+export interface UpstreamRows {
+  readonly upstream: Row
+  readonly targets: readonly Row[]
+  readonly certificate: Row | null
+}
+
+export interface MonitoredUpstreamDeps {
+  readonly workers: number
+  /** The setting `proxy.target_trials`. Default true. */
+  readonly hasTrials?: boolean
+  readonly resolver: TargetResolver
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly nextId: () => number
+  /** Called for each probe over TLS: a context takes long to create. */
+  readonly tlsFor: (certificate: BalancerSettings['clientCertificate']) => ConnectionOptions
+  /** The names of targets have other addresses. */
+  readonly onAddresses: (upstream: MonitoredUpstream) => void
+}
+
+interface MonitoredTarget {
+  row: Row
+  readonly host: string
+  readonly port: number
+  resolved: readonly ResolvedAddress[] | undefined
+  /** By address and port. */
+  readonly addresses: Map<string, MonitoredAddress>
+  unfollow: () => void
+}
+
+export type Health = 'HEALTHCHECKS_OFF' | 'HEALTHY' | 'UNHEALTHY' | 'DNS_ERROR'
+
+export interface AddressHealth {
+  readonly ip: string
+  readonly port: number
+  readonly weight: number
+  readonly health: Health
+}
+
+export interface TargetHealth {
+  readonly target: Row
+  readonly health: Health
+  readonly host: string
+  readonly port: number
+  /** The type of record that gave the addresses. */
+  readonly dns: 'A' | 'SRV' | undefined
+  readonly addresses: readonly AddressHealth[]
+}
+
+export interface AddressReport {
+  /** Id and text of its target. */
+  readonly id: string
+  readonly target: string
+  /** `ip:port`; null for a target whose name has no address. */
+  readonly address: string | null
+  /** Workers count requests under it. */
+  readonly addressId: number | null
+  readonly weight: number
+  readonly open: number
+  /** Milliseconds since 1970. */
+  readonly since: number
+  readonly isHealthy: boolean
+  readonly outages: readonly Outage[]
+  readonly lastFailure?: AddressFailure
+}
+
+export class MonitoredUpstream {
+  readonly id: string
+  /** Workers also find the upstream under this name, for a moment after a transaction has renamed it. */
+  formerName: string | undefined
+  readonly #deps: MonitoredUpstreamDeps
+  readonly #epoch = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
+  /** By the text of the target: what is deleted and made again in one transaction stays. */
+  readonly #targets = new Map<string, MonitoredTarget>()
+  /** See `takeLeft`. */
+  #left: MonitoredAddress[] = []
+  #name = ''
+  #settings!: UpstreamSettings
+  #probes: ProbeContext | undefined
+
+  constructor(rows: UpstreamRows, deps: MonitoredUpstreamDeps) {
+    this.id = String(rows.upstream.id)
+    this.#deps = deps
+    this.update(rows)
+  }
+
+  get name(): string {
+    return this.#name
+  }
+
+  get state(): UpstreamState {
+    const addresses = this.#addresses().map(({ state }) => state)
+    return {
+      id: this.id,
+      name: this.#name,
+      epoch: this.#epoch,
+      settings: this.#settings.balancer,
+      addresses: addresses.filter(({ weight }) => weight > 0),
+      formerName: this.formerName,
+      targets: this.#targets.size,
+      isResolving: this.#targets.values().some(({ row, resolved }) => !resolved && row.weight !== 0),
+    }
+  }
+
+  update({ upstream, targets, certificate }: UpstreamRows): void {
+    const { clock, tlsFor, hasTrials = true } = this.#deps
+    this.#name = String(upstream.name)
+    this.#settings = upstreamSettings(upstream, certificate)
+    const { probe, balancer } = this.#settings
+    const isNew = !isDeepStrictEqual(this.#probes?.settings, probe)
+    this.#probes = {
+      settings: probe,
+      clock,
+      hasTrials,
+      limiter: new ConcurrencyLimiter(probe.concurrency),
+      tls: () => tlsFor(balancer.clientCertificate),
+      onFailure: ({ state }, outcome) => this.#deps.resolver.onFailure(state.host, outcome),
+      onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
+      onUnlisted: (address, status) =>
+        this.#deps.logger.warn('a probe got a status that is in neither list of http_statuses', {
+          ...this.#fieldsOf(address),
+          status,
+        }),
+    }
+    const texts = new Set(targets.map(({ target }) => String(target)))
+    for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
+    for (const row of targets) this.#setTarget(row)
+    // Otherwise the intervals go on, or frequent changes would prevent all probes.
+    if (isNew) for (const address of this.#addresses()) address.scheduleProbe()
+    for (const address of this.#addresses()) {
+      this.#restoreUnchecked(address)
+      address.scheduleTrials()
+    }
+  }
+
+  stop(): void {
+    for (const [text, target] of this.#targets) this.#removeTarget(text, target)
+  }
+
+  /**
+   * Returns the addresses that were removed, or got the weight 0, since the last call. They take requests until the caller
+   * ends their presence.
+   */
+  takeLeft(): readonly MonitoredAddress[] {
+    const left = this.#left
+    this.#left = []
+    return left
+  }
+
+  /** Logs a new verdict, and lets the workers see it. */
+  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', outcome?: Outcome): void {
+    address.recordVerdict(by, outcome?.report)
+    // A worker's message about its verdict can arrive after a mark.
+    address.isMarked &&= address.memory.isDown
+    address.scheduleProbe()
+    address.scheduleTrials()
+    this.raiseEpoch()
+    const fields = { ...this.#fieldsOf(address), by }
+    const cause = outcome && outcome.report !== 'success' && { reason: outcome.reason }
+    if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })
+    else this.#deps.logger.info('a target is healthy again', fields)
+    // A worker can give its verdict just before it learns that the checks are off.
+    this.#restoreUnchecked(address)
+  }
+
+  raiseEpoch(): void {
+    Atomics.add(new Int32Array(this.#epoch), 0, 1)
+  }
+
+  findAddress(id: number): MonitoredAddress | undefined {
+    return this.#addresses().find(({ state }) => state.id === id)
+  }
+
+  /** Forgets the requests of a worker that has ended. */
+  clearOpen(worker: number): void {
+    for (const { memory } of this.#addresses()) memory.clearOpen(worker)
+    this.raiseEpoch()
+  }
+
+  /**
+   * Sets a verdict by hand, which holds until a probe or a request says otherwise. Returns false for an unknown target.
+   * @param address  `ip:port`; undefined for all addresses of the target
+   */
+  setHealth(target: string, address: string | undefined, isHealthy: boolean): boolean {
+    const monitored = this.#targets.get(target)
+    for (const [key, one] of monitored?.addresses ?? []) {
+      if (address !== undefined && address !== key) continue
+      one.isMarked = !isHealthy
+      if (one.memory.setVerdict(isHealthy)) this.onVerdict(one, 'admin')
+    }
+    return monitored !== undefined
+  }
+
+  /** Addresses that a verdict by hand keeps out, in the form that `setHealth` takes. */
+  get marked(): readonly (readonly [target: string, address: string])[] {
+    return [...this.#targets].flatMap(([target, { addresses }]) =>
+      [...addresses].filter(([, { isMarked }]) => isMarked).map(([address]) => [target, address] as const),
+    )
+  }
+
+  get isChecked(): boolean {
+    return this.#settings.isChecked
+  }
+
+  /** False if no request would be served. */
+  get isServing(): boolean {
+    const available = this.#addresses().filter(({ memory }) => memory.isAvailable)
+    return isEnough(
+      available.map(({ state }) => state),
+      this.state,
+    )
+  }
+
+  get targets(): readonly TargetHealth[] {
+    return [...this.#targets.values()].map(({ row, host, port, resolved, addresses }) => {
+      const all = [...addresses.values()].map(({ memory, state }) => ({
+        ip: state.address,
+        port: state.port,
+        weight: state.weight,
+        health: this.#healthOf(state.weight, memory.isDown),
+      }))
+      const healths = all.map(({ health }) => health)
+      const health = healths.find((one) => one !== 'UNHEALTHY') ?? healths[0] ?? 'DNS_ERROR'
+      const dns = resolved?.[0] && (resolved[0].service ? 'SRV' : 'A')
+      return { target: row, health, host, port, dns, addresses: all }
+    })
+  }
+
+  get addressReports(): AddressReport[] {
+    return [...this.#targets].flatMap(([target, { row, resolved, addresses }]): AddressReport[] => {
+      const common = { id: String(row.id), target }
+      const weight = Number(row.weight)
+      if (addresses.size === 0)
+        return [
+          {
+            ...common,
+            address: null,
+            addressId: null,
+            weight,
+            open: 0,
+            since: 0,
+            isHealthy: weight === 0 || !resolved,
+            outages: [],
+          },
+        ]
+      return [...addresses].map(([address, { state, memory, outages, lastFailure, createdAt: since }]) => ({
+        ...common,
+        address,
+        weight: state.weight,
+        open: memory.open,
+        since,
+        outages,
+        addressId: state.id,
+        isHealthy: state.weight === 0 || !memory.isDown,
+        ...(lastFailure && { lastFailure }),
+      }))
+    })
+  }
+
+  /** Without checks, nothing else would bring the address back. A verdict by hand holds. */
+  #restoreUnchecked(address: MonitoredAddress): void {
+    if (this.#settings.isChecked || address.isMarked) return
+    if (address.memory.setVerdict(true)) this.onVerdict(address, 'admin')
+  }
+
+  #fieldsOf({ state: { host, port, address } }: MonitoredAddress) {
+    return { upstream: this.#name, target: formatAddress({ host, port }), address }
+  }
+
+  #healthOf(weight: number, isDown: boolean): Health {
+    if (weight === 0 || !this.#settings.isChecked) return 'HEALTHCHECKS_OFF'
+    return isDown ? 'UNHEALTHY' : 'HEALTHY'
+  }
+
+  #addresses(): MonitoredAddress[] {
+    return [...this.#targets.values()].flatMap(({ addresses }) => [...addresses.values()])
+  }
+
+  #setTarget(row: Row): void {
+    const text = String(row.target)
+    const known = this.#targets.get(text)
+    if (known) {
+      known.row = row
+      this.#updateAddresses(known)
+      return
+    }
+    const { host, port } = parseAddress(text) ?? { host: text, port: 0 }
+    const target: MonitoredTarget = {
+      row,
+      host,
+      port,
+      resolved: undefined,
+      addresses: new Map(),
+      unfollow: () => undefined,
+    }
+    this.#targets.set(text, target)
+    let isNew = true
+    target.unfollow = this.#deps.resolver.follow(host, (resolved) => {
+      const isChange = target.resolved !== undefined
+      target.resolved = resolved
+      this.#updateAddresses(target)
+      const fields = { upstream: this.#name, target: text, addresses: resolved.map(({ address }) => address) }
+      if (resolved.length === 0) this.#deps.logger.warn('a target has no address in DNS', fields)
+      else if (isChange) this.#deps.logger.info('a target has other addresses', fields)
+      if (!isNew) this.#deps.onAddresses(this)
+    })
+    isNew = false
+  }
+
+  #removeTarget(text: string, target: MonitoredTarget): void {
+    target.unfollow()
+    this.#targets.delete(text)
+    for (const address of target.addresses.values()) this.#removeAddress(address)
+  }
+
+  #updateAddresses(target: MonitoredTarget): void {
+    const { host, addresses, row } = target
+    const before = new Map(addresses)
+    for (const { address, service } of preferPort(target.resolved ?? [], target.port)) {
+      const port = service?.port || target.port
+      const rowWeight = Number(row.weight ?? 100)
+      const weight = rowWeight > 0 && service ? service.weight : rowWeight
+      const name = service && this.#settings.usesServiceNames ? service.name : host
+      const key = formatAddress({ host: address, port })
+      before.delete(key)
+      // Two records can lead to the same address.
+      const monitored =
+        addresses.get(key) ?? this.#addAddress(key, target, { host: name, address, port, weight })
+      monitored.state = { ...monitored.state, host: name, weight }
+      if (weight > 0) monitored.memory.setPresence(true)
+      else if (!monitored.memory.isGone) this.#left.push(monitored)
+    }
+    for (const [key, address] of before) {
+      addresses.delete(key)
+      this.#removeAddress(address)
+    }
+  }
+
+  #addAddress(
+    key: string,
+    { addresses }: MonitoredTarget,
+    state: { host: string; address: string; port: number; weight: number },
+  ): MonitoredAddress {
+    const { nextId, workers } = this.#deps
+    const address = new MonitoredAddress(
+      { ...state, id: nextId() },
+      workers,
+      () => this.#probes as ProbeContext,
+    )
+    addresses.set(key, address)
+    address.scheduleProbe()
+    return address
+  }
+
+  /** Late reports of requests find memory that nobody reads any more. */
+  #removeAddress(address: MonitoredAddress): void {
+    address.stop()
+    this.#left.push(address)
+  }
+}

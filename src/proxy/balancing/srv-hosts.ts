@@ -1,0 +1,162 @@
+// Balances services whose host is found by SRV records, as those of Consul are. A worker asks for records only after a host has
+// failed, so a service that works by its address and port never causes such a query, and never waits for one. It returns
+// to its address as soon as that accepts connections, so a restart moves its requests no longer than it takes.
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { AddressMemory } from './address-memory.ts'
+import { Balancer } from './balancer.ts'
+import { type NameResolver, preferPort, type ResolvedAddress, resolveRecords } from './srv-records.ts'
+import { upstreamSettings } from './upstream-settings.ts'
+import type { AddressState } from './upstream-state.ts'
+
+export interface NamedService {
+  readonly host: string
+  readonly port: number
+  readonly encrypted: boolean
+}
+
+export interface ServiceResolver extends NameResolver {
+  /** Returns the name, with its search domain, under which the host has addresses. Undefined if it has none. */
+  completeName(host: string): Promise<string | undefined>
+}
+
+export interface SrvHostsOptions {
+  readonly resolver: ServiceResolver
+  /** Resolves with true if the host accepts a connection at the service's port. Never rejects. */
+  readonly canConnect: (service: NamedService) => Promise<boolean>
+  readonly clock: Clock
+  readonly random: Pick<Random, 'fraction'>
+}
+
+interface FollowedHost {
+  /** Resolves with the first answer, at the latest after `answerMs`. */
+  answered: Promise<void> | undefined
+  /** Undefined while the service goes by its own address and port. */
+  balancer: Balancer | undefined
+  /** Refreshes since the last request. */
+  idleRefreshes: number
+}
+
+/** Some name servers drop SRV queries. This bounds the delay for a request that would fail anyway. */
+const answerMs = 500
+/** The resolver answers from its cache until a record expires. */
+const refreshMs = 1000
+/** A host is forgotten after ten minutes without requests, since its service may be deleted. */
+const idleRefreshesMax = 600
+
+export class SrvHosts {
+  readonly #options: SrvHostsOptions
+  /** By `keyOf`, so that all routes to a host share its records, also after their plugins have changed. */
+  readonly #hosts = new Map<string, FollowedHost>()
+  /** Round-robin by weight, without health checks. */
+  readonly #settings = upstreamSettings({}, null).balancer
+  /** Ids are negative, since connections are found by them and those of targets are positive. */
+  #lastId = 0
+  #isStopped = false
+
+  constructor(options: SrvHostsOptions) {
+    this.#options = options
+  }
+
+  /** Returns undefined unless `lookUp` has found records that the service goes by. */
+  find(service: NamedService): Balancer | undefined {
+    const followed = this.#hosts.size === 0 ? undefined : this.#hosts.get(keyOf(service))
+    if (followed) followed.idleRefreshes = 0
+    return followed?.balancer
+  }
+
+  /**
+   * Looks for records after a service could not be reached, and resolves when `find` has them. Returns undefined if records
+   * would not count.
+   * @param hasAddress  true if the host was resolved, and the connection failed
+   */
+  lookUp(service: NamedService, hasAddress: boolean): Promise<void> | undefined {
+    if (hasAddress && hasOwnPort(service)) return undefined
+    const known = this.#hosts.get(keyOf(service))
+    if (known) return known.answered
+    const followed: FollowedHost = { answered: undefined, balancer: undefined, idleRefreshes: 0 }
+    this.#hosts.set(keyOf(service), followed)
+    followed.answered = waitAtMost(this.#options.clock, answerMs, this.#refresh(service, followed))
+    return followed.answered
+  }
+
+  /** Ends the refreshes. Open requests still find their addresses. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #refresh(service: NamedService, followed: FollowedHost): Promise<void> {
+    // While name servers fail, the last addresses stay.
+    const resolved = await this.#resolve(service, followed).catch(() => undefined)
+    if (resolved) this.#update(service, followed, resolved)
+    this.#options.clock.after(refreshMs, () => {
+      if (this.#isStopped) return
+      if (followed.balancer && followed.idleRefreshes++ < idleRefreshesMax)
+        void this.#refresh(service, followed)
+      else this.#hosts.delete(keyOf(service))
+    })
+  }
+
+  /** Returns no addresses if the service goes by those of its host, with its own port. */
+  async #resolve(service: NamedService, { balancer }: FollowedHost): Promise<readonly ResolvedAddress[]> {
+    const { resolver, canConnect } = this.#options
+    const { host, port } = service
+    const addressed = await resolver.completeName(host)
+    if (addressed && hasOwnPort(service)) return []
+    // Without a balancer, a request has just tried the address.
+    if (addressed && balancer && (await canConnect(service))) return []
+    // The records of the same host in another search domain belong to another service.
+    const records = await resolver.resolveServices(addressed ?? host)
+    if (addressed && records.some((record) => record.port === port)) return []
+    return preferPort(await resolveRecords(resolver, records), port)
+  }
+
+  #update(service: NamedService, followed: FollowedHost, resolved: readonly ResolvedAddress[]): void {
+    if (resolved.length === 0) {
+      // The addresses stay present, since a request that has chosen one would find no other.
+      followed.balancer = undefined
+      return
+    }
+    const before = followed.balancer?.addresses ?? []
+    const addresses = resolved.map(({ address, service: record }) => {
+      const port = record?.port || service.port
+      const known = before.find((one) => one.address === address && one.port === port)
+      // An address that stays keeps its id, and so its connections.
+      const id = known?.id ?? --this.#lastId
+      const memory = known?.memory.buffer ?? AddressMemory.bufferFor(1)
+      return { id, host: service.host, address, port, weight: record?.weight ?? 1, memory }
+    })
+    followed.balancer = this.#balance(service, addresses, followed.balancer)
+    const kept = new Set(addresses.map(({ id }) => id))
+    for (const { id, memory } of before) if (!kept.has(id)) memory.setPresence(false)
+  }
+
+  #balance(
+    { host }: NamedService,
+    addresses: readonly AddressState[],
+    known: Balancer | undefined,
+  ): Balancer {
+    const { clock, random } = this.#options
+    const epoch = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
+    const state = {
+      id: host,
+      name: host,
+      settings: this.#settings,
+      addresses,
+      targets: 1,
+      isResolving: false,
+      epoch,
+    }
+    known?.update(state)
+    return known ?? new Balancer(state, { worker: 1, random, clock, onNews: () => undefined })
+  }
+}
+
+/** A service that was given no port has 80, or 443 by a URL with TLS. */
+function hasOwnPort({ port, encrypted }: NamedService): boolean {
+  return port !== 80 && !(encrypted && port === 443)
+}
+
+function keyOf({ host, port, encrypted }: NamedService): string {
+  return `${host} ${port} ${encrypted}`
+}

@@ -1,0 +1,112 @@
+// Reads how to balance and to check from the row of an upstream (Kong 3's fields).
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Checks, ReportLimits } from './health.ts'
+import type { BalancerSettings, HashSource } from './upstream-state.ts'
+
+export interface ProbeSettings {
+  readonly type: 'http' | 'https' | 'tcp' | 'grpc' | 'grpcs'
+  readonly path: string
+  readonly headers: Readonly<Record<string, readonly string[]>>
+  /** For connecting, and then again for the response. */
+  readonly timeoutMs: number
+  readonly concurrency: number
+  /** The host that requests name in place of the target's own, and so probes do. */
+  readonly hostHeader: string | undefined
+  readonly serverName: string | undefined
+  readonly verifiesTls: boolean
+  /** Between two probes of a healthy address; 0 for none. */
+  readonly healthyMs: number
+  readonly unhealthyMs: number
+  readonly checks: Checks
+  /** True if a successful request ends a row of failed ones. */
+  readonly requestsReset: boolean
+}
+
+export interface UpstreamSettings {
+  readonly balancer: BalancerSettings
+  readonly probe: ProbeSettings
+  /** False if no probe and no request can change a verdict. */
+  readonly isChecked: boolean
+  /** An address from an SRV record gets the name of that record as its host. */
+  readonly usesServiceNames: boolean
+}
+
+/** @param certificate  the row that `client_certificate` names */
+export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSettings {
+  const { active, passive, threshold } = objectOf(row.healthchecks)
+  const passiveChecks = checksOf(objectOf(passive))
+  const hostHeader = (row.host_header as string | null) ?? undefined
+  const probe = {
+    ...probeSettings(objectOf(active)),
+    hostHeader,
+    requestsReset: passiveChecks.limits.success > 0,
+  }
+  const { http, tcp, timeout } = passiveChecks.limits
+  const hashOn = sourceOf(row, 'hash_on')
+  const algorithm = (row.algorithm ?? 'round-robin') as BalancerSettings['algorithm']
+  return {
+    balancer: {
+      // Without a value to hash, all requests would go to one address.
+      algorithm: algorithm === 'consistent-hashing' && hashOn.kind === 'none' ? 'round-robin' : algorithm,
+      hashOn,
+      hashFallback: sourceOf(row, 'hash_fallback'),
+      cookiePath: String(row.hash_on_cookie_path ?? '/'),
+      slots: Number(row.slots ?? 10_000),
+      threshold: Number(threshold ?? 0),
+      hostHeader,
+      clientCertificate: certificate
+        ? { certificate: String(certificate.cert), key: String(certificate.key) }
+        : undefined,
+      passive: passiveChecks,
+    },
+    probe,
+    isChecked: probe.healthyMs + probe.unhealthyMs + http + tcp + timeout > 0,
+    usesServiceNames: row.use_srv_name === true,
+  }
+}
+
+function sourceOf(row: Row, field: 'hash_on' | 'hash_fallback'): HashSource {
+  const kind = (row[field] ?? 'none') as HashSource['kind']
+  // Both use the same cookie.
+  const name = row[kind === 'cookie' ? 'hash_on_cookie' : `${field}_${kind}`]
+  return { kind, name: String(name ?? '') }
+}
+
+/** For a timeout of 0. */
+const unlimitedMs = 60_000
+
+function probeSettings(active: JsonObject): Omit<ProbeSettings, 'hostHeader' | 'requestsReset'> {
+  const seconds = (value: unknown) => Number(value ?? 0) * 1000
+  return {
+    type: (active.type ?? 'http') as ProbeSettings['type'],
+    path: String(active.http_path ?? '/'),
+    headers: objectOf(active.headers) as Record<string, string[]>,
+    timeoutMs: seconds(active.timeout ?? 1) || unlimitedMs,
+    concurrency: Number(active.concurrency ?? 10),
+    serverName: (active.https_sni as string | null) ?? undefined,
+    verifiesTls: active.https_verify_certificate !== false,
+    healthyMs: seconds(objectOf(active.healthy).interval),
+    unhealthyMs: seconds(objectOf(active.unhealthy).interval),
+    checks: checksOf(active),
+  }
+}
+
+function checksOf(part: JsonObject): Checks {
+  const healthy = objectOf(part.healthy)
+  const unhealthy = objectOf(part.unhealthy)
+  const limits: ReportLimits = {
+    success: Number(healthy.successes ?? 0),
+    http: Number(unhealthy.http_failures ?? 0),
+    tcp: Number(unhealthy.tcp_failures ?? 0),
+    timeout: Number(unhealthy.timeouts ?? 0),
+  }
+  return {
+    limits,
+    healthyStatuses: (healthy.http_statuses ?? []) as number[],
+    unhealthyStatuses: (unhealthy.http_statuses ?? []) as number[],
+  }
+}
+
+function objectOf(value: unknown): JsonObject {
+  return (value ?? {}) as JsonObject
+}

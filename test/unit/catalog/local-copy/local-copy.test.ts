@@ -1,0 +1,610 @@
+// The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
+
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { codeOf } from '../../../../src/base/errors.ts'
+import type { Row } from '../../../../src/base/json.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../../src/base/random.ts'
+import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
+import type { CopyStorage } from '../../../../src/catalog/local-copy/copy-storage.ts'
+import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
+import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
+import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
+import { commonFields, defineEntity } from '../../../../src/model/tables/define.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+import {
+  api,
+  byKey,
+  create,
+  credential,
+  Datastore,
+  makeWorld,
+  remove,
+  rowOf,
+  settle,
+  type Write,
+} from '../world.ts'
+
+/** SQLite in this thread, so that `settle` is enough to wait for it. Its commits can stall or fail. */
+class Disk implements CopyStorage {
+  readonly file: SqliteFolder
+  commitFails: Error | undefined
+  commits = 0
+  #stall: Promise<void> | undefined
+
+  constructor(path: string) {
+    this.file = new SqliteFolder(path)
+  }
+
+  /** Returns a function that ends the stall. */
+  stall(): () => Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#stall = promise
+    return () => {
+      resolve()
+      return settle()
+    }
+  }
+
+  readState: CopyStorage['readState'] = async () => this.file.readState()
+  beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
+  promote: CopyStorage['promote'] = async (keepsFormer) => this.file.promote(keepsFormer, 0)
+  former: CopyStorage['former'] = {
+    commit: async (...commit) => this.file.commit('former', ...commit),
+    find: async (...query) => this.file.find('former', ...query),
+    page: async (...query) => this.file.page('former', ...query),
+  }
+  find: CopyStorage['find'] = async (...query) => this.file.find('newest', ...query)
+  page: CopyStorage['page'] = async (...query) => this.file.page('newest', ...query)
+  commit: CopyStorage['commit'] = async (state, writes) => {
+    this.commits++
+    await this.#stall
+    const error = this.commitFails
+    this.commitFails = undefined
+    if (error) throw error
+    this.file.commit('newest', state, writes)
+  }
+}
+
+/** Returns one transaction per page. */
+function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log' | 'eventPages'> {
+  return {
+    log: {
+      async read({ position, digest }) {
+        if (position < firstKept) return { kind: 'jump', reason: 'pruned' }
+        if (datastore.stampAt(position).digest !== digest) return { kind: 'other-history' }
+        return { kind: 'events', events: datastore.transaction(position + 1), more: true }
+      },
+    },
+    eventPages: {
+      async read({ after, operation }) {
+        const all = datastore.transaction(after + 1).map(toLoggedChange)
+        const events = all.filter((event) => event.operation === operation)
+        const digest = (after >= firstKept && datastore.stampAt(after).digest) || null
+        return { events, until: after + all.length, head: datastore.head, firstKept, digest }
+      },
+    },
+  }
+}
+
+const key = (n: number, text = `k${n}`) => rowOf(n, { key: text, consumer_id: null })
+const token = defineEntity({
+  name: 'tokens',
+  fields: { ...commonFields, value: { type: 'string' } },
+  lookups: [{ prefix: 'tokens', by: ['value'] }],
+})
+
+describe('the local copy', () => {
+  let folder: string
+  let disk: Disk
+  let datastore: Datastore
+
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'troop-copy-'))
+    disk = new Disk(join(folder, 'rows.db'))
+    datastore = new Datastore()
+    datastore.commit(...[1, 2, 3, 4, 5].map((n) => create(credential, key(n))))
+  })
+
+  afterEach(async () => {
+    disk.file.close()
+    for (const path of [folder, `${folder}-set-aside`]) await rm(path, { recursive: true, force: true })
+  })
+
+  function makeNode(options: Partial<LocalCopyOptions> = {}) {
+    const clock = new ManualClock()
+    const services = { clock, random: systemRandom, logger: silentLogger }
+    /** The history of each comparison, followed by its differences. */
+    const compared: string[] = []
+    const onCompared: LocalCopyOptions['onCompared'] = async (comparison) => {
+      if (!comparison) return
+      compared.push(comparison.history)
+      for await (const { operation, old, new: row } of comparison.differences())
+        compared.push(`${operation} ${(row ?? old)?.key}`)
+    }
+    const copy = new LocalCopy({
+      storage: disk,
+      isAskedFirst: false,
+      pageRows: 2,
+      onCompared,
+      ...logOf(datastore),
+      ...options,
+      ...services,
+    })
+    const { catalog, follower } = makeWorld({ datastore, copy, clock })
+    /** Returns the number of the row, null if there is no such row, or the code of the error. */
+    const find = (text: string) =>
+      catalog
+        .find(credential, byKey, [text])
+        .then(({ value }) => value && Number(String((value as Row).id).slice(-12)), codeOf)
+    const pass = async (ms: number) => {
+      await settle()
+      clock.advance(ms)
+      await settle()
+    }
+    const write = (...writes: readonly Write[]) => {
+      datastore.commit(...writes)
+      follower.apply()
+    }
+    return { copy, catalog, follower, find, pass, write, compared }
+  }
+
+  async function filledNode(options: Partial<LocalCopyOptions> = {}) {
+    const node = makeNode(options)
+    await node.follower.load('start')
+    await settle()
+    expect(node.copy.status.state).to.equal('complete')
+    return node
+  }
+
+  /** Starts a node whose fill waits for the answer to its first page of credentials. */
+  async function fillingNode(options: Partial<LocalCopyOptions> = {}) {
+    datastore.answers = undefined
+    const node = makeNode(options)
+    await node.follower.load('start')
+    while (!datastore.questions[0]?.key.includes(credential.name)) await datastore.questions.shift()?.answer()
+    return node
+  }
+
+  function goAway(): void {
+    datastore.isAway = true
+    datastore.answers = () => new DatastoreMarkedDown()
+  }
+
+  function comeBack(): void {
+    datastore.isAway = false
+    datastore.answers = () => undefined
+  }
+
+  describe('beside its successor', () => {
+    const isSetAside = () => existsSync(`${folder}-set-aside`)
+    const endFill = async () => {
+      comeBack()
+      await datastore.questions.shift()?.answer()
+    }
+
+    beforeEach(async () => {
+      const { copy, write } = await filledNode()
+      write(remove(credential, key(5)), create(credential, key(4, 'renamed')), create(credential, key(6)))
+      await copy.stop()
+    })
+
+    it('answers with the changes before, during and after its reading of the log', async () => {
+      datastore.commit(remove(credential, key(1)))
+      const { promise: answered, resolve: answer } = Promise.withResolvers<void>()
+      const { log } = logOf(datastore)
+      const { find, write, compared } = await fillingNode({
+        log: { read: (stamp) => answered.then(() => log.read(stamp)) },
+      })
+      write(remove(credential, key(2)))
+      goAway()
+      const early = Promise.all(['k1', 'k2', 'k6'].map(find))
+      await settle()
+      answer()
+      expect(await early).to.deep.equal([null, null, 6])
+      write(remove(credential, key(3)), create(credential, key(7)))
+      expect([await find('k3'), await find('k7')]).to.deep.equal([null, 7])
+      expect(disk.file.readState()?.stamp).to.deep.equal(datastore.head)
+      await endFill()
+      expect([compared, isSetAside()]).to.deep.equal([['same'], false])
+    })
+
+    it('answers nothing after a restore, and names each difference but no later change', async () => {
+      datastore.rewind(5, 'restored')
+      const { find, write, compared } = await fillingNode()
+      goAway()
+      expect(await find('k6')).to.equal('unknown')
+      write(remove(credential, key(1)), create(credential, key(5, 'later')), create(credential, key(7)))
+      await endFill()
+      expect(compared).to.have.members(['other', 'update renamed', 'delete k5', 'create k6'])
+      expect(isSetAside()).to.equal(true)
+    })
+
+    it('answers nothing after a reset, which may have changed any row', async () => {
+      const [event] = datastore.transaction(datastore.commit(remove(credential, key(1))))
+      Object.assign(event ?? {}, { body: '{"entity":"log","operation":"reset","old":null,"new":null}' })
+      const { find } = await fillingNode()
+      goAway()
+      expect(await find('k1')).to.equal('unknown')
+    })
+
+    it('is not set aside for another history with the same rows', async () => {
+      const rows = datastore.rowsAt(datastore.head.position, credential)
+      datastore.rewind(0, 'imported')
+      datastore.commit(...rows.map((row) => create(credential, { ...row, updated_at: 1 })))
+      expect([(await filledNode()).compared, isSetAside()]).to.deep.equal([['other'], false])
+    })
+
+    it('names the rows that no event has deleted, also if it could not follow the log', async () => {
+      datastore.commit(remove(credential, key(1)))
+      datastore.hide(datastore.commit(remove(credential, key(2))))
+      const { compared } = await filledNode({
+        log: { read: async () => ({ kind: 'jump', reason: 'too-big' }) },
+      })
+      expect([compared, isSetAside()]).to.deep.equal([['same', 'create k2'], true])
+    })
+
+    it('is set aside if the events that could explain a missing row are pruned', async () => {
+      const { compared } = await filledNode(logOf(datastore, datastore.commit(remove(credential, key(1)))))
+      expect([compared[0], isSetAside()]).to.deep.equal(['unknown', true])
+    })
+
+    it('stays and answers if there is no room for both', async () => {
+      const { copy, find, write } = await fillingNode()
+      disk.commitFails = new Error('disk is full')
+      await endFill()
+      expect(copy.status.reason).to.include('disk is full; the former copy is kept')
+      write(remove(credential, key(1)))
+      goAway()
+      expect([await find('k1'), await find('k2')]).to.deep.equal([null, 2])
+      expect(await readdir(folder)).to.not.include('next.db')
+    })
+
+    it('stays if it cannot be set aside', async () => {
+      const before = disk.file.readState()
+      datastore.rewind(5, 'restored')
+      await writeFile(`${folder}-set-aside`, '')
+      const { copy } = await fillingNode()
+      await endFill()
+      expect([copy.status.state, disk.file.readState()]).to.deep.equal(['failed', before])
+    })
+  })
+
+  describe('in an outage', () => {
+    it('finds keys that were never used, and knows which do not exist', async () => {
+      const { find } = await filledNode()
+      goAway()
+      expect([await find('k1'), await find('k5'), await find('other')]).to.deep.equal([1, 5, null])
+    })
+
+    it('has its answers read again once the datastore is back', async () => {
+      const { catalog } = await filledNode()
+      goAway()
+      expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: true })
+      expect(catalog.read('keyauth_credentials:k1')).to.equal(undefined)
+      comeBack()
+      expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })
+    })
+
+    it('comes after a replica that has the applied position, and before one that lags', async () => {
+      const { catalog, write, find } = await filledNode()
+      datastore.isAway = true
+      datastore.hasReplica = true
+      expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })
+      const before = datastore.head.position
+      write(remove(credential, key(2)))
+      datastore.answers = undefined
+      const found = find('k2')
+      await settle()
+      expect(datastore.questions.map(({ source }) => source)).to.deep.equal(['replica-only'])
+      await datastore.questions[0]?.answer(before)
+      expect(await found).to.equal(null)
+    })
+
+    it('answers a lookup whose connection breaks before the datastore is marked down', async () => {
+      const { find } = await filledNode()
+      datastore.answers = () => new DatastoreMarkedDown()
+      expect(await find('k1')).to.equal(1)
+    })
+
+    it('answers a lookup that the datastore leaves unanswered', async () => {
+      const { find, pass } = await filledNode()
+      datastore.answers = undefined
+      const found = find('k1')
+      await pass(5000)
+      expect(await found).to.equal(1)
+    })
+
+    it('answers for a key whose entry is ahead of a log that can no longer be read', async () => {
+      const { find, follower, pass } = await filledNode()
+      follower.pulls = false
+      datastore.commit(create(credential, key(6)))
+      const first = find('k1')
+      await settle()
+      goAway()
+      const second = find('k1')
+      await pass(500)
+      expect([await first, await second]).to.deep.equal([1, 1])
+    })
+
+    it('answers a lookup that fails with any error', async () => {
+      const { find } = await filledNode()
+      datastore.answers = () => new Error('permission denied')
+      expect(await find('k1')).to.equal(1)
+    })
+
+    it('never finds a key whose deletion is applied but not committed', async () => {
+      const { find, write, pass } = await filledNode()
+      const endStall = disk.stall()
+      write(remove(credential, key(1)), remove(credential, key(2)))
+      goAway()
+      const first = find('k1')
+      await pass(4000)
+      expect([await first, await find('k3')]).to.deep.equal(['unknown', 'unknown'])
+      await endStall()
+      expect([await find('k2'), await find('k3')]).to.deep.equal([null, 3])
+    })
+
+    it('answers from the old history until the node has loaded the new one, and no longer', async () => {
+      const { copy, find, follower } = await filledNode()
+      goAway()
+      datastore.rewind(0, 'restored')
+      datastore.scanFails = new DatastoreMarkedDown()
+      await follower.load('other-history').catch(() => undefined)
+      expect([await find('k1'), copy.completeId]).to.deep.equal([1, undefined])
+      datastore.scanFails = undefined
+      await follower.load('other-history')
+      expect(await find('k1')).to.equal('unknown')
+    })
+  })
+
+  describe('while it is filled', () => {
+    it('says unknown for an incomplete entity, and goes on where an outage stopped it', async () => {
+      const { copy, find, pass } = await fillingNode()
+      await datastore.questions.shift()?.answer()
+      goAway()
+      await datastore.questions.shift()?.fail(new DatastoreMarkedDown())
+      expect([await find('k1'), await find('other'), copy.status.state]).to.deep.equal([
+        'unknown',
+        'unknown',
+        'filling',
+      ])
+      comeBack()
+      await pass(100)
+      expect(copy.status).to.deep.equal({ state: 'complete', rows: 5, differences: 0 })
+    })
+
+    it('goes on with the other tables if one does not answer', async () => {
+      datastore.answers = undefined
+      const { copy, follower } = makeNode()
+      await follower.load('start')
+      comeBack()
+      await datastore.questions.shift()?.fail(new DatastoreMarkedDown())
+      expect([copy.has(api), copy.has(credential)]).to.deep.equal([false, true])
+    })
+
+    it('keeps the changes that a page has missed', async () => {
+      const { find, write } = await fillingNode()
+      const before = datastore.head.position
+      write(remove(credential, key(1)), create(credential, key(2, 'renamed')), create(credential, key(0)))
+      comeBack()
+      await datastore.questions.shift()?.answer(before)
+      goAway()
+      const found = await Promise.all(['k0', 'k1', 'k2', 'renamed', 'k3'].map(find))
+      expect(found).to.deep.equal([0, null, null, 2, 3])
+    })
+
+    it('reads no further page until the disk has taken the last one', async () => {
+      const { copy } = await fillingNode()
+      const endStall = disk.stall()
+      await datastore.questions.shift()?.answer()
+      expect(datastore.questions).to.deep.equal([])
+      comeBack()
+      await endStall()
+      expect(copy.status.state).to.equal('complete')
+    })
+
+    it('fills an entity that a reload adds, and is complete only once that is durable', async () => {
+      const { copy, catalog, write } = await filledNode()
+      const id = copy.completeId
+      const announced: unknown[] = []
+      copy.onCompleteId((completeId) => announced.push(completeId))
+      write(create(token, rowOf(1, { value: 't' })))
+      const endStall = disk.stall()
+      catalog.addEntities([token])
+      await settle()
+      expect(announced).to.deep.equal([undefined])
+      await endStall()
+      expect(announced).to.deep.equal([undefined, id])
+      goAway()
+      expect((await catalog.find(token, token.lookups[0], ['t'])).value).to.include({ value: 't' })
+    })
+
+    it('leaves out entities without events', async () => {
+      const { copy, catalog } = await filledNode()
+      const unlogged = { ...token, logged: false }
+      catalog.addEntities([unlogged])
+      await settle()
+      goAway()
+      expect(await catalog.find(unlogged, token.lookups[0], ['t']).catch(codeOf)).to.equal('unknown')
+      expect(copy.status.state).to.equal('complete')
+    })
+
+    it('gives up only the entity whose rows lack the column of a key', async () => {
+      const { copy, find, write } = await filledNode()
+      write({ ...create(credential, rowOf(1, { hash: 'h' })), schema: 2 })
+      expect(copy.completeId).to.equal(undefined)
+      await settle()
+      goAway()
+      expect([await find('k1'), copy.has(api)]).to.deep.equal(['unknown', true])
+      expect(copy.status).to.include({
+        state: 'failed',
+        reason: 'rows of keyauth_credentials lack the column key',
+      })
+    })
+
+    it('says unknown for an entity whose ids are numbers, and names it', async () => {
+      datastore.commit(create(token, { ...rowOf(6, { value: 'v' }), id: 1000 }))
+      const { copy, catalog, find } = await filledNode()
+      catalog.addEntities([token])
+      await settle()
+      goAway()
+      expect([copy.has(token), await find('k1')]).to.deep.equal([false, 1])
+      expect(copy.status).to.include({ state: 'failed', reason: 'the ids of tokens are not UUIDs' })
+    })
+
+    it('raises the size of the transactions that are applied instead of loaded', async () => {
+      datastore.commit(...Array.from({ length: 9300 }, (_, n) => create(credential, key(n + 6))))
+      const { catalog } = await filledNode({ pageRows: 10_000 })
+      expect(catalog.eventsMax()).to.be.above(3100)
+    })
+  })
+
+  describe('when it is asked first', () => {
+    const loseDeletion = (n: number) => datastore.hide(datastore.commit(remove(credential, key(n))))
+
+    it('answers without the datastore, and its answers are cached', async () => {
+      const { find, catalog } = await filledNode({ isAskedFirst: true })
+      datastore.answers = () => new Error('must not be asked')
+      expect([await find('k1'), await find('other')]).to.deep.equal([1, null])
+      expect(catalog.read('keyauth_credentials:k1')).to.deep.equal(key(1))
+    })
+
+    for (const cause of ['purgeAll', 'dropKey', 'verify'] as const) {
+      it(`is read again after ${cause}, and is not asked first until then`, async () => {
+        const { copy, catalog, follower, find, pass } = await filledNode({ isAskedFirst: true })
+        loseDeletion(1)
+        loseDeletion(5)
+        follower.apply()
+        expect(await find('k1')).to.equal(1)
+        const endStall = disk.stall()
+        if (cause === 'verify') void catalog.verify(1000)
+        else catalog[cause]('keyauth_credentials:k1')
+        while (catalog.read('keyauth_credentials:k1')) await pass(1)
+        expect([await find('k1'), await find('k5')]).to.deep.equal([null, null])
+        await endStall()
+        expect([copy.isFirstFor(credential), existsSync(`${folder}-set-aside`)]).to.deep.equal([true, true])
+        expect(copy.status).to.include({ rows: 3, differences: 2 })
+      })
+    }
+
+    it('is read once more if a purge comes while it is read', async () => {
+      const { copy, catalog, follower } = await filledNode({ isAskedFirst: true })
+      datastore.answers = undefined
+      catalog.dropKey('keyauth_credentials:k1')
+      await datastore.questions.shift()?.answer()
+      loseDeletion(1)
+      follower.apply()
+      catalog.purgeAll()
+      comeBack()
+      await datastore.questions.shift()?.answer()
+      expect(copy.status.differences).to.equal(1)
+    })
+
+    it('delays only the first lookups if the disk stalls', async () => {
+      const { find, write, pass } = await filledNode({ isAskedFirst: true })
+      disk.stall()
+      write(remove(credential, key(1)))
+      const first = find('k1')
+      await pass(200)
+      expect([await first, await find('k2')]).to.deep.equal([null, 2])
+    })
+  })
+
+  describe('when the disk fails', () => {
+    it('commits nothing after a failed commit, and is filled again later under another id', async () => {
+      const { copy, find, write, pass } = await filledNode()
+      const id = copy.completeId
+      const endStall = disk.stall()
+      disk.commitFails = new Error('disk is full')
+      write(remove(credential, key(1)))
+      await settle()
+      write(remove(credential, key(2)))
+      const { commits } = disk
+      await endStall()
+      expect([disk.commits, await find('k3'), copy.status.state]).to.deep.equal([commits, 3, 'failed'])
+      expect(copy.status.reason).to.include('disk is full')
+      await pass(1000)
+      expect(copy.completeId).to.be.a('string').and.not.equal(id)
+      goAway()
+      expect([await find('k1'), await find('k2'), await find('k4')]).to.deep.equal([null, null, 4])
+    })
+
+    it('waits longer after each failure', async () => {
+      const { pass, write } = await filledNode()
+      disk.commitFails = new Error('disk is full')
+      write(remove(credential, key(1)))
+      const { commits } = disk
+      for (let seconds = 0; seconds < 60; seconds++) {
+        disk.commitFails = new Error('disk is full')
+        await pass(1000)
+      }
+      expect(disk.commits - commits).to.be.within(5, 8)
+    })
+
+    it('is discarded if changes pile up', async () => {
+      const { copy, write } = await filledNode({ queueBytesMax: 1000 })
+      disk.stall()
+      for (let n = 10; n < 20; n++) write(create(credential, key(n)))
+      expect(copy.status).to.include({ state: 'failed', reason: 'the disk does not keep up with changes' })
+    })
+  })
+
+  describe('at a start', () => {
+    async function leaveCopy(): Promise<string | undefined> {
+      const { copy, write } = await filledNode()
+      write(create(api, rowOf(1, { name: 'shop' })), remove(credential, key(1)))
+      await copy.stop()
+      disk.file.close()
+      return copy.completeId
+    }
+
+    it('loads the catalog without the datastore, and goes on following the log', async () => {
+      const id = await leaveCopy()
+      goAway()
+      const { copy, catalog, follower, find, write } = makeNode()
+      expect(await copy.inspect()).to.deep.include({ id, stamp: datastore.head })
+      await follower.loadFromCopy()
+      expect([copy.completeId, catalog.applied]).to.deep.equal([id, datastore.head])
+      expect(catalog.rows(api).map(({ name }) => name)).to.deep.equal(['shop'])
+      write(remove(credential, key(2)))
+      expect([await find('k1'), await find('k2'), await find('k3')]).to.deep.equal([null, null, 3])
+      expect(await copy.inspect()).to.deep.include({ id, stamp: datastore.head })
+    })
+
+    it('refuses a copy that lacks an entity, or has other lookups', async () => {
+      await leaveCopy()
+      for (const entity of [token, { ...credential, lookups: [{ prefix: 'keys', by: ['id'] }] }]) {
+        const { catalog, follower } = makeNode()
+        catalog.addEntities([entity])
+        expect(await follower.loadFromCopy().catch(String)).to.include(`the local copy lacks ${entity.name}`)
+      }
+    })
+
+    const damages = {
+      overwritten: (path: string) => writeFile(path, 'x'.repeat(9000)),
+      'cut off': (path: string) => truncate(path, 9000),
+    }
+    for (const [name, damage] of Object.entries(damages)) {
+      it(`refuses a file that is ${name}, and replaces it after a load from the datastore`, async () => {
+        await leaveCopy()
+        await damage(join(folder, 'rows.db'))
+        expect(await makeNode().follower.loadFromCopy().catch(codeOf)).to.equal('copy-unusable')
+        await filledNode()
+      })
+    }
+
+    it('creates no file by looking for one, and only files that others cannot read', async () => {
+      expect([await makeNode().copy.inspect(), await readdir(folder)]).to.deep.equal([undefined, []])
+      const { write } = await filledNode()
+      write(remove(credential, key(1)))
+      await settle()
+      const modes = (await readdir(folder)).map(async (name) => (await stat(join(folder, name))).mode & 0o777)
+      expect(await Promise.all(modes)).to.deep.equal([0o600, 0o600])
+    })
+  })
+})

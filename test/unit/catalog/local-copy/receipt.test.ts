@@ -1,0 +1,243 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect } from 'chai'
+import { addMs, readClocks } from '../../../../src/base/clock.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { type Applicant, findObstacle, type Receipt } from '../../../../src/catalog/local-copy/receipt.ts'
+import { ReceiptFile } from '../../../../src/catalog/local-copy/receipt-file.ts'
+import { ReceiptKeeper } from '../../../../src/catalog/local-copy/receipt-keeper.ts'
+import { prepareDeparture } from '../../../../src/cluster/membership/departure.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+const receipt: Receipt = {
+  copyId: 'first',
+  stamp: { position: 7, digest: 'd' },
+  registration: {
+    name: 'a',
+    address: '10.0.0.1:7946',
+    life: 3,
+    credentials: { id: 'c', secret: 's' },
+    peers: [],
+  },
+  writtenAt: 1000,
+  leaseEndsAt: 61_000,
+  circumstances: { 'the version': '1', 'the plugin': 'x' },
+}
+
+describe('the conditions of a start from the copy', () => {
+  const { name, address } = receipt.registration
+  const { circumstances } = receipt
+  const same: Applicant = { name, address, circumstances, mode: 'counted', refusesStale: false }
+
+  it('permits an unchanged node within its lease, also without one of its plugins', () => {
+    expect(findObstacle(receipt, same, 60_999)).to.equal(undefined)
+    expect(findObstacle(receipt, { ...same, circumstances: { 'the version': '1' } }, 1000)).to.equal(
+      undefined,
+    )
+  })
+
+  it('names what has changed, also with `always`', () => {
+    const obstacle = (change: Partial<Applicant>) =>
+      findObstacle(receipt, { ...same, mode: 'always', ...change }, 1000)
+    expect(obstacle({ circumstances: { 'the version': '2' } })).to.match(/^the version has changed/)
+    expect(obstacle({ circumstances: { 'a new plugin': 'y' } })).to.match(/^a new plugin has changed/)
+    expect(obstacle({ address: '10.0.0.2:7946' })).to.match(/^the advertised address/)
+    expect(obstacle({ name: undefined })).to.match(/^the node name/)
+    expect(obstacle({ refusesStale: true })).to.equal('cluster.on_stale is refuse')
+  })
+
+  for (const [words, leaseEndsAt, now] of [
+    ['ttl_on_failure', 61_000, 61_000],
+    ['was set back', 61_000, 999],
+    ['has left', null, 1000],
+  ] as const) {
+    it(`refuses with "${words}", except with \`always\``, () => {
+      expect(findObstacle({ ...receipt, leaseEndsAt }, same, now)).to.include(words)
+      expect(findObstacle({ ...receipt, leaseEndsAt }, { ...same, mode: 'always' }, now)).to.equal(undefined)
+    })
+  }
+})
+
+describe('ReceiptKeeper', () => {
+  let clock: ManualClock
+  let keeper: ReceiptKeeper
+  let copyId: string | undefined
+  let position: number
+  /** The writes that the disk has not answered. */
+  let writes: ({ receipt: Receipt | undefined } & PromiseWithResolvers<void>)[]
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    copyId = 'first'
+    position = 7
+    writes = []
+    const write = (receipt: Receipt | undefined) => {
+      const pending = { receipt, ...Promise.withResolvers<void>() }
+      writes.push(pending)
+      return pending.promise
+    }
+    keeper = new ReceiptKeeper({
+      storage: { read: async () => undefined, write },
+      copyId: () => copyId,
+      contents: () => ({ ...receipt, stamp: { position, digest: 'd' } }),
+      clock,
+      logger: silentLogger,
+    })
+    keeper.adopt(receipt)
+  })
+
+  /** Answers the running write, and returns its receipt. */
+  const flush = async (error?: Error) => {
+    const [write, ...others] = writes.splice(0)
+    expect([write !== undefined, others]).to.deep.equal([true, []])
+    if (error) write?.reject(error)
+    else write?.resolve()
+    await nextTurn()
+    return write?.receipt
+  }
+  const stateOf = (covered: true | Promise<boolean>) => Promise.race([covered, nextTurn('waits')])
+  const depart = (head: () => Promise<Receipt['stamp']>) =>
+    prepareDeparture({
+      receipts: keeper,
+      registry: { requireWritable: async () => {} },
+      log: { head },
+      isAway: () => false,
+      clock,
+      logger: silentLogger,
+    })
+
+  it('has no lease before the node has applied its own registration, and writes it then', async () => {
+    position = receipt.registration.life - 1
+    keeper.update()
+    expect([keeper.hasLease, (await flush())?.leaseEndsAt]).to.deep.equal([false, null])
+    position++
+    keeper.onApplied()
+    expect([keeper.hasLease, (await flush())?.leaseEndsAt]).to.deep.equal([true, receipt.leaseEndsAt])
+    position++
+    keeper.onApplied()
+    expect(writes).to.deep.equal([])
+  })
+
+  it('does not trust the receipt of the last run, and lets concurrent changes share one flush', async () => {
+    const first = keeper.cover(7, 1000)
+    const later = [8, 9, 10].map((next) => {
+      position = next
+      return keeper.cover(next, 1000)
+    })
+    expect(await stateOf(first)).to.equal('waits')
+    await flush()
+    expect(await Promise.all([first, ...later].map(stateOf))).to.deep.equal([true, 'waits', 'waits', 'waits'])
+    expect((await flush())?.stamp.position).to.equal(10)
+    expect(await Promise.all(later)).to.deep.equal([true, true, true])
+    expect(writes).to.deep.equal([])
+  })
+
+  it('waits for nothing behind a void receipt, until the write of a real one has begun', async () => {
+    copyId = undefined
+    keeper.update()
+    expect(await flush()).to.equal(undefined)
+    expect(keeper.cover(7, 1000)).to.equal(true)
+    copyId = 'second'
+    keeper.update()
+    position = 8
+    expect(await stateOf(keeper.cover(8, 1000))).to.equal('waits')
+  })
+
+  it('acknowledges nothing while the disk stalls, even after the copy was discarded', async () => {
+    keeper.update()
+    await flush()
+    copyId = undefined
+    const covered = keeper.cover(5, 1000)
+    clock.advance(1000)
+    expect(await covered).to.equal(false)
+  })
+
+  it('voids a receipt that cannot be written, and acknowledges only once that has succeeded', async () => {
+    const covered = keeper.cover(7, 5000)
+    await flush(new Error('full'))
+    expect(await flush(new Error('read-only'))).to.equal(undefined)
+    expect(await stateOf(covered)).to.equal('waits')
+    clock.advance(1000)
+    await flush(new Error('full'))
+    await flush()
+    expect(await covered).to.equal(true)
+    expect(String(keeper.failure)).to.include('full')
+  })
+
+  it('never extends the lease of the last run', async () => {
+    clock.advance(60_000)
+    keeper.update()
+    expect((await flush())?.leaseEndsAt).to.equal(61_000)
+    expect(keeper.hasLease).to.equal(true)
+    clock.advance(1000)
+    expect(keeper.hasLease).to.equal(false)
+  })
+
+  it('permits a leave only after the lease is gone from the disk, where no late heartbeat brings it back', async () => {
+    const departure = depart(async () => receipt.stamp)
+    expect(await Promise.race([departure, nextTurn('waits')])).to.equal('waits')
+    keeper.setLease(addMs(readClocks(clock), 60_000))
+    expect((await flush())?.leaseEndsAt).to.equal(null)
+    expect(await departure).to.equal('left')
+    expect((await flush())?.leaseEndsAt).to.equal(null)
+  })
+
+  it('pauses instead of leaving if the disk stalls', async () => {
+    const departure = depart(async () => receipt.stamp)
+    await nextTurn()
+    clock.advance(2000)
+    expect(await departure).to.equal('paused')
+  })
+
+  it('pauses and keeps the lease if Postgres has failed since the last heartbeat', async () => {
+    expect(await depart(() => Promise.reject(new Error('away')))).to.equal('paused')
+    expect([keeper.hasLease, writes]).to.deep.equal([true, []])
+  })
+})
+
+describe('ReceiptFile', () => {
+  let dir: string
+  let path: string
+  let file: ReceiptFile
+  const seal = {
+    copyId: undefined as string | undefined,
+    async setCopyId(id: string | undefined) {
+      seal.copyId = id
+    },
+  }
+
+  beforeEach(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-receipt-'))
+    path = join(dir, 'receipt')
+    file = new ReceiptFile(path, seal)
+    await file.write({ ...receipt, circumstances: { long: 'x'.repeat(5000) } })
+    await file.write(receipt)
+  })
+  afterEach(async () => {
+    file.stop()
+    await rm(dir, { recursive: true })
+  })
+
+  it('returns the last receipt, and none after the void one', async () => {
+    expect(await file.read()).to.deep.equal(receipt)
+    await file.write(undefined)
+    expect(await file.read()).to.equal(undefined)
+  })
+
+  it('takes a torn receipt as void', async () => {
+    await writeFile(path, (await readFile(path, 'utf8')).replace('"position":7', '"position":6'))
+    expect(await file.read()).to.equal(undefined)
+  })
+
+  it('takes a receipt as void if an older version has deleted the seal', async () => {
+    seal.copyId = undefined
+    expect(await file.read()).to.equal(undefined)
+  })
+
+  it('breaks the seal if the file cannot be deleted', async () => {
+    await new ReceiptFile(dir, seal).write(undefined)
+    expect(seal.copyId).to.equal(undefined)
+  })
+})

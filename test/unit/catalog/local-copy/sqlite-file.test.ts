@@ -1,0 +1,113 @@
+import { hash } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { expect } from 'chai'
+import type { StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
+import { SqliteFile } from '../../../../src/catalog/local-copy/sqlite-file.ts'
+
+const lookups = [{ prefix: 'keys', by: ['key'] }]
+const state: StoredCopy = {
+  id: 'copy',
+  stamp: { position: 1, digest: 'a' },
+  rows: 0,
+  entities: [{ name: 'keys', version: 1, columns: ['id', 'key'], lookups, isComplete: true }],
+}
+/** They are sorted by id, and fill several pages of each index. Two rows share each key. */
+const rows = Array.from({ length: 120 }, (_, i) => ({
+  id: hash('sha1', `id ${i}`),
+  image: `{"number":${i}}`,
+  key: hash('sha1', `key ${i % 60}`),
+})).sort((a, b) => a.id.localeCompare(b.id))
+const rowsByKey = Map.groupBy(rows, ({ key }) => key)
+
+const pageBytes = 4096
+const sectorBytes = 512
+
+/** The parts of a file that disks and file systems spoil. */
+function* damagesOf(whole: Buffer): Generator<readonly [name: string, bytes: Buffer]> {
+  const changed = (byte: number, from: number, count: number) =>
+    Buffer.from(whole).fill(byte, from, from + count)
+  for (let at = pageBytes; at < whole.length; at += sectorBytes) {
+    yield [`zeros at ${at}`, changed(0, at, sectorBytes)]
+    yield [`letters at ${at + 400}`, changed(0x7a, at + 400, 4)]
+    if (at >= whole.length - 2 * pageBytes) yield [`end at ${at}`, whole.subarray(0, at)]
+  }
+}
+
+describe('SQLite file of the local copy', () => {
+  let folder: string
+  let path: string
+  let whole: Buffer
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'troop-copy-'))
+    path = join(folder, 'rows.db')
+    const file = new SqliteFile(path)
+    const writes = rows.map(({ id, image, key }) => ({ entity: 'keys', id, row: { image, keys: [key] } }))
+    file.commit(state, writes)
+    file.close()
+    whole = readFileSync(path)
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  const orRefused = (isRight: () => boolean) => {
+    try {
+      return isRight()
+    } catch {
+      return 'refused'
+    }
+  }
+
+  /** Expects that `isRight` never returns false, and throws for some damages. Without `readState`, they count as damages during a run. */
+  const expectNoWrongAnswer = (isRight: (file: SqliteFile) => boolean) => {
+    const results = [...damagesOf(whole)].map(([name, bytes]) => {
+      const file = new SqliteFile(path)
+      file.clear()
+      writeFileSync(path, bytes)
+      const result = orRefused(() => isRight(file))
+      file.close()
+      return { name, result }
+    })
+    expect(results.filter(({ result }) => result === false).map(({ name }) => name)).to.deep.equal([])
+    expect(results.map(({ result }) => result)).to.include.members([true, 'refused'])
+  }
+
+  it('finds all rows of a key unchanged, or throws, if it is damaged', () => {
+    expectNoWrongAnswer((file) =>
+      rowsByKey.entries().every(([key, own]) => {
+        const images = own.map(({ image }) => image)
+        return isDeepStrictEqual(file.find('keys', 0, [key]).value.toSorted(), images.sort())
+      }),
+    )
+  })
+
+  it('leaves no row out of a page, or throws, if it is damaged @slow', () => {
+    expectNoWrongAnswer((file) =>
+      rows.every(({ id }, i) => {
+        const images = (some: readonly { image: string }[]) => some.map(({ image }) => image)
+        return isDeepStrictEqual(images(file.page('keys', id, 2)), images(rows.slice(i + 1, i + 3)))
+      }),
+    )
+  })
+
+  it('deletes a row, or throws, if it is damaged @slow', () => {
+    const deletions = rows.map(({ id }) => ({ entity: 'keys', id, row: null }))
+    expectNoWrongAnswer((file) => {
+      file.commit(state, deletions)
+      return rowsByKey.keys().every((key) => file.find('keys', 0, [key]).value.length === 0)
+    })
+  })
+
+  it('refuses to open if a page has lost a row', () => {
+    const bytes = Buffer.from(whole)
+    // The header of a page counts its rows.
+    const count = whole.length - pageBytes + 3
+    bytes.writeUInt16BE(bytes.readUInt16BE(count) - 1, count)
+    const file = new SqliteFile(path)
+    file.clear()
+    writeFileSync(path, bytes)
+    expect(() => file.readState()).to.throw(/damaged/)
+  })
+})

@@ -1,0 +1,52 @@
+import { expect } from 'chai'
+import { UsedUpLimits } from '../../../../src/limits/counters/used-up-limits.ts'
+import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+describe('used-up limits while Postgres does not count', () => {
+  const ann = { table: 't', api: 'a', identifier: 'ann', limits: [null, 3], wanted: 1, forced: 0 }
+  const full = { granted: 1, used: [1, 3], leftMs: [500, 30_000] }
+
+  /** Postgres gives `results` for the request, one after the other, and fails from then on. */
+  async function afterCounting(request: CountRequest, ...results: CountResult[]) {
+    const clock = new ManualClock()
+    const limits = new UsedUpLimits(async () => {
+      if (results.length === 0) throw new Error('failed')
+      return [results.shift()]
+    }, clock)
+    while (results.length > 0) await limits.count([request])
+    const count = (...requests: CountRequest[]) => limits.count(requests).catch(({ message }) => message)
+    return { clock, count }
+  }
+
+  it('refuses a caller until its window ends, and has no result for others', async () => {
+    const { clock, count } = await afterCounting(ann, full)
+    clock.advance(29_999)
+    expect(await count({ ...ann, identifier: 'bob' }, ann)).to.deep.equal([
+      undefined,
+      { granted: 0, used: [0, 3], leftMs: [0, 1] },
+    ])
+    expect(await count({ ...ann, limits: [null, 4] })).to.equal('failed')
+    clock.advance(1)
+    expect(await count(ann)).to.equal('failed')
+  })
+
+  it('drops a limit for which Postgres has reported room since', async () => {
+    const { count } = await afterCounting(ann, full, { ...full, used: [1, 1] })
+    expect(await count(ann)).to.equal('failed')
+  })
+
+  for (const [slides, lastMs] of [
+    [false, 999],
+    [true, 5999],
+  ] as const) {
+    it(`refuses until a ${slides ? 'sliding' : 'fixed'} window has room`, async () => {
+      const request = { ...ann, limits: [2], sizes: [10], slides }
+      const { clock, count } = await afterCounting(request, { granted: 1, used: [2, 0], leftMs: [1000] })
+      clock.advance(lastMs)
+      expect(await count(request)).to.have.nested.property('0.granted', 0)
+      clock.advance(1)
+      expect(await count(request)).to.equal('failed')
+    })
+  }
+})

@@ -1,0 +1,80 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect } from 'chai'
+import type { LogFields } from '../../../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../../../src/base/random.ts'
+import type { PluginHost } from '../../../../../src/plugins/api/host.ts'
+import { HttpSender } from '../../../../../src/plugins/kit/logging/http-sender.ts'
+import type { QueueOptions } from '../../../../../src/plugins/kit/logging/queue-fields.ts'
+import { RecordQueue } from '../../../../../src/plugins/kit/logging/record-queue.ts'
+import { Upstream } from '../../../../../src/testing/upstream.ts'
+import { collect } from '../../../../support/gateway.ts'
+import { ManualClock } from '../../../../support/manual-clock.ts'
+
+describe('a receiver that asks for a pause', () => {
+  const pauses = [
+    [429, '30', 30_000],
+    [503, 'Thu, 01 Jan 1970 00:00:20 GMT', 20_000],
+    [503, '86400', 300_000],
+  ] as const
+
+  for (const [status, retryAfter, pauseMs] of pauses)
+    it(`gets the batch again ${pauseMs} ms after ${status} with Retry-After: ${retryAfter}`, async () => {
+      const receiver = await new Upstream().start()
+      receiver.answer = (_request, response) =>
+        void response.writeHead(status, { 'Retry-After': retryAfter }).end()
+      const clock = new ManualClock()
+      clock.now = () => 0
+      const lines: { sentence: string; fields: LogFields }[] = []
+      const policy = {
+        recordsMax: 9,
+        batch: 1,
+        gatherMs: 0,
+        pause: { initialMs: 10, maxMs: 10 },
+        retryMs: 1000,
+      }
+      const options = { endpoint: receiver.url, method: 'POST', headers: ['Host', 'test'], clock }
+      const times = { timeoutMs: 1000, keepaliveMs: 0 }
+      const sender = new HttpSender({ ...options, ...times, queue: policy as QueueOptions }, () => ({}))
+      const send = sender.send.bind(sender)
+      let sends = 0
+      sender.send = (records) => {
+        sends++
+        return send(records)
+      }
+      const host = { clock, logger: collect(lines), random: systemRandom } as unknown as PluginHost
+      try {
+        new RecordQueue(sender, host).append('a')
+        while (lines.length === 0) await nextTurn()
+        clock.advance(pauseMs - 1)
+        expect(sends).equal(1)
+        clock.advance(1)
+        expect(sends).equal(2)
+      } finally {
+        sender.close()
+        await receiver.stop()
+      }
+    })
+})
+
+describe('a receiver that resets a reused connection', () => {
+  it('has the whole time limit for the repetition', async () => {
+    const receiver = await new Upstream().start()
+    const clock = new ManualClock()
+    const options = { endpoint: receiver.url, method: 'POST', headers: ['Host', 'test'], clock }
+    const sender = new HttpSender({ ...options, timeoutMs: 1000, keepaliveMs: 60_000 }, () => ({}))
+    try {
+      await sender.send(['a'])
+      let attempts = 0
+      receiver.answer = ({ socket }, response) => {
+        clock.advance(900)
+        if (++attempts === 1) socket.destroy()
+        else response.end()
+      }
+      await sender.send(['b'])
+      expect(attempts).equal(2)
+    } finally {
+      sender.close()
+      await receiver.stop()
+    }
+  })
+})

@@ -1,0 +1,377 @@
+// The queue in front of a receiver, with a receiver that does what the test says and a clock that the test moves.
+import { expect } from 'chai'
+import type { LogFields } from '../../../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../../../src/base/random.ts'
+import { PluginCounters } from '../../../../../src/plugins/api/plugin-counters.ts'
+import {
+  NotSent,
+  type QueuePolicy,
+  RecordQueue,
+  type RecordSender,
+  Rejected,
+} from '../../../../../src/plugins/kit/logging/record-queue.ts'
+import { noWriter } from '../../../../../src/testing/data-plane.ts'
+import { testCounters } from '../../../../support/counters.ts'
+import { collect } from '../../../../support/gateway.ts'
+import { ManualClock } from '../../../../support/manual-clock.ts'
+
+interface ScriptedOptions {
+  readonly lanes?: number
+  readonly recordsAtOnce?: number
+  readonly charsAtOnce?: number
+  readonly charsKept?: number
+  readonly policy?: QueuePolicy
+}
+
+/** Keeps what it is given until the test says how it went. */
+class ScriptedCarrier implements RecordSender {
+  readonly receiver = { receiver: 'collector:514' }
+  readonly concurrency: number
+  readonly recordsPerSend: number
+  readonly charsAtOnce: number
+  readonly charsKept: number | undefined
+  readonly policy: QueuePolicy | undefined
+  readonly carried: string[][] = []
+  closed = 0
+  readonly #open: PromiseWithResolvers<void>[] = []
+
+  constructor(options: ScriptedOptions = {}) {
+    const { lanes = 1, recordsAtOnce = 1, charsAtOnce = 64 * 1024, charsKept, policy } = options
+    this.concurrency = lanes
+    this.recordsPerSend = recordsAtOnce
+    this.charsAtOnce = charsAtOnce
+    this.charsKept = charsKept
+    this.policy = policy
+  }
+
+  send(records: readonly string[]): Promise<void> {
+    this.carried.push([...records])
+    const carriage = Promise.withResolvers<void>()
+    if (this.closed > 0) carriage.reject(new NotSent(new Error('closed')))
+    else this.#open.push(carriage)
+    return carriage.promise
+  }
+
+  close(): void {
+    this.closed++
+    for (const { reject } of this.#open.splice(0)) reject(new Error('closed'))
+  }
+
+  get underWay(): number {
+    return this.#open.length
+  }
+
+  /** Ends the oldest carriage: well, or with `error`. */
+  async settle(error?: Error): Promise<void> {
+    const oldest = this.#open.shift()
+    if (error) oldest?.reject(error)
+    else oldest?.resolve()
+    await settled()
+  }
+}
+
+/** Lets all that was resolved go on. */
+async function settled(): Promise<void> {
+  for (let i = 0; i < 10; i++) await undefined
+}
+
+describe('RecordQueue', () => {
+  let clock: ManualClock
+  let lines: { sentence: string; fields: LogFields }[]
+  let carrier: ScriptedCarrier
+  let queue: RecordQueue
+  let pluginCounters: PluginCounters
+
+  beforeEach(() => start())
+
+  function start(options: ScriptedOptions = {}): void {
+    clock = new ManualClock()
+    lines = []
+    carrier = new ScriptedCarrier(options)
+    pluginCounters = new PluginCounters()
+    queue = new RecordQueue(carrier, {
+      ...{ clock, logger: collect(lines), random: systemRandom, counters: testCounters() },
+      writer: noWriter,
+      pluginCounters,
+    })
+  }
+
+  const append = (...records: string[]) => {
+    for (const record of records) queue.append(record)
+  }
+  const away = new NotSent(new Error('refused'))
+  const broken = new Error('broken')
+  const dropped = () => lines.map(({ fields }) => fields.dropped).filter((count) => count !== undefined)
+  /** The longest that a receiver is left alone. */
+  const rest = () => clock.advance(5000)
+
+  it('sends a record at once, and the next one after it', async () => {
+    append('a', 'b', 'c')
+    expect(carrier.carried).deep.equal([['a']])
+    await carrier.settle()
+    expect(carrier.carried).deep.equal([['a'], ['b']])
+    await carrier.settle()
+    await carrier.settle()
+    expect(carrier.carried).deep.equal([['a'], ['b'], ['c']])
+    expect(lines).deep.equal([])
+  })
+
+  it('counts the records that wait, and those that are dropped or end with their worker', async () => {
+    start({ charsKept: 3 })
+    append('a', 'b', 'c', 'd')
+    expect(pluginCounters.all()).include({ recordsQueued: 3, recordsDropped: 1 })
+    await carrier.settle()
+    await carrier.settle(new Rejected('refused'))
+    expect(pluginCounters.all()).include({ recordsQueued: 1, recordsDropped: 2 })
+    pluginCounters.resetGauges()
+    expect(pluginCounters.all()).include({ recordsQueued: 0, recordsDropped: 3 })
+  })
+
+  it('sends concurrently only while the receiver accepts records', async () => {
+    start({ lanes: 3 })
+    append('a', 'b', 'c', 'd', 'e', 'f')
+    expect(carrier.underWay).equal(1)
+    await carrier.settle()
+    expect(carrier.underWay).equal(3)
+    await carrier.settle(broken)
+    expect(carrier.underWay).equal(2)
+    await carrier.settle(broken)
+    await carrier.settle(broken)
+    rest()
+    expect(carrier.underWay).equal(1)
+  })
+
+  it('sends several records together up to the limits of the sender', async () => {
+    start({ recordsAtOnce: 3 })
+    const long = 'x'.repeat(40_000)
+    append('a', 'b', 'c', 'd', 'e', long, long, long)
+    for (let i = 0; i < 6; i++) await carrier.settle()
+    expect(carrier.carried.map((records) => records.map(({ length }) => length))).deep.equal([
+      ...[[1], [1, 1, 1], [1, 40_000], [40_000], [40_000]],
+    ])
+  })
+
+  it('counts a separator for each record', async () => {
+    start({ recordsAtOnce: 100, charsAtOnce: 10 })
+    queue.append('aaaa', 'bbbbb', 'cccc', 'ddddd', 'e', 'x'.repeat(11), 'f')
+    for (let i = 0; i < 5; i++) await carrier.settle()
+    expect(carrier.carried).deep.equal([
+      ...[['aaaa', 'bbbbb'], ['cccc', 'ddddd'], ['e'], ['x'.repeat(11)], ['f']],
+    ])
+  })
+
+  it('queues no more text than the sender allows', async () => {
+    start({ charsKept: 5 })
+    append('aa', 'bb', 'cc', 'd')
+    for (let i = 0; i < 3; i++) await carrier.settle()
+    expect(carrier.carried).deep.equal([['aa'], ['bb'], ['d']])
+    expect(dropped()).deep.equal([1])
+  })
+
+  it('keeps unsent records in order and retries with growing pauses', async () => {
+    start({ recordsAtOnce: 2 })
+    append('a', 'b', 'c')
+    const waits: number[] = []
+    for (let i = 0; i < 12; i++) {
+      const { length } = carrier.carried
+      await carrier.settle(away)
+      const from = clock.now()
+      for (let ms = 0; ms < 10_000 && carrier.carried.length === length; ms++) clock.advance(1)
+      waits.push(clock.now() - from)
+    }
+    expect(waits[0]).within(50, 100)
+    expect(waits[3]).within(400, 800)
+    for (const wait of waits.slice(6)) expect(wait).within(2500, 5000)
+    await carrier.settle()
+    await carrier.settle()
+    expect(carrier.carried.slice(-2)).deep.equal([['a', 'b'], ['c']])
+    expect(dropped()).deep.equal([])
+  })
+
+  it('logs a backlog once in ten seconds until it is sent', async () => {
+    append('a', 'b', 'c')
+    for (let i = 0; i < 20; i++) {
+      await carrier.settle(away)
+      rest()
+    }
+    const said = lines.filter(({ sentence }) => /records queued/.test(sentence))
+    expect(said[0]?.fields).deep.include({ receiver: 'collector:514', waiting: 3, error: away })
+    expect(said.length).within(8, 11)
+    for (let i = 0; i < 3; i++) await carrier.settle()
+    const { length } = lines
+    clock.advance(60_000)
+    expect(lines.length).equal(length)
+  })
+
+  it('drops and counts records that may have arrived', async () => {
+    append('a', 'b')
+    await carrier.settle(broken)
+    expect(carrier.carried).deep.equal([['a']])
+    rest()
+    expect(carrier.carried).deep.equal([['a'], ['b']])
+    expect(lines).deep.equal([
+      {
+        sentence: 'log records dropped: receiver does not accept them',
+        fields: { receiver: 'collector:514', dropped: 1, error: broken },
+      },
+      ...lines.slice(1),
+    ])
+  })
+
+  it('drops records above its limit, which includes those being sent, and logs that at a bounded rate', async () => {
+    const mebibyte = 'x'.repeat(1024 * 1024)
+    for (let i = 0; i < 16; i++) append(mebibyte)
+    for (let i = 0; i < 100_000; i++) append('x')
+    expect(dropped()).deep.equal([1])
+    clock.advance(10_000)
+    expect(dropped()).deep.equal([1, 99_999])
+    await carrier.settle()
+    append('x')
+    expect(carrier.carried.length).equal(2)
+    for (let i = 0; i < 16; i++) await carrier.settle()
+    expect(carrier.carried.at(-1)).deep.equal(['x'])
+    clock.advance(60_000)
+    expect(dropped()).deep.equal([1, 99_999])
+  })
+
+  describe('with configured limits', () => {
+    const policy: QueuePolicy = {
+      ...{ recordsMax: 1000, batch: 1, gatherMs: 0, retryMs: 60_000 },
+      pause: { initialMs: 10, maxMs: 1000 },
+    }
+    /** Lets the receiver fail until the queue gives the batch up. Returns the time that took. */
+    async function failUntilDropped(error: Error): Promise<number> {
+      const from = clock.now()
+      const before = dropped().length
+      for (let i = 0; i < 10_000 && dropped().length === before; i++) {
+        if (carrier.underWay > 0) await carrier.settle(error)
+        clock.advance(10)
+      }
+      return clock.now() - from
+    }
+
+    it('makes room for new records by dropping the oldest, and names the setting', async () => {
+      start({ policy: { ...policy, recordsMax: 3 } })
+      append('a', 'b', 'c', 'd', 'e')
+      for (let i = 0; i < 4; i++) await carrier.settle()
+      expect(carrier.carried).deep.equal([['a'], ['c'], ['d'], ['e']])
+      expect(lines[0]?.fields).include({ dropped: 1 })
+      expect(lines[0]?.fields.error).match(/^the queue is full: see queue.max_entries/)
+    })
+
+    it('bounds the text in the same way, which includes records being sent', async () => {
+      start({ policy, charsKept: 5 })
+      append('aa', 'bb', 'cc', 'dddddd')
+      for (let i = 0; i < 2; i++) await carrier.settle()
+      expect(carrier.carried).deep.equal([['aa']])
+      clock.advance(10_000)
+      expect(dropped()).deep.equal([1, 2])
+      expect(lines[0]?.fields).include({ error: 'the queue is full: see queue.max_bytes' })
+    })
+
+    it('sends a batch when it is full, or some time after its first record', async () => {
+      start({ recordsAtOnce: 3, policy: { ...policy, batch: 3, gatherMs: 500 } })
+      append('a', 'b')
+      expect(carrier.carried).deep.equal([])
+      append('c', 'd')
+      expect(carrier.carried).deep.equal([['a', 'b', 'c']])
+      await carrier.settle()
+      clock.advance(499)
+      expect(carrier.carried.length).equal(1)
+      clock.advance(1)
+      expect(carrier.carried[1]).deep.equal(['d'])
+    })
+
+    it('repeats a batch after every kind of failure, before the records behind it', async () => {
+      start({ recordsAtOnce: 2, policy: { ...policy, batch: 2 } })
+      append('a', 'b', 'c', 'd')
+      for (const error of [away, broken, new Rejected('503')]) {
+        await carrier.settle(error)
+        clock.advance(1000)
+      }
+      await carrier.settle()
+      expect(carrier.carried).deep.equal([...Array(4).fill(['a', 'b']), ['c', 'd']])
+      expect(dropped()).deep.equal([])
+    })
+
+    it('gives a batch up after the configured time, and tries the next one as long', async () => {
+      start({ policy })
+      append('a', 'b')
+      expect(await failUntilDropped(broken)).within(60_000, 61_000)
+      expect(lines.find(({ fields }) => fields.dropped)?.fields).include({ dropped: 1, error: broken })
+      expect(await failUntilDropped(broken)).within(60_000, 61_000)
+      expect(carrier.carried.at(-1)).deep.equal(['b'])
+    })
+
+    it('tries a batch once if no time is left for repetitions', async () => {
+      start({ policy: { ...policy, retryMs: -1000 } })
+      append('a', 'b')
+      await carrier.settle(broken)
+      clock.advance(1000)
+      expect(carrier.carried).deep.equal([['a'], ['b']])
+    })
+
+    it('sends what it has when it closes, repeats that for a second, and drops the rest', async () => {
+      start({ recordsAtOnce: 5, policy: { ...policy, batch: 5, gatherMs: 3_600_000 } })
+      append('a', 'b')
+      const closed = queue.close()
+      await carrier.settle(broken)
+      clock.advance(10)
+      expect(carrier.carried).deep.equal([
+        ['a', 'b'],
+        ['a', 'b'],
+      ])
+      expect(await failUntilDropped(broken)).within(900, 1100)
+      await closed
+      expect(dropped()).deep.equal([2])
+    })
+  })
+
+  describe('on close', () => {
+    it('sends queued records, then closes the sender', async () => {
+      append('a', 'b')
+      const closed = queue.close()
+      await carrier.settle()
+      expect(carrier.closed).equal(0)
+      await carrier.settle()
+      await closed
+      expect(carrier.carried).deep.equal([['a'], ['b']])
+      expect(carrier.closed).greaterThan(0)
+    })
+
+    it('tries a failed receiver once more, then drops the rest', async () => {
+      append('a', 'b', 'c')
+      await carrier.settle(away)
+      const closed = queue.close()
+      expect(carrier.carried).deep.equal([['a'], ['a']])
+      await carrier.settle(away)
+      await closed
+      expect(dropped().at(-1)).equal(3)
+    })
+
+    it('waits five seconds for the receiver and counts the records lost', async () => {
+      start({ lanes: 2 })
+      append('a', 'b', 'c', 'd')
+      await carrier.settle()
+      const closed = queue.close()
+      clock.advance(4999)
+      await settled()
+      expect(carrier.closed).equal(0)
+      clock.advance(1)
+      await closed
+      expect((dropped() as number[]).reduce((sum, count) => sum + count, 0)).equal(3)
+    })
+
+    it('drops and counts further records', async () => {
+      await queue.close()
+      append('late')
+      expect(carrier.carried).deep.equal([])
+      expect(dropped()).deep.equal([1])
+    })
+
+    it('can be closed twice', async () => {
+      await Promise.all([queue.close(), queue.close()])
+      await queue.close()
+    })
+  })
+})

@@ -1,0 +1,17 @@
+import { expect } from 'chai'
+import { sharedLookup } from '../../../../src/plugins/kit/shared-lookup.ts'
+
+describe('the lookups of plugins', () => {
+  it('ask the system once for a name while its answer is missing', () => {
+    const asked: (() => void)[] = []
+    const found: unknown[] = []
+    const lookup = sharedLookup((name, _options, done) => asked.push(() => done(null, `address of ${name}`)))
+    const find = (name: string) => lookup(name, {}, (_error, address) => found.push(address))
+    for (const name of ['a', 'a', 'b']) find(name)
+    expect(asked).length(2)
+    asked[0]?.()
+    expect(found).deep.equal(['address of a', 'address of a'])
+    find('a')
+    expect(asked).length(3)
+  })
+})

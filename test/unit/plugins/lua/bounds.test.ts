@@ -1,0 +1,115 @@
+import { expect } from 'chai'
+import { endCall, type LuaLibrary } from '../../../../src/plugins/lua/runtime/library.ts'
+import { LuaBench } from '../../../support/lua-bench.ts'
+
+const libraries: LuaLibrary<unknown>[] = [
+  {
+    name: 'host',
+    kind: 'global',
+    functions: { echo: (_, value) => value, wait: async () => true, exit: () => endCall },
+  },
+]
+
+const memoryBytes = 16 * 2 ** 20
+/** `LUA_CALLS=1000000` gives the longer proof. */
+const callCount = Number(process.env.LUA_CALLS ?? 4000)
+const forever = 'while true do end'
+
+const endless = {
+  'a loop': forever,
+  'a loop around pcall': `while true do pcall(function() ${forever} end) end`,
+  'a loop around a coroutine': `while true do coroutine.resume(coroutine.create(function() ${forever} end)) end`,
+  'a loop in a callback of C': `while true do pcall(table.sort, { 1, 2 }, function() ${forever} end) end`,
+  'a loop in the handler of xpcall': `xpcall(table.sort, function() ${forever} end, { 1, 2 }, function() ${forever} end)`,
+  'a loop of waits': 'while true do host.wait() end',
+  'a tree of short coroutines':
+    'local function f(n) if n > 0 then coroutine.wrap(f)(n - 1) coroutine.wrap(f)(n - 1) end end f(14)',
+  recursion: 'local function f() return 1 + f() end f()',
+  'a pattern that takes quadratic time': 'local _ = ("a" .. (" "):rep(8000) .. "b"):match("^%s*(.-)%s*$")',
+  'a pattern that takes exponential time':
+    'local _ = ("a"):rep(40):find(("a?"):rep(40) .. ("a"):rep(40) .. "b")',
+  'a plain search that takes quadratic time': 'local _ = ("a"):rep(1e5):find(("a"):rep(5e4) .. "b", 1, true)',
+  'a replacement that multiplies its text': 'local _ = ("a"):rep(1e5):gsub(".+", ("%0"):rep(1e5))',
+  'the copy of a table that holds itself twice at each level':
+    'local t = {} for _ = 1, 60 do t = { t, t } end host.echo(t)',
+}
+
+describe('the bounds of Lua', () => {
+  let lua: LuaBench
+
+  before(() => {
+    lua = new LuaBench({ libraries, bounds: { instructions: 100_000, memoryBytes } })
+  })
+
+  for (const [name, source] of Object.entries(endless)) {
+    it(`end ${name}, and leave the runtime usable`, async () => {
+      expect(await lua.failureOf(source)).to.deep.include({
+        bound: 'instructions',
+        place: { chunk: 'code', line: 1 },
+      })
+      expect(await lua.run('return host.echo(1)')).to.deep.equal([1])
+      expect(lua.runtime.exhausted).to.equal(false)
+    })
+  }
+
+  it('end recursion through C functions with an error', async () => {
+    const source = 'local function f() table.sort({ 1, 2 }, f) end f()'
+    expect((await lua.failureOf(source)).message).to.include('stack overflow')
+    expect(lua.runtime.exhausted).to.equal(false)
+  })
+
+  it('leave nothing to do for a finalizer or an empty repetition', async () => {
+    const source = `setmetatable({}, { __gc = function() ${forever} end }) return (""):rep(2^50)`
+    expect(await lua.run(source)).to.deep.equal([''])
+    expect(lua.runtime.collectGarbage()).to.be.below(memoryBytes)
+  })
+
+  it('end a loop that copies much data by its processor time', async () => {
+    const timed = new LuaBench({ bounds: { instructions: Infinity, cpuMs: 10 } })
+    const { bound } = await timed.failureOf('local text = ("x"):rep(1e5) while true do text:upper() end')
+    expect(bound).to.equal('time')
+  })
+
+  it('refuse more memory, and free it for the next call', async () => {
+    for (const source of ['local _ = ("x"):rep(2^30)', 'local s = "x" while true do s = s .. s end']) {
+      expect((await lua.failureOf(source)).bound).to.equal('memory')
+      expect(await lua.run('return #("x"):rep(2^21)')).to.deep.equal([2 ** 21])
+      expect(lua.runtime.exhausted).to.equal(false)
+    }
+  })
+
+  it('report a runtime as exhausted once a leak has filled it', async () => {
+    const leaking = new LuaBench({ bounds: { memoryBytes } })
+    const source = 'local s = ("x"):rep(1e5) for i = 1, 1e6 do string[i] = s .. i end'
+    expect((await leaking.failureOf(source)).bound).to.equal('memory')
+    expect(leaking.runtime.exhausted).to.equal(true)
+  })
+
+  it('refuse an argument that is larger than the memory', async () => {
+    const small = new LuaBench({ bounds: { memoryBytes } })
+    expect((await small.failureOf('return 1', Buffer.alloc(memoryBytes))).bound).to.equal('memory')
+  })
+
+  it('keep the memory flat over calls that return, wait, fail and exit', async () => {
+    const { runtime, context } = lua
+    const fn = runtime.compile(
+      `local n, held = ...
+      held.text = host.echo("request " .. n)
+      if n % 4 == 1 then host.wait() elseif n % 4 == 2 then error("failed") elseif n % 4 == 3 then host.exit() end`,
+      'code',
+    )
+    const bytesAfter = async (calls: number) => {
+      for (let n = 0; n < calls; n++) {
+        const held = runtime.hold({})
+        await Promise.resolve()
+          .then(() => runtime.call(fn, [n, held], context))
+          .catch(() => undefined)
+        held.release()
+      }
+      return runtime.collectGarbage()
+    }
+    const before = await bytesAfter(100)
+    // The smallest leak, one slot of the registry for each call, would be 64 kB.
+    expect((await bytesAfter(callCount)) - before).to.be.below(16_000)
+  })
+})

@@ -1,0 +1,41 @@
+import { expect } from 'chai'
+import { findWarnings } from '../../../../src/model/checks/warnings.ts'
+import { text } from '../../../../src/model/fields.ts'
+import { warnOfLua } from '../../../../src/plugins/lua/check/source-check.ts'
+
+describe('the check of a snippet', () => {
+  const findings: [source: string, finding: string][] = [
+    ['pcall(require, "resty.openidc")', 'Troop lacks the module resty.openidc'],
+    ['ngx.ctx.balancer_data.port = 1', 'Troop lacks ngx.ctx.balancer_data'],
+    ['local ctx = ngx.ctx; return ctx.KONG_PROXY_LATENCY', 'Troop lacks ngx.ctx.KONG_PROXY_LATENCY'],
+    ['return ngx.ctx.router_matches.host', 'Troop lacks ngx.ctx.router_matches.host'],
+    ['return ngx.ctx.delayed_response', 'Troop lacks ngx.ctx.delayed_response'],
+    ['ngx.ctx.buffered_proxying = true', 'Troop ignores an assignment to ngx.ctx.buffered_proxying'],
+    ['ngx.ctx.service.host = "a"', 'Troop ignores an assignment to ngx.ctx.service.host'],
+    ['function kong.client.get_ip() end', 'do not call a replacement of kong.client.get_ip'],
+    ['return kong.ctx.shared.proxy_cache_hit', 'Troop lacks kong.ctx.shared.proxy_cache_hit'],
+    ['local find = ngx.re.find; find("a", "(?=a)")', 'ngx.re cannot run "(?=a)"'],
+    ['ngx.re.gsub("a", [[(a)\\1]], "b")', 'ngx.re cannot run "(a)\\1"'],
+    ['ngx.re.sub("a", "a", "b", "x")', 'ngx.re has no option "x"'],
+    ['return ngx.config.nginx_version', 'Troop lacks ngx.config.nginx_version'],
+    ['return os.getenv("A")', 'only installed plugins'],
+    ['kong.log.error("a")', 'and so does Kong 3'],
+  ]
+  for (const [source, finding] of findings)
+    it(`reports ${source}`, () => {
+      expect(warnOfLua(source)).to.contain(finding)
+    })
+
+  it('accepts patterns that run, modules that Kong lacks too, and members that the code sets itself', () => {
+    const source = `ngx.re.gsub("a", "\\\\d+\\\\.", "x", "jo"); pcall(require, "mine"); pcall(require, "kong.tools.gzip")
+      kong.ctx.shared.a, ngx.ctx.route_name = ngx.ctx.router_matches.uri_captures; kong.log.inspect.off()
+      ngx.ctx.workspace = 1; return ngx.ctx.workspace, ngx.ctx.workspaces`
+    expect(warnOfLua(source)).to.equal(undefined)
+  })
+
+  it('is not hidden by a vault reference in the code', () => {
+    const fields = { code: text({ warn: (source: string) => warnOfLua(source) }) }
+    const [warning] = findWarnings(fields, { code: 'kong.vault.get("{vault://env/a}")' }, 0)
+    expect(warning?.message).to.equal('Troop lacks kong.vault')
+  })
+})

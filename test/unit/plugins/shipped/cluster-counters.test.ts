@@ -1,0 +1,223 @@
+import { expect } from 'chai'
+import { periods } from '../../../../src/base/calendar.ts'
+import type { LogFields } from '../../../../src/base/logs/logger.ts'
+import type { Tally } from '../../../../src/plugins/api/host.ts'
+import { PluginCounters } from '../../../../src/plugins/api/plugin-counters.ts'
+import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
+import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
+import { askFor } from '../../../support/counting-suite.ts'
+import { collect } from '../../../support/gateway.ts'
+import { ManualClock } from '../../../support/manual-clock.ts'
+
+/** A datastore with one counter and windows of a minute. It responds on request. */
+class Datastore {
+  used = 0
+  leftMs = 60_000
+  readonly batches: (readonly CountRequest[])[] = []
+  readonly #held: { answer(): void; fail(error: Error): void }[] = []
+
+  readonly count = (asks: readonly CountRequest[]): Promise<readonly CountResult[]> => {
+    this.batches.push(asks)
+    return new Promise((resolve, reject) => {
+      this.#held.push({ answer: () => resolve(asks.map((ask) => this.#countOne(ask))), fail: reject })
+    })
+  }
+
+  /** Responds to the pending batch, and runs its callbacks. */
+  async answer(): Promise<void> {
+    this.#held.shift()?.answer()
+    await settled()
+  }
+
+  async fail(): Promise<void> {
+    this.#held.shift()?.fail(new Error('away'))
+    await settled()
+  }
+
+  #countOne({ limits, wanted, forced }: CountRequest): CountResult {
+    this.used += forced
+    const most = Math.min(...limits.flatMap((limit) => limit ?? []))
+    const granted = Math.min(wanted, Math.max(0, most - this.used))
+    this.used += granted
+    return { granted, used: periods.map(() => this.used), leftMs: periods.map(() => this.leftMs) }
+  }
+}
+
+const settled = () => new Promise<void>((resolve) => setImmediate(resolve))
+
+describe('cluster counters', () => {
+  let clock: ManualClock
+  let datastore: Datastore
+  let counters: ClusterCounters
+  let pluginCounters: PluginCounters
+  let lines: { sentence: string; fields: LogFields }[]
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    datastore = new Datastore()
+    lines = []
+    pluginCounters = new PluginCounters()
+    counters = new ClusterCounters({ count: datastore.count, clock, pluginCounters, logger: collect(lines) })
+  })
+
+  const take = (minute: number, more = {}) => counters.take(askFor({ minute }, more))
+  const ahead = (minute: number) => take(minute, { ahead: true })
+  const sizes = () =>
+    datastore.batches.map((asks) => asks.map(({ wanted, forced }) => [wanted, forced] as const))
+
+  it('combine calls during a batch into one request of the next batch', async () => {
+    const taken = Array.from({ length: 100 }, () => take(30))
+    expect(sizes()).deep.equal([[[1, 0]]])
+    await datastore.answer()
+    expect(sizes()).deep.equal([[[1, 0]], [[99, 0]]])
+    await datastore.answer()
+    const tallies = await Promise.all(taken)
+    expect(tallies.map(({ counted }) => counted)).deep.equal(tallies.map((_, i) => i < 30))
+    expect(tallies.slice(0, 30).map(({ used }) => used.minute)).deep.equal(
+      Array.from({ length: 30 }, (_, i) => i + 1),
+    )
+  })
+
+  it('put different clients into one batch, up to a limit', async () => {
+    for (let i = 0; i < 500; i++) void take(30, { identifier: `caller-${i}` })
+    for (let i = 0; i < 4; i++) await datastore.answer()
+    expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200, 200, 99])
+  })
+
+  it('fail the calls that wait behind a full batch together with it', async () => {
+    const taken = Array.from({ length: 1000 }, async (_, i) => take(30, { identifier: `caller-${i}` }))
+    const outcomes = Promise.allSettled(taken)
+    await datastore.fail()
+    await datastore.fail()
+    expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200])
+    expect((await outcomes).filter(({ status }) => status === 'rejected')).length(1000)
+  })
+
+  it('count the requests that passed ahead of a batch that fails', async () => {
+    void ahead(30)
+    await datastore.answer()
+    void ahead(30)
+    void ahead(30)
+    clock.advance(100)
+    await datastore.fail()
+    expect(pluginCounters.get('uncountedRequests')).equal(2)
+  })
+
+  it('send a separate request for other limits', async () => {
+    void take(30)
+    void take(30)
+    void take(40)
+    await datastore.answer()
+    expect(datastore.batches[1]?.map(({ limits }) => limits[1])).deep.equal([30, 40])
+  })
+
+  it('refuse clients above their limit from the cache, for a second within the window', async () => {
+    void take(1)
+    await datastore.answer()
+    expect(take(1)).deep.include({ counted: false }).and.nested.property('used.minute', 1)
+    clock.advance(999)
+    expect(take(1)).deep.include({ counted: false })
+    expect(datastore.batches).length(1)
+    clock.advance(1)
+    void take(1)
+    expect(datastore.batches).length(2)
+  })
+
+  it('discard a result when its window has ended, measured from the request', async () => {
+    datastore.leftMs = 300
+    void take(1)
+    clock.advance(200)
+    await datastore.answer()
+    clock.advance(99)
+    expect(take(1)).deep.include({ counted: false })
+    clock.advance(1)
+    expect(take(1)).instanceOf(Promise)
+  })
+
+  it('reject all calls of a failed batch, log that once, and send the next batch', async () => {
+    const taken = [take(5), take(5), take(5)].map((tally) =>
+      (tally as Promise<Tally>).catch(({ message }) => message),
+    )
+    await datastore.fail()
+    await datastore.answer()
+    const [first, second, third] = await Promise.all(taken)
+    expect(first).equal('away')
+    expect(second).deep.include({ counted: true }).and.nested.property('used.minute', 1)
+    expect(third).nested.property('used.minute', 2)
+    const again = (take(5) as Promise<Tally>).catch(({ message }) => message)
+    await datastore.fail()
+    expect(await again).equal('away')
+    expect(lines.map(({ sentence }) => sentence)).deep.equal(['requests could not be counted'])
+  })
+
+  describe('that count ahead', () => {
+    it('delay only the first call, and count the next ones together', async () => {
+      const first = ahead(30)
+      expect(first).instanceOf(Promise)
+      await datastore.answer()
+      const passed = Array.from({ length: 9 }, () => ahead(30) as Tally)
+      expect(passed.map(({ used }) => used.minute)).deep.equal([2, 3, 4, 5, 6, 7, 8, 9, 10])
+      expect(datastore.batches).length(1)
+      clock.advance(100)
+      expect(sizes()[1]).deep.equal([[0, 9]])
+      await datastore.answer()
+      expect(datastore.used).equal(10)
+    })
+
+    it('pass no more calls than the cached result allows', async () => {
+      void ahead(3)
+      await datastore.answer()
+      const outcomes = Array.from({ length: 4 }, () => (ahead(3) as Tally).counted)
+      expect(outcomes).deep.equal([true, true, false, false])
+    })
+
+    it('include calls that passed during a batch', async () => {
+      void ahead(10)
+      await datastore.answer()
+      for (let i = 0; i < 2; i++) ahead(10)
+      clock.advance(100)
+      for (let i = 0; i < 3; i++) ahead(10)
+      await datastore.answer()
+      expect((ahead(10) as Tally).used.minute).equal(7)
+      clock.advance(100)
+      await datastore.answer()
+      expect(datastore.used).equal(7)
+    })
+
+    it('see the counts of others in the next result', async () => {
+      void ahead(10)
+      await datastore.answer()
+      ahead(10)
+      datastore.used += 8
+      clock.advance(100)
+      await datastore.answer()
+      expect((ahead(10) as Tally).counted).equal(false)
+    })
+
+    it('wait for a result if the last one is older than a second', async () => {
+      void ahead(10)
+      await datastore.answer()
+      clock.advance(1000)
+      expect(ahead(10)).instanceOf(Promise)
+    })
+
+    it('count passed calls before they stop', async () => {
+      void ahead(10)
+      await datastore.answer()
+      for (let i = 0; i < 4; i++) ahead(10)
+      const stopped = counters.stop()
+      await datastore.answer()
+      await stopped
+      expect(datastore.used).equal(5)
+    })
+
+    it('stop although calls can not be counted', async () => {
+      void ahead(10)
+      await datastore.answer()
+      ahead(10)
+      const stopped = counters.stop()
+      await datastore.fail()
+      await stopped
+    })
+  })
+})

@@ -1,0 +1,89 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import {
+  isDown,
+  isGone,
+  type Report,
+  step,
+  withPresence,
+  withVerdict,
+} from '../../../../src/proxy/balancing/health.ts'
+
+const reports: readonly Report[] = ['success', 'http', 'tcp', 'timeout']
+
+/** The contract's table of transitions, with its four states and a counter for each kind of report. */
+class FourStates {
+  state: 'healthy' | 'mostly healthy' | 'unhealthy' | 'mostly unhealthy' = 'healthy'
+  readonly #counts: Record<Report, number> = { success: 0, http: 0, tcp: 0, timeout: 0 }
+
+  get isDown(): boolean {
+    return this.state.endsWith('unhealthy')
+  }
+
+  report(report: Report, limit: number): void {
+    if (limit === 0 || this.state === (report === 'success' ? 'healthy' : 'unhealthy')) return
+    this.#counts[report]++
+    if (report === 'success') Object.assign(this.#counts, { http: 0, tcp: 0, timeout: 0 })
+    else this.#counts.success = 0
+    if (this.#counts[report] >= limit) this.state = report === 'success' ? 'healthy' : 'unhealthy'
+    else if (this.state === 'healthy') this.state = 'mostly healthy'
+    else if (this.state === 'unhealthy') this.state = 'mostly unhealthy'
+  }
+}
+
+describe('the health of an address', () => {
+  const countAll = (word: number, given: readonly (readonly [Report, number])[]) =>
+    given.reduce((word, [report, limit]) => step(word, report, limit), word)
+
+  it('has the verdicts of the four states of Kong', () => {
+    const limit = fc.integer({ min: 0, max: 4 })
+    const limits = fc.record({ success: limit, http: limit, tcp: limit, timeout: limit })
+    const given = fc.array(fc.tuple(fc.constantFrom(...reports), fc.boolean()), { maxLength: 60 })
+    const verdicts = new Set<boolean>()
+    fc.assert(
+      fc.property(limits, limits, given, (active, passive, given) => {
+        const states = new FourStates()
+        let word = 0
+        for (const [report, isProbe] of given) {
+          const limit = (isProbe ? active : passive)[report]
+          word = step(word, report, limit)
+          states.report(report, limit)
+          expect(isDown(word)).to.equal(states.isDown)
+          verdicts.add(isDown(word))
+        }
+      }),
+      { numRuns: 2000, seed: 1 },
+    )
+    expect(verdicts.size).to.equal(2)
+  })
+
+  it('stays healthy while every other response fails', () => {
+    let word = 0
+    for (let i = 0; i < 100; i++) {
+      word = countAll(word, [['http', 5] as const, ['success', 1] as const])
+      expect(isDown(word)).to.equal(false)
+    }
+  })
+
+  it('adds up failures over any time if successes are ignored', () => {
+    const pair = [['tcp', 3] as const, ['success', 0] as const]
+    expect(isDown(countAll(0, [...pair, ...pair]))).to.equal(false)
+    expect(isDown(countAll(0, [...pair, ...pair, ...pair]))).to.equal(true)
+  })
+
+  it('counts up to 255 without touching the other counters', () => {
+    const failures = Array.from({ length: 254 }, () => ['http', 255] as const)
+    const word = countAll(0, failures)
+    expect(isDown(word)).to.equal(false)
+    expect(isDown(step(word, 'tcp', 2))).to.equal(false)
+    expect(isDown(step(word, 'http', 255))).to.equal(true)
+  })
+
+  it('keeps verdict and presence apart', () => {
+    const gone = withPresence(withVerdict(0, false), false)
+    expect([isGone(gone), isDown(gone)]).to.deep.equal([true, true])
+    const recovered = step(gone, 'success', 1)
+    expect([isGone(recovered), isDown(recovered)]).to.deep.equal([true, false])
+    expect(withPresence(recovered, true)).to.equal(0)
+  })
+})

@@ -1,0 +1,637 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { poolLimitsOf } from '../../../src/node/host/network-options.ts'
+import { type LoadedConfig, loadConfig, maskConfiguration } from '../../../src/settings/config.ts'
+import { ConfigurationInvalid, describeFaults } from '../../../src/settings/errors.ts'
+import { kongVariables, translateVariables } from '../../../src/settings/kong-env/kong-env.ts'
+
+type Variables = Record<string, string>
+
+describe("Kong's variables", () => {
+  let dir: string
+  let file: string
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-kong-env-'))
+    file = join(dir, 'some.pem')
+    await writeFile(file, 'content')
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  async function load(env: Variables): Promise<LoadedConfig> {
+    const loaded = await loadConfig({
+      path: '/dev/null',
+      env: { TROOP_KONG_ENV: 'true', ...env },
+      home: '/home/me',
+      cwd: '/srv',
+      openFilesMax: undefined,
+    })
+    return { ...loaded, notices: loaded.notices.filter(({ property }) => property !== 'the file') }
+  }
+
+  const configOf = async (env: Variables) => (await load(env)).config
+  const writtenOf = async (env: Variables) => maskConfiguration(await configOf(env))
+  const noticesOf = async (env: Variables) =>
+    (await load(env)).notices.map(({ property, reason }) => `${property}: ${reason}`)
+
+  async function faultsOf(env: Variables): Promise<string[]> {
+    const error = await load(env).catch((error: unknown) => error)
+    if (!(error instanceof ConfigurationInvalid)) throw new Error(`expected faults for ${Object.keys(env)}`)
+    return describeFaults(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
+  }
+
+  it('turn gzip on, with the words of nginx', async () => {
+    const config = await configOf({
+      KONG_NGINX_HTTP_GZIP: 'off',
+      KONG_NGINX_PROXY_GZIP: 'ON',
+      KONG_NGINX_HTTP_GZIP_TYPES: 'text/css  "application/json"',
+      KONG_NGINX_PROXY_GZIP_MIN_LENGTH: '1k',
+      KONG_NGINX_PROXY_GZIP_COMP_LEVEL: '5',
+      KONG_NGINX_PROXY_GZIP_VARY: 'off',
+      KONG_NGINX_PROXY_GZIP_PROXIED: 'expired no-cache auth',
+      KONG_NGINX_PROXY_GZIP_HTTP_VERSION: '1.0',
+    })
+    expect(config).to.deep.include({
+      'proxy.gzip': true,
+      'proxy.gzip_types': ['text/css', 'application/json'],
+      'proxy.gzip_min_length': 1024,
+      'proxy.gzip_comp_level': 5,
+      'proxy.gzip_vary': false,
+      'proxy.gzip_proxied': ['expired', 'no-cache', 'auth'],
+      'proxy.gzip_http10': true,
+    })
+  })
+
+  it('still start a node with an invalid value for gzip, and name it', async () => {
+    const loaded = await load({ KONG_NGINX_HTTP_GZIP_COMP_LEVEL: '12' })
+    expect(loaded.config['proxy.gzip_comp_level']).to.equal(1)
+    expect(loaded.warnings.map(({ property }) => property)).to.include('KONG_NGINX_HTTP_GZIP_COMP_LEVEL')
+  })
+
+  it('decide whether Lua runs, and which modules it may require', async () => {
+    const listed = { KONG_UNTRUSTED_LUA_SANDBOX_REQUIRES: 'resty.http, cjson' }
+    const luaOf = async (env: Variables) => {
+      const config = await configOf(env)
+      return [config['lua.enabled'], ...config['lua.modules']]
+    }
+    expect(await luaOf({})).to.deep.equal([true])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'off' })).to.deep.equal([false])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'sandbox', ...listed })).to.deep.equal([
+      true,
+      'resty.http',
+      'cjson',
+    ])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', ...listed })).to.deep.equal([true, '*'])
+    expect(await luaOf({ KONG_UNTRUSTED_LUA: 'on', TROOP_LUA_MODULES: 'x' })).to.deep.equal([true, 'x'])
+    expect(await faultsOf({ KONG_UNTRUSTED_LUA: 'false' })).to.match(/write on, off or sandbox/)
+  })
+
+  it("give the rate of traces, which is Kong's default once tracing is mentioned", async () => {
+    const rateOf = async (env: Variables) => (await load(env)).config['proxy.trace_sampling_rate']
+    expect(await rateOf({})).to.equal(1)
+    expect(await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'all' })).to.equal(0.01)
+    expect(await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'off' })).to.equal(0)
+    expect(
+      await rateOf({ KONG_TRACING_INSTRUMENTATIONS: 'all', KONG_TRACING_SAMPLING_RATE: '1.0' }),
+    ).to.equal(1)
+    expect(await rateOf({ KONG_OPENTELEMETRY_TRACING_SAMPLING_RATE: '0.25' })).to.equal(0.25)
+  })
+
+  it('find the folders of the plugins in KONG_PLUGINS, except for those of Kong itself', async () => {
+    const folders = [
+      'a/kong/plugins/own',
+      'b/kong/plugins/own',
+      'b/kong/plugins/other',
+      'a/kong/plugins/zipkin',
+    ]
+    for (const folder of folders) {
+      await mkdir(join(dir, folder), { recursive: true })
+      await writeFile(join(dir, folder, 'handler.lua'), '')
+    }
+    const { config, warnings } = await load({
+      KONG_PLUGINS: 'bundled, own,other,zipkin,gone',
+      KONG_LUA_PACKAGE_PATH: `${dir}/a/?/init.lua;${dir}/a/?.lua;${dir}/b/?.lua;;`,
+    })
+    expect(config.custom_plugins).to.deep.equal([`${dir}/a/kong/plugins/own`, `${dir}/b/kong/plugins/other`])
+    expect(warnings.map(({ reason }) => reason).join()).to.include('names gone, but')
+  })
+
+  describe('without kong_env', () => {
+    it('have no effect, and each notice names the replacement or says that there is no need for one', async () => {
+      const env = {
+        TROOP_KONG_ENV: 'false',
+        KONG_DECLARATIVE_CONFIG: '/kong.yml',
+        KONG_ROLE: 'data_plane',
+        KONG_DNS_NO_SYNC: 'on',
+        KONG_PROXY_SERVICE_HOST: '10.1.1.1',
+        KONG_DATADOG_AGENT_HOST: 'agent',
+      }
+      expect(await configOf(env)).to.deep.include({ apply: [], fromKong: [], admin_access_log: 'off' })
+      expect(await noticesOf(env)).to.have.members([
+        "KONG_DECLARATIVE_CONFIG: it is Kong's; set TROOP_APPLY, or TROOP_KONG_ENV=true",
+        "KONG_DNS_NO_SYNC: it is Kong's; Troop needs nothing in its place",
+        "KONG_ROLE: it is Kong's; Troop has nothing in its place (docs/reference/kong-variables.md)",
+      ])
+    })
+
+    it("lend their words to Troop's own settings", async () => {
+      const plain = await configOf({ TROOP_KONG_ENV: 'false' })
+      const config = await configOf({
+        TROOP_KONG_ENV: 'false',
+        TROOP_WORKERS: 'auto',
+        TROOP_DATABASE: 'off',
+        TROOP_LOG_LEVEL: 'crit',
+        TROOP_CUSTOM_PLUGINS: 'bundled, ./own.js',
+      })
+      expect(config).to.deep.equal({ ...plain, log_level: 'error', custom_plugins: ['./own.js'] })
+    })
+  })
+
+  describe('for the database', () => {
+    const server = { KONG_PG_HOST: 'db', KONG_DECLARATIVE_CONFIG: '/kong.yml' }
+
+    it('apply the file to the embedded server with KONG_DATABASE=off, also beside KONG_PG_HOST', async () => {
+      const config = await configOf({ ...server, KONG_DATABASE: 'off', KONG_PG_SSL_CERT: '/client.crt' })
+      expect(config).to.deep.include({ database: undefined, apply: ['/kong.yml'] })
+    })
+
+    it('never apply the file to a server, where it would delete the other entities', async () => {
+      for (const env of [server, { ...server, KONG_DATABASE: 'postgres' }]) {
+        expect(await configOf(env)).to.deep.include({ 'postgres.host': 'db', apply: [] })
+        expect(await noticesOf(env)).to.deep.equal([
+          'KONG_DECLARATIVE_CONFIG: as in Kong, it is read only with KONG_DATABASE=off',
+        ])
+      }
+    })
+
+    it('run the embedded server if no variable names a server', async () => {
+      expect((await configOf({})).database).to.equal(undefined)
+    })
+
+    it("have Kong's user, database and verification as defaults", async () => {
+      expect(await configOf({ KONG_DATABASE: 'postgres', KONG_PG_SSL: 'on' })).to.include({
+        'postgres.host': '127.0.0.1',
+        'postgres.user': 'kong',
+        'postgres.database': 'kong',
+        'postgres.ssl.enabled': true,
+        'postgres.ssl.verify': false,
+      })
+    })
+
+    it("leave the verification of Troop's own TLS setting on", async () => {
+      const config = await configOf({ KONG_PG_HOST: 'db', TROOP_POSTGRES_SSL_ENABLED: 'true' })
+      expect(config['postgres.ssl.verify']).to.equal(true)
+    })
+
+    it('verify the server against the trusted certificate', async () => {
+      const env = { KONG_PG_HOST: 'db', KONG_PG_SSL: 'on', KONG_PG_SSL_VERIFY: 'true' }
+      expect(await configOf({ ...env, KONG_LUA_SSL_TRUSTED_CERTIFICATE: `system, ${file}` })).to.include({
+        'postgres.ssl.verify': true,
+        'postgres.ssl.certificate_authority': file,
+        'proxy.upstream_certificate_authority': file,
+      })
+    })
+  })
+
+  describe("beside Troop's own settings", () => {
+    it('give way, with a notice', async () => {
+      const env = { KONG_LOG_LEVEL: 'debug', TROOP_LOG_LEVEL: 'warn' }
+      const config = await configOf(env)
+      expect(config.log_level).to.equal('warn')
+      expect(config.fromKong).not.to.include('log_level')
+      expect(await noticesOf(env)).to.deep.equal(['KONG_LOG_LEVEL: log_level is given too, and comes first'])
+    })
+
+    it('give way to a database that is off', async () => {
+      const config = await configOf({ KONG_DATABASE: 'postgres', KONG_PG_HOST: 'db', TROOP_DATABASE: 'off' })
+      expect(config.database).to.equal(undefined)
+    })
+
+    it('add no file to the text of a gateway', async () => {
+      const config = await configOf({
+        KONG_DECLARATIVE_CONFIG: '/kong.yml',
+        TROOP_APPLY_TEXT: 'services: []',
+      })
+      expect(config.apply).to.deep.equal([])
+    })
+
+    it('give way to a secret from a file', async () => {
+      const config = await configOf({ KONG_PG_PASSWORD: 'old', TROOP_POSTGRES_PASSWORD_FILE: file })
+      expect(config['postgres.password']).to.equal('content')
+    })
+
+    it('are recorded as the source of their settings', async () => {
+      const { config, places } = await load({ KONG_PREFIX: '/run/kong', TROOP_WORKERS: '1' })
+      expect(config.fromKong).to.include('working_dir').and.not.include('workers')
+      expect(Object.fromEntries(places)).to.include({
+        working_dir: 'KONG_PREFIX',
+        workers: 'TROOP_WORKERS',
+        admin_listen: 'the default of Kong',
+      })
+    })
+  })
+
+  describe('for listeners', () => {
+    it('put the Admin API of Kong 3 on port 8001, and close that of Kong 0.8', async () => {
+      expect(await writtenOf({})).to.include({ admin_listen: '127.0.0.1:8001', admin_api_listen: 'off' })
+    })
+
+    it('leave port 8001 to admin_api_listen if that is set', async () => {
+      const written = await writtenOf({ TROOP_ADMIN_API_LISTEN: '127.0.0.1:8001' })
+      expect(written).to.include({ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' })
+    })
+
+    it("start with an Admin API for other machines and no token, which Troop's own setting does not", async () => {
+      expect((await configOf({ KONG_ADMIN_LISTEN: '0.0.0.0:8001' })).fromKong).to.contain('admin_listen')
+      const both = { KONG_ADMIN_LISTEN: '0.0.0.0:8001', TROOP_ADMIN_LISTEN: '0.0.0.0:8002' }
+      expect((await faultsOf(both)).join()).to.contain('no token is asked for')
+    })
+
+    it('open no port that a list lacks', async () => {
+      const written = await writtenOf({ KONG_PROXY_LISTEN: '0.0.0.0:80', KONG_ADMIN_LISTEN: 'off' })
+      expect(written).to.include({ proxy_listen: '0.0.0.0:80', proxy_listen_ssl: 'off' })
+      expect(written).to.include({ admin_listen: 'off', admin_ssl_listen: 'off', admin_api_listen: 'off' })
+    })
+
+    it("take the client's address from X-Real-IP only if Kong's variable names the trusted proxies", async () => {
+      const ofKong = await configOf({ KONG_TRUSTED_IPS: '10.0.0.0/8' })
+      expect(ofKong).to.include({ real_ip_header: 'X-Real-IP', real_ip_recursive: false })
+      const own = await configOf({ TROOP_TRUSTED_IPS: '10.0.0.0/8' })
+      expect(own).to.include({ real_ip_header: 'X-Forwarded-For', real_ip_recursive: true })
+    })
+
+    it("add the addresses of Kong's Manager to the Admin API, under the rule for Kong's variables", async () => {
+      const config = await configOf({
+        KONG_ADMIN_LISTEN: '0.0.0.0:8001 reuseport',
+        KONG_ADMIN_GUI_LISTEN: '0.0.0.0:8002, 10.0.0.1:8445 ssl',
+      })
+      expect(maskConfiguration(config).admin_listen).to.equal(
+        '0.0.0.0:8001 reuseport, 0.0.0.0:8002, 10.0.0.1:8445 ssl',
+      )
+      expect(config.fromKong).to.include('admin_listen')
+    })
+
+    it('never open the Admin API further for the sake of the Manager', async () => {
+      for (const admin of ['', 'off', '127.0.0.1:8001', '10.0.0.1:8001', '0.0.0.0:8444 ssl']) {
+        const { config, warnings } = await load({
+          KONG_ADMIN_LISTEN: admin,
+          KONG_ADMIN_GUI_LISTEN: '0.0.0.0:8002',
+        })
+        expect(maskConfiguration(config).admin_listen).to.equal(admin || '127.0.0.1:8001')
+        expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_ADMIN_GUI_LISTEN'])
+      }
+    })
+
+    it('let the origins of the Manager call the Admin API', async () => {
+      const env = {
+        KONG_ADMIN_GUI_URL: 'https://ui.test/manager',
+        KONG_ADMIN_GUI_API_URL: 'http://kong:8001',
+      }
+      expect((await configOf(env)).admin_api_origins).to.deep.equal(['https://ui.test', 'http://kong:8001'])
+    })
+  })
+
+  it('send logs where the image of Kong sends them', async () => {
+    expect(await configOf({})).to.include({ 'proxy.access_log': '/dev/stdout' })
+    const config = await configOf({
+      KONG_PREFIX: '/run/kong',
+      KONG_PROXY_ACCESS_LOG: 'logs/proxy.log own_format',
+      KONG_ADMIN_ACCESS_LOG: 'off',
+      KONG_PROXY_ERROR_LOG: 'logs/error.log',
+      KONG_LOG_LEVEL: 'notice',
+    })
+    expect(config).to.include({
+      'proxy.access_log': '/run/kong/logs/proxy.log',
+      admin_access_log: 'off',
+      log_output: '/dev/stderr',
+      log_level: 'info',
+    })
+  })
+
+  it('read the sizes and times of nginx, and let the inner block win', async () => {
+    const config = await configOf({
+      KONG_NGINX_PROXY_KEEPALIVE_TIMEOUT: '75 60',
+      KONG_NGINX_HTTP_KEEPALIVE_TIMEOUT: '5s',
+      KONG_NGINX_ADMIN_KEEPALIVE_TIMEOUT: '1s',
+      KONG_NGINX_HTTP_LARGE_CLIENT_HEADER_BUFFERS: '4 64k',
+      KONG_NGINX_WORKER_PROCESSES: '3',
+      KONG_MEM_CACHE_SIZE: '16m',
+      KONG_CLIENT_MAX_BODY_SIZE: '1k',
+    })
+    expect(config).to.include({
+      'proxy.idle_timeout': 75_000,
+      'proxy.head_line_max': 65_536,
+      'proxy.request_line_max': 65_536,
+      'proxy.head_max': 262_144,
+      'proxy.body_max': 1024,
+      workers: 3,
+      memory_cache_size: 32,
+    })
+  })
+
+  it('limit the versions and ciphers of TLS', async () => {
+    const modern = { KONG_SSL_CIPHER_SUITE: 'modern', KONG_SSL_PROTOCOLS: 'TLSv1.2 TLSv1.3' }
+    expect(await configOf(modern)).to.include({ ssl_min_version: '1.3' })
+    expect(await configOf({ KONG_NGINX_PROXY_SSL_PROTOCOLS: 'TLSv1.3' })).to.include({
+      ssl_min_version: '1.3',
+    })
+    const custom = { KONG_SSL_CIPHER_SUITE: 'custom', KONG_SSL_CIPHERS: 'ECDHE+CHACHA20' }
+    expect(await configOf(custom)).to.include({ ssl_min_version: '1.2', ssl_ciphers: 'ECDHE+CHACHA20' })
+  })
+
+  it("take a missing bundle of Kong's image for the system's authorities, but no other missing file", () => {
+    const authorityOf = (path: string, exists: boolean) => {
+      const variables = kongVariables({ KONG_NGINX_HTTP_LUA_SSL_TRUSTED_CERTIFICATE: path })
+      const { given } = translateVariables(variables, {
+        own: [],
+        workingDir: '/',
+        env: {},
+        exists: () => exists,
+      })
+      return given.find(({ name }) => name === 'proxy.upstream_certificate_authority')?.raw
+    }
+    const bundle = '/etc/ssl/certs/ca-certificates.crt'
+    expect(authorityOf(bundle, false)).to.equal(undefined)
+    expect(authorityOf(bundle, true)).to.equal(bundle)
+    expect(authorityOf('/own.crt', false)).to.equal('/own.crt')
+  })
+
+  it('take certificates and keys as paths, as PEM and in base64, and mask the texts', async () => {
+    const pem = '-----BEGIN PRIVATE KEY-----\nhunter2hunter2hunter2\n-----END PRIVATE KEY-----'
+    const config = await configOf({
+      KONG_SSL_CERT: file,
+      KONG_SSL_CERT_KEY: pem,
+      KONG_ADMIN_SSL_CERT: file,
+      KONG_ADMIN_SSL_CERT_KEY: Buffer.from(pem).toString('base64'),
+    })
+    expect(config).to.include({ ssl_cert_path: file, ssl_key_text: pem, admin_api_ssl_key_text: pem })
+    expect(JSON.stringify(maskConfiguration(config))).not.to.include('hunter2')
+  })
+
+  it('read lists of headers, ports and name servers, and refuse their faults', async () => {
+    const config = await configOf({
+      KONG_HEADERS: 'Via, X-Kong-Upstream-Status',
+      KONG_PORT_MAPS: '80:8000, 443:8443',
+      KONG_DNS_RESOLVER: '10.0.0.2:8600, [::1], 10.0.0.3',
+    })
+    expect(config).to.deep.include({
+      headers: ['via', 'x-kong-upstream-status'],
+      port_maps: ['80:8000', '443:8443'],
+      'dns.servers': ['10.0.0.2:8600', '::1', '10.0.0.3'],
+    })
+    const wrong = {
+      KONG_HEADERS: 'X-Other',
+      KONG_PORT_MAPS: '80:70000',
+      KONG_DNS_RESOLVER: 'consul:8600',
+      KONG_NGINX_HTTP_SSL_CIPHERS: 'NOTHING',
+    }
+    const places = (await faultsOf(wrong)).map((fault) => /KONG_\w+/.exec(fault)?.[0])
+    expect(places).to.have.members(Object.keys(wrong))
+  })
+
+  it('read the times to live of the chosen DNS client first, and skip a value that is no number', async () => {
+    const both = { KONG_DNS_VALID_TTL: '5', KONG_RESOLVER_VALID_TTL: '0.5', KONG_RESOLVER_ERROR_TTL: '2' }
+    expect(await configOf({ ...both, KONG_DNS_NOT_FOUND_TTL: '1', KONG_DNS_STALE_TTL: 'off' })).to.include({
+      'dns.valid_ttl': 5000,
+      'dns.stale_ttl': undefined,
+      'dns.not_found_ttl': 1000,
+      'dns.error_ttl': 2000,
+    })
+    const others = {
+      KONG_NEW_DNS_CLIENT: 'on',
+      KONG_DNS_STALE_TTL: '0',
+      KONG_UPSTREAM_KEEPALIVE_MAX_REQUESTS: '0',
+    }
+    expect(await configOf({ ...both, ...others })).to.include({
+      'dns.valid_ttl': 500,
+      'dns.stale_ttl': 0,
+      'dns.not_found_ttl': 2000,
+      'proxy.upstream_requests_max': 0,
+    })
+  })
+
+  it('start with each value of a variable that 0.3.0 ignored', async () => {
+    const names = ['UPSTREAM_KEEPALIVE_MAX_REQUESTS', 'DNS_VALID_TTL', 'DNS_STALE_TTL', 'RESOLVER_ERROR_TTL']
+    for (const text of ['-1', '1.5', '10k', 'off', '5s', '1e6', '99999999999', '1e30']) {
+      const config = await configOf(Object.fromEntries(names.map((name) => [`KONG_${name}`, text])))
+      const expected = { '1e6': 1_000_000, '99999999999': 99_999_999_999 }[text] ?? 10_000
+      expect(config['proxy.upstream_requests_max'], text).equal(expected)
+    }
+  })
+
+  it('drop blanks, skip empty values, and take only on and true for on', async () => {
+    const { config, warnings } = await load({
+      KONG_PG_HOST: ' db ',
+      KONG_PG_PORT: ' ',
+      KONG_PG_SSL: 'ON',
+      KONG_ROLE: '',
+      KONG_log_level: 'debug',
+    })
+    expect(config).to.include({ 'postgres.host': 'db', 'postgres.port': 5432, log_level: 'info' })
+    expect(config['postgres.ssl.enabled']).to.equal(false)
+    expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_PG_SSL'])
+    expect(await faultsOf({ KONG_DATABASE: 'OFF' })).to.match(/^KONG_DATABASE: must be postgres or off/)
+  })
+
+  it('skip the variables of Kubernetes and of start scripts without a word', async () => {
+    const { config, notices } = await load({
+      KONG_PORT: 'tcp://10.0.0.1:80',
+      KONG_PG_PORT: 'tcp://10.0.0.2:5432',
+      KONG_NGINX_PROXY_SERVICE_HOST: '10.0.0.3',
+      KONG_NGINX_PROXY_PORT_80_TCP_ADDR: '10.0.0.3',
+      KONG_NGINX_TEMPLATE_NAME: 'mine',
+      KONG_NGINX_DAEMON: 'off',
+      KONG_JWT_SECRET: '{vault://aws/jwt}',
+      KONG_constructor: 'x',
+    })
+    expect(notices).to.deep.equal([])
+    expect(config.database).to.equal(undefined)
+  })
+
+  it('name each variable that only tunes nginx once', async () => {
+    const env = {
+      KONG_NGINX_PROXY_PROXY_BUSY_BUFFERS_SIZE: '160k',
+      KONG_NGINX_PROXY_PROXY_BUFFERS: '64 160k',
+      KONG_NGINX_HTTP_GZIP_BUFFERS: '16 8k',
+      KONG_NGINX_HTTP_OUTPUT_BUFFERS: '4 64k',
+      KONG_NGINX_HTTP_HTTP2_MAX_FIELD_SIZE: '16k',
+      KONG_NGINX_HTTP_UPSTREAM_KEEPALIVE_TIMEOUT: '60s',
+      KONG_NGINX_EVENTS_MULTI_ACCEPT: 'on',
+      KONG_LUA_SOCKET_POOL_SIZE: '60',
+    }
+    const expected = Object.keys(env).map((name) => `${name}: it tunes nginx, which Troop does not use`)
+    expect(await noticesOf(env)).to.have.members(expected)
+  })
+
+  it('name a difference that clients can see, unless the value asks for what Troop does', async () => {
+    for (const [name, differing, same] of [
+      ['KONG_SSL_SESSION_TICKETS', 'off', 'on'],
+      ['KONG_NGINX_HTTP_CHARSET', 'off', 'UTF-8'],
+      ['KONG_NGINX_PROXY_PROXY_BUFFER_SIZE', '1M', '64k'],
+      ['KONG_NGINX_EVENTS_WORKER_CONNECTIONS', '4096', 'auto'],
+    ] as const) {
+      expect((await load({ [name]: differing })).warnings[0]?.reason, name).to.match(/^differs from Kong: /)
+      expect(await load({ [name]: same }), name).to.deep.include({ warnings: [], notices: [] })
+    }
+  })
+
+  it('decide how long connections to services stay open', async () => {
+    const env = {
+      KONG_UPSTREAM_KEEPALIVE_POOL_SIZE: '0',
+      KONG_UPSTREAM_KEEPALIVE_MAX_REQUESTS: '50',
+      KONG_UPSTREAM_KEEPALIVE_IDLE_TIMEOUT: '4',
+    }
+    expect(poolLimitsOf(await configOf(env))).to.include({ requestsMax: 1, idleMs: 4000 })
+    expect(poolLimitsOf(await configOf({ KONG_UPSTREAM_KEEPALIVE_IDLE_TIMEOUT: '0' })).idleMs).to.be.above(
+      1e9,
+    )
+  })
+
+  it('accept any value of a variable that 0.3.0 did not read', async () => {
+    const names = [
+      'ERROR_DEFAULT_TYPE',
+      'ERROR_TEMPLATE_XML',
+      'UPSTREAM_KEEPALIVE_IDLE_TIMEOUT',
+      'UPSTREAM_KEEPALIVE_POOL_SIZE',
+      'NODE_ID',
+    ]
+    for (const text of ['nonsense', '-1', '0.001', '1e99', '{vault://aws/x}']) {
+      const { warnings } = await load(Object.fromEntries(names.map((name) => [`KONG_${name}`, text])))
+      expect(warnings.map(({ property }) => property)).to.include('KONG_NODE_ID')
+    }
+  })
+
+  it('open the ports for TCP and TLS, and name the ones for UDP', async () => {
+    const { config, warnings } = await load({
+      KONG_STREAM_LISTEN: '0.0.0.0:9000 reuseport, 0.0.0.0:9000 udp, 0.0.0.0:9443 ssl',
+    })
+    expect(maskConfiguration(config).stream_listen).to.equal('0.0.0.0:9000 reuseport, 0.0.0.0:9443 ssl')
+    expect(warnings.map(({ property }) => property)).to.deep.equal(['KONG_STREAM_LISTEN'])
+    expect((await configOf({ KONG_STREAM_LISTEN: '0.0.0.0:53 udp' })).stream_listen).to.deep.equal([])
+  })
+
+  it('stop the start for a directive that may guard connections, if a port takes them', async () => {
+    const directive = { KONG_NGINX_SPROXY_DENY: 'all' }
+    expect(await noticesOf({ ...directive, KONG_STREAM_LISTEN: 'off' })).to.match(/no stream_listen/)
+    for (const name of ['KONG_STREAM_LISTEN', 'TROOP_STREAM_LISTEN'])
+      expect(await faultsOf({ ...directive, [name]: '0.0.0.0:9000' })).to.match(/^KONG_NGINX_SPROXY_DENY/)
+  })
+
+  it('send the PROXY header to services, and the inner block of nginx decides', async () => {
+    const open = { KONG_STREAM_LISTEN: '0.0.0.0:9000' }
+    const sends = async (env: Variables) => (await configOf({ ...open, ...env })).stream_proxy_protocol
+    expect(await sends({})).to.equal(false)
+    expect(await sends({ KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'on' })).to.equal(true)
+    expect(await sends({ KONG_NGINX_STREAM_PROXY_PROTOCOL: 'ON' })).to.equal(true)
+    expect(
+      await sends({ KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'off', KONG_NGINX_STREAM_PROXY_PROTOCOL: 'on' }),
+    ).to.equal(false)
+    expect(await faultsOf({ ...open, KONG_NGINX_SPROXY_PROXY_PROTOCOL: 'v2' })).to.match(/must be on or off/)
+  })
+
+  it('stand beside an outgoing proxy, whose password is never shown', async () => {
+    const env = {
+      TROOP_OUTGOING_PROXY: 'http://me:secret@proxy.test:3128',
+      TROOP_OUTGOING_PROXY_EXCEPTIONS: '.Corp.test, *.bücher.test., [::1], 10.0.0.0/8',
+    }
+    expect(await writtenOf(env)).to.deep.include({
+      outgoing_proxy: '******',
+      outgoing_proxy_exceptions: ['corp.test', 'xn--bcher-kva.test', '::1', '10.0.0.0/8'],
+    })
+    for (const url of [
+      'socks5://me:secret@proxy.test',
+      'me:secret@proxy.test:3128',
+      'http://me:secret/@proxy.test',
+    ])
+      expect(String(await faultsOf({ TROOP_OUTGOING_PROXY: url })))
+        .to.include('must be a URL')
+        .and.not.include('secret')
+    expect(await faultsOf({ TROOP_OUTGOING_PROXY_EXCEPTIONS: 'corp.test:443' })).to.match(/is not a domain/)
+    expect((await configOf({ HTTPS_PROXY: env.TROOP_OUTGOING_PROXY })).outgoing_proxy).to.equal(undefined)
+  })
+
+  describe('that guard something', () => {
+    const guards: Variables = {
+      KONG_ROLE: 'data_plane',
+      KONG_ENFORCE_RBAC: 'on',
+      KONG_ADMIN_GUI_AUTH: 'basic-auth',
+      KONG_CLIENT_SSL: 'on',
+      KONG_LUA_SSL_PROTOCOLS: 'TLSv1.3',
+      KONG_SSL_CIPHER_SUITE: 'fips',
+      KONG_NGINX_ADMIN_SSL_CIPHERS: 'HIGH',
+      KONG_PG_SSL_CERT: '/client.crt',
+      KONG_VAULTS: 'off',
+      KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'on',
+      KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
+      KONG_NGINX_ADMIN_ALLOW: '10.0.0.0/8',
+      KONG_NGINX_STATUS_DENY: 'all',
+      KONG_NGINX_HTTP_INCLUDE: '/more.conf',
+      KONG_NGINX_MAIN_LOAD_MODULE: 'modsecurity.so',
+      KONG_NGINX_LOCATION_A_NEW_DIRECTIVE: 'on',
+    }
+
+    it('stop the start, all at once', async () => {
+      const faults = await faultsOf({ KONG_PG_HOST: 'db', ...guards })
+      expect(faults.map((fault) => fault.split(':')[0])).to.have.members(Object.keys(guards))
+    })
+
+    it('pass with values that ask for nothing more than Troop does', async () => {
+      const notices = await noticesOf({
+        KONG_ROLE: 'traditional',
+        KONG_ENFORCE_RBAC: 'off',
+        KONG_CLIENT_SSL: 'off',
+        KONG_SSL_PROTOCOLS: 'TLSv1.2 TLSv1.3',
+        KONG_VAULTS: 'aws, env',
+        KONG_PLUGINS: 'bundled',
+        KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'off',
+      })
+      expect(notices).to.deep.equal([])
+    })
+  })
+
+  describe('with secrets', () => {
+    it('resolve references to the environment', async () => {
+      const config = await configOf({
+        KONG_PG_PASSWORD: '{vault://env/kong-db-password}',
+        KONG_PG_USER: '{vault://env/login/user}',
+        KONG_DB_PASSWORD: 'hunter2',
+        LOGIN: '{"user": "gate"}',
+      })
+      expect(config).to.include({ 'postgres.password': 'hunter2', 'postgres.user': 'gate' })
+    })
+
+    it('resolve references with the prefix of the vault', async () => {
+      const config = await configOf({
+        KONG_VAULT_ENV_PREFIX: 'app_',
+        KONG_PG_PASSWORD: '{vault://env/password}',
+        APP_PASSWORD: 'right',
+        PASSWORD: 'wrong',
+      })
+      expect(config).to.include({ 'postgres.password': 'right', vault_env_prefix: 'app_' })
+    })
+
+    it('never take a reference without a value for the password', async () => {
+      for (const reference of ['{vault://env/missing}', '{vault://aws/db/password}']) {
+        expect(await faultsOf({ KONG_PG_PASSWORD: reference })).to.match(/^KONG_PG_PASSWORD: /)
+      }
+    })
+
+    it('keep them out of every message', async () => {
+      const key = `-----BEGIN PRIVATE KEY-----\n${'hunter2'.repeat(12)}\n-----END PRIVATE KEY-----`
+      const encoded = Buffer.from(key).toString('base64')
+      const faults = await faultsOf({
+        KONG_SSL_CERT_KEY: key,
+        KONG_ADMIN_SSL_CERT_KEY: encoded,
+        KONG_SSL_CERT: '{vault://env/secret}',
+        KONG_PG_PORT: '{vault://env/secret}',
+        KONG_TRUSTED_IPS: '{vault://env/secret}',
+        KONG_PG_USER: '{vault://env/secret/user}',
+        KONG_NGINX_PROXY_PROXY_SET_HEADER: 'Authorization hunter2',
+        SECRET: 'hunter2',
+      })
+      expect(faults).to.have.length.of.at.least(6)
+      expect(faults.join('\n')).not.to.include('hunter2').and.not.include(encoded.slice(0, 20))
+    })
+  })
+})

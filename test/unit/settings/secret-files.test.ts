@@ -1,0 +1,177 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { loadConfig, maskConfiguration, rotatedConfig, withoutSecrets } from '../../../src/settings/config.ts'
+import type { ConfigurationInvalid } from '../../../src/settings/errors.ts'
+
+const [one, two] = ['hush-0123456789abcdef', 'hush#fedcba9876543210']
+const keys = [Buffer.alloc(32, 1), Buffer.alloc(16, 2)].map((bytes) => bytes.toString('base64'))
+
+const savedForms: Record<string, (text: string) => string | Buffer> = {
+  'UTF-8': (text) => text,
+  CRLF: (text) => text.replaceAll('\n', '\r\n'),
+  CR: (text) => text.replaceAll('\n', '\r'),
+  'a byte order mark': (text) => `\ufeff${text}`,
+  'UTF-16 LE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+  'UTF-16 BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+  'Latin-1': (text) => Buffer.from(text, 'latin1'),
+  'Latin-1 after the byte order mark of UTF-8': (text) => Buffer.from(`\xef\xbb\xbf${text}`, 'latin1'),
+}
+
+describe('secrets in the settings', () => {
+  let dir: string
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-secrets-'))
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  const load = (env: Record<string, string>) => loadConfig({ path: '/dev/null', env, cwd: dir })
+  const write = (name: string, text: string | Buffer) => writeFile(join(dir, name), text)
+  const reasons = (env: Record<string, string>) =>
+    load(env).then(
+      () => expect.fail('the settings were accepted'),
+      ({ faults }: ConfigurationInvalid) => faults.map(({ reason }) => reason).join(),
+    )
+
+  it('come from files without the last line ends, and are shown nowhere', async () => {
+    await write('password', ' hush \r\n\n')
+    await write('tokens', 'ann:hush1\r\nbob:hush2\n')
+    await write('url', 'postgres://me@one:1,two:2/db?sslpassword=hush\n')
+    const { config } = await load({
+      TROOP_POSTGRES_PASSWORD_FILE: 'password',
+      TROOP_ADMIN_API_TOKENS_FILE: 'tokens',
+      TROOP_POSTGRES_URL_FILE: 'url',
+      TROOP_ADMIN_LISTEN: '0.0.0.0:8002',
+    })
+    expect(config).to.deep.include({
+      'postgres.password': ' hush ',
+      admin_api_tokens: ['ann:hush1', 'bob:hush2'],
+      ...{ database: 'postgres', 'postgres.host': 'one', 'postgres.user': 'me' },
+    })
+    expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include('hush')
+  })
+
+  it('are refused if the file is missing, empty or not valid, or if both forms are given', async () => {
+    await write('empty', '\n')
+    await write('text', 'hush')
+    expect(await reasons({ TROOP_ADMIN_API_TOKEN_FILE: 'missing' })).to.include('cannot be read')
+    expect(await reasons({ TROOP_CLUSTER_ENCRYPT_FILE: 'empty' })).to.equal('the file is empty')
+    expect(await reasons({ TROOP_CLUSTER_ENCRYPT_FILE: 'text' })).to.equal(
+      'line 1 must be 16 or 32 bytes in base64',
+    )
+    expect(await reasons({ TROOP_POSTGRES_PASSWORD_FILE: 'text', TROOP_POSTGRES_PASSWORD: 'a' })).to.include(
+      'is given too',
+    )
+  })
+
+  for (const [form, save] of Object.entries(savedForms)) {
+    it(`skip comments and blanks in tokens and keys that are saved with ${form}`, async () => {
+      const comments = `# Team Zürich, payments\n\n  #ben:${one}\n# ${keys[1]}\n`
+      await write(
+        'tokens',
+        save(`${comments}fay : ${one} # new, ok\n\tgus@example.com:${two}, ${one},#${two}`),
+      )
+      await write('token', save(`${comments}ann: ${one},x\n`))
+      await write('keys', save(`${comments}${keys[0]}  # new\n ${keys[1]},\n`))
+      const { config, warnings } = await load({
+        TROOP_ADMIN_API_READ_TOKENS_FILE: 'tokens',
+        TROOP_ADMIN_API_TOKEN_FILE: 'token',
+        TROOP_CLUSTER_ENCRYPT_FILE: 'keys',
+      })
+      expect(config).to.deep.include({
+        admin_api_read_tokens: [`fay:${one}`, `gus@example.com:${two}`, one],
+        admin_api_token: `ann:${one},x`,
+        'cluster.encrypt': keys,
+      })
+      expect(warnings.filter(({ property }) => property.endsWith('_file'))).to.deep.equal([])
+    })
+  }
+
+  it('admit nobody by a bad line, keep no removed token, and quote no secret', async () => {
+    await write('tokens', `removed:${one}`)
+    const { config } = await load({ TROOP_ADMIN_API_TOKENS_FILE: 'tokens' })
+    for (const [line, reason] of [
+      [`Erin Berg:${one}`, 'no blanks'],
+      ['payments, and others', 'no blanks'],
+      [`: ${one}`, 'no blanks'],
+      ['fay: # has left', 'no token follows'],
+      [`jürgen:${one}`, 'ASCII'],
+      ['h\0u\0', 'UTF-8'],
+      [`//carl:${one}`, 'begins with #'],
+      [`;carl:${one}`, 'begins with #'],
+      ['[payments]', 'begins with #'],
+      ['-'.repeat(20), 'begins with #'],
+    ]) {
+      await write('tokens', `ann:${two}\n${line}\n`)
+      const after = await rotatedConfig(config)
+      expect(after.config.admin_api_tokens, line).to.deep.equal([`ann:${two}`])
+      expect(after.warnings[0]?.reason).to.include('line 2 admits nobody').and.include(reason)
+      expect(JSON.stringify(after.warnings)).not.to.include('hush')
+    }
+  })
+
+  it('admit nobody by a file of tokens that is emptied or deleted', async () => {
+    const env = { TROOP_ADMIN_API_TOKENS_FILE: 'tokens', TROOP_ADMIN_API_TOKEN_FILE: 'tokens' }
+    const nobody = { admin_api_tokens: [], admin_api_token: undefined }
+    await write('tokens', one)
+    const { config } = await load(env)
+    await write('tokens', '')
+    expect((await rotatedConfig(config)).config).to.deep.include(nobody)
+    expect((await load({ ...env, TROOP_ADMIN_LISTEN: '0.0.0.0:8002' })).config).to.deep.include(nobody)
+    await rm(join(dir, 'tokens'))
+    expect((await rotatedConfig(config)).config).to.deep.include(nobody)
+  })
+
+  it('warn of short tokens, of a name that is none, and of several lines for one token', async () => {
+    await write('tokens', `a-long-name-does-not-help:hush\nci/cd:${one}`)
+    const { warnings } = await load({
+      TROOP_ADMIN_API_TOKEN_FILE: 'tokens',
+      TROOP_ADMIN_API_TOKENS_FILE: 'tokens',
+      TROOP_ADMIN_API_READ_TOKENS: 'hush',
+    })
+    expect(warnings.map(({ reason }) => reason)).to.include.members([
+      'the file admits nobody: it has several lines, which need admin_api_tokens_file',
+      'line 1 has a token of fewer than 16 characters, which can be guessed',
+      'line 2 has no word or e-mail address before a colon, so the whole text is the token',
+      'has a token of fewer than 16 characters, which can be guessed',
+    ])
+  })
+
+  it('keep the cluster keys while their file is empty or not valid', async () => {
+    await write('keys', keys.join(' '))
+    const { config } = await load({ TROOP_CLUSTER_ENCRYPT_FILE: 'keys' })
+    for (const text of ['', '# none\n', `${keys[0]}\nhush`]) {
+      await write('keys', text)
+      const after = await rotatedConfig(config)
+      expect(after.config['cluster.encrypt']).to.deep.equal(keys)
+      expect(after.faults).to.have.length(1)
+    }
+  })
+
+  it('take a new password from a URL, but no other server', async () => {
+    await write('url', 'postgres://me:old@db/x')
+    const { config } = await load({ TROOP_POSTGRES_URL_FILE: 'url' })
+    await write('url', 'postgres://me:new@db/x')
+    expect((await rotatedConfig(config)).config['postgres.url']).to.equal('postgres://me:new@db/x')
+    await write('url', 'postgres://me:new@other/x')
+    expect((await rotatedConfig(config)).config['postgres.url']).to.equal('postgres://me:old@db/x')
+  })
+
+  it('name the settings that a URL leaves without effect', async () => {
+    const env = {
+      TROOP_POSTGRES_URL: 'postgres://me:a@db',
+      TROOP_POSTGRES_PASSWORD: 'b',
+      TROOP_POSTGRES_PORT: '7',
+    }
+    const notices = (await load(env)).notices.filter(({ reason }) => reason.includes('postgres.url'))
+    expect(notices.map(({ property }) => property)).to.deep.equal(['postgres.password'])
+  })
+
+  it('are explained by an example that is not masked', async () => {
+    expect(await reasons({ TROOP_POSTGRES_READ_URL: 'db' })).to.include('postgres://user@host:5432/database')
+    expect(await reasons({ TROOP_POSTGRES_URL: 'host=db target_session_attrs=standby' })).to.include(
+      'must write',
+    )
+  })
+})
