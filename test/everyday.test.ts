@@ -10,13 +10,13 @@ import { kong08Plugins } from '../src/kong08/plugins/plugins.ts'
 import { gatewayPlugins } from '../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../src/testing/memory-store.ts'
 import { jobsOf, slowTag } from './runner/jobs.ts'
-import { startAdmin } from './support/admin.ts'
-import { startGatewayAdmin } from './support/gateway-admin.ts'
+import { startAdmin } from './support/admin/admin.ts'
+import { startGatewayAdmin } from './support/admin/gateway-admin.ts'
 import { root, withoutComments } from './support/sources.ts'
 
 /** Commands that only the full run has, with the reason. */
 const commandsLeftOut: Readonly<Record<string, string>> = {
-  dev: 'starts a Postgres and three nodes of its own; test/system/dev.test.ts runs it',
+  dev: 'starts a Postgres and three nodes of its own; test/system/cli/dev.test.ts runs it',
 }
 
 describe('the tests of npm test', () => {
@@ -31,7 +31,7 @@ describe('the tests of npm test', () => {
 
   it('and those of the full run are all tests, each once', () => {
     const jobs = [...jobsOf('everyday'), ...jobsOf('full')]
-    // integration/examples.test.ts runs the tests of the examples.
+    // integration/plugins/api/examples.test.ts runs the tests of the examples.
     for (const file of globSync('test/**/*.test.ts', { cwd: root, exclude: ['test/examples/**'] })) {
       const selections = jobs.filter(({ files }) => files.includes(file)).map(({ tests }) => tests)
       expect(selections.join(), file).to.be.oneOf(['all', 'untagged,tagged'])

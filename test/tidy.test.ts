@@ -5,7 +5,6 @@ import { expect } from 'chai'
 import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../migrations/migrations.ts'
 import { gatewayPlugins } from '../src/plugins/shipped/plugins.ts'
 import { settingsList } from '../src/settings/settings.ts'
-import { generatedPages } from './support/docs.ts'
 import {
   folderOf,
   type ImportRule,
@@ -16,8 +15,9 @@ import {
   validateSubfolders,
   validateTopFolders,
 } from './support/layers.ts'
-import { pluginLink } from './support/plugin-tables.ts'
-import { publicMembers, undocumented } from './support/public-members.ts'
+import { generatedPages } from './support/manual/docs.ts'
+import { pluginLink } from './support/manual/plugin-tables.ts'
+import { publicMembers, undocumented } from './support/manual/public-members.ts'
 import { readSources, root, type Source, withoutComments } from './support/sources.ts'
 
 const sources = readSources('src', 'commands', 'migrations')

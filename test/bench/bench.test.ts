@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { requireProgram } from '../support/program.ts'
+import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import { benchmarks, runBenchmark } from './bench.ts'
 

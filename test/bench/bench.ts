@@ -1,7 +1,7 @@
 // Runs one benchmark: `npm run bench -- <name> [--toy | --quick | --long] [--nodes 3] [--only cost] [--against ../other]`. Each lies beside this
 // file under its name, its parts in a folder of that name, and exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
 import { readdir } from 'node:fs/promises'
-import { removeServers } from '../support/postgres.ts'
+import { removeServers } from '../support/datastore/postgres.ts'
 import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
 
 export interface BenchOptions {

@@ -2,11 +2,11 @@
 // change what the requests go by. How long after the commit an answer was still by the old state, and how long requests took
 // around a change, beside the moments before it.
 import { availableParallelism, loadavg } from 'node:os'
+import { type TestDatabase, testServer } from '../support/datastore/postgres.ts'
 import { inMs, markdownTable, median, p50p99, quantile } from '../support/measure.ts'
-import { Nginx, type NginxPlace } from '../support/nginx.ts'
-import { NodeProcess } from '../support/node-process.ts'
-import { type TestDatabase, testServer } from '../support/postgres.ts'
-import { findProgram } from '../support/program.ts'
+import { NodeProcess } from '../support/node/node-process.ts'
+import { Nginx, type NginxPlace } from '../support/programs/nginx.ts'
+import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'
 import { type Change, changing, type Kind, kinds } from './changes/changing.ts'
 import { type Effect, effectsOf } from './changes/effects.ts'

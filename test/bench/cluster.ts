@@ -2,8 +2,8 @@
 // sit idle. The nodes, their Postgres and what asks them share one machine.
 import { availableParallelism, loadavg } from 'node:os'
 import { systemClock } from '../../src/base/clock.ts'
+import { durable, testServer } from '../support/datastore/postgres.ts'
 import { inMs, median, p50p99, table } from '../support/measure.ts'
-import { durable, testServer } from '../support/postgres.ts'
 import type { BenchOptions } from './bench.ts'
 import { timeDetection } from './cluster/detection.ts'
 import { type Fleet, type FleetOptions, withFleet } from './cluster/fleet.ts'

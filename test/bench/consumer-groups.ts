@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { markdownTable } from '../support/measure.ts'
-import { NodeGroup } from '../support/node-group.ts'
+import { NodeGroup } from '../support/node/node-group.ts'
 import type { BenchOptions } from './bench.ts'
 
 export async function bench({ toy, quick }: BenchOptions): Promise<string> {

@@ -11,10 +11,10 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { systemClock } from '../../src/base/clock.ts'
 import { keyauthCredential } from '../../src/kong08/plugins/key-auth-credential.ts'
-import { CopyNode } from '../support/copy-node.ts'
-import { openDatabase } from '../support/log.ts'
+import { CopyNode } from '../support/catalog/copy-node.ts'
+import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { openDatabase } from '../support/event-log/log.ts'
 import { p50p99, table } from '../support/measure.ts'
-import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 import type { BenchOptions } from './bench.ts'
 
 const lookups = 1000

@@ -2,7 +2,7 @@
 // metrics and a log. README.md in this folder describes the method and the options.
 import { join, resolve } from 'node:path'
 import { markdownTable } from '../support/measure.ts'
-import { findProgram } from '../support/program.ts'
+import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { type BusyShare, busyNote } from './everyday/busy-note.ts'

@@ -3,7 +3,7 @@
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { markdownTable, median } from '../support/measure.ts'
-import type { NodeProcess } from '../support/node-process.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 import type { BenchOptions } from './bench.ts'
 import { measureCut } from './far/cut.ts'
 import { apply, Datacenters, guardedRoute, succeeds } from './far/datacenters.ts'

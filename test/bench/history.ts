@@ -5,10 +5,10 @@ import { ChangeLog } from '../../src/admin/history/change-log.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Database } from '../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../src/datastore/rows/postgres-store.ts'
-import { startGatewayAdmin } from '../support/gateway-admin.ts'
-import { openDatabase } from '../support/log.ts'
+import { startGatewayAdmin } from '../support/admin/gateway-admin.ts'
+import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { openDatabase } from '../support/event-log/log.ts'
 import { median, table } from '../support/measure.ts'
-import { type TestDatabase, testDatabase } from '../support/postgres.ts'
 import type { BenchOptions } from './bench.ts'
 
 const pageMsMax = 200

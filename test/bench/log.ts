@@ -4,8 +4,8 @@ import { type Kysely, sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import { Database } from '../../src/datastore/postgres/database.ts'
+import { durable, testServer } from '../support/datastore/postgres.ts'
 import { median, table } from '../support/measure.ts'
-import { durable, testServer } from '../support/postgres.ts'
 import type { BenchOptions } from './bench.ts'
 
 const writerCounts = [1, 8, 32]

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { HeapUse } from '../support/heap-use.ts'
+import type { HeapUse } from '../support/catalog/heap-use.ts'
 import { table } from '../support/measure.ts'
 
 export async function bench(): Promise<string> {
@@ -15,7 +15,7 @@ export async function bench(): Promise<string> {
 
 /** Measured in a process of its own, where nothing else comes and goes. */
 export async function heapUses(): Promise<readonly HeapUse[]> {
-  const file = join(import.meta.dirname, '../support/heap-use.ts')
+  const file = join(import.meta.dirname, '../support/catalog/heap-use.ts')
   const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', file])
   return JSON.parse(stdout)
 }

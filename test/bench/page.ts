@@ -7,9 +7,9 @@ import type { Page } from 'playwright-core'
 import { systemClock } from '../../src/base/clock.ts'
 import { minuteMs, TrafficSamples } from '../../src/node/metrics/traffic-samples.ts'
 import { BusiestCounts } from '../../src/proxy/stats/traffic-counts.ts'
+import { link, PageCluster, tokens } from '../support/admin/page.ts'
 import { markdownTable, median } from '../support/measure.ts'
-import { link, PageCluster, tokens } from '../support/page.ts'
-import { findProgram } from '../support/program.ts'
+import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository

@@ -2,7 +2,7 @@
 // other gateways: all on the same core, the upstream and what asks on another one, taking turns. Three parts: `cost` of the smallest
 // request, `bodies` of larger ones and by HTTPS, and `latency` at fixed rates. With `--against` it compares two checkouts instead.
 import { markdownTable } from '../support/measure.ts'
-import { findProgram } from '../support/program.ts'
+import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'
 import { sizes } from './proxy/answering.ts'
 import { compareCheckouts } from './proxy/checkouts.ts'

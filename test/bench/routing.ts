@@ -6,7 +6,7 @@ import type { RequestAttributes } from '../../src/proxy/routing/router/request-a
 import type { Route } from '../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../src/proxy/routing/router/route-index.ts'
 import { markdownTable, median } from '../support/measure.ts'
-import { makeRoute } from '../support/routing.ts'
+import { makeRoute } from '../support/proxy/routing.ts'
 import type { BenchOptions } from './bench.ts'
 
 interface Plan {

@@ -1,10 +1,10 @@
 // Whether a node stays as it is: ten minutes of everyday traffic at a modest rate, half of it on connections that last and half on
 // connections that come and go. nginx gets the same traffic in turns, which tells a slower node from a slower machine.
 import { systemClock } from '../../src/base/clock.ts'
-import { Exposition } from '../support/exposition.ts'
 import { markdownTable } from '../support/measure.ts'
-import type { NodeProcess } from '../support/node-process.ts'
-import { findProgram } from '../support/program.ts'
+import { Exposition } from '../support/node/exposition.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'
 import { Client } from './everyday/client.ts'
 import { type Listening, startPeer } from './everyday/peers.ts'

@@ -2,14 +2,14 @@
 import { expect } from 'chai'
 import { AdminServer } from '../../src/node/admin/admin-server.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
-import { adminSetup, startAdmin, type TestAdmin } from '../support/admin.ts'
-import { Browser } from '../support/browser.ts'
-import { certificate, certificateKey } from '../support/certificate.ts'
-import { curl } from '../support/curl.ts'
-import { Nginx } from '../support/nginx.ts'
-import { NodeGroup } from '../support/node-group.ts'
-import type { NodeProcess } from '../support/node-process.ts'
-import { requireProgram } from '../support/program.ts'
+import { adminSetup, startAdmin, type TestAdmin } from '../support/admin/admin.ts'
+import { certificate, certificateKey } from '../support/network/certificate.ts'
+import { NodeGroup } from '../support/node/node-group.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { Browser } from '../support/programs/browser.ts'
+import { curl } from '../support/programs/curl.ts'
+import { Nginx } from '../support/programs/nginx.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: what a page has; functions that are given to `browser.run` may use it
 declare const document: any

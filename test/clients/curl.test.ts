@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { certificate } from '../support/certificate.ts'
-import { curl } from '../support/curl.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { inEachLane } from '../support/lanes.ts'
-import { requireProgram } from '../support/program.ts'
+import { certificate } from '../support/network/certificate.ts'
+import { curl } from '../support/programs/curl.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { inEachLane } from '../support/proxy/lanes.ts'
 
 inEachLane('curl', (lane) => {
   let dir: string

@@ -6,10 +6,10 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { HostResolver } from '../../src/proxy/outbound/host-resolver.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { requireProgram } from '../support/program.ts'
-import { ask } from '../support/raw-http.ts'
-import { ServerProcess } from '../support/server-process.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { ask } from '../support/proxy/raw-http.ts'
 
 describe('dnsmasq', () => {
   let server: ServerProcess

@@ -1,11 +1,11 @@
 // A node without a copy starts on a database that was emptied under a running node.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
-import { until } from '../support/log.ts'
-import type { NodeProcess } from '../support/node-process.ts'
-import { PgBouncer } from '../support/pgbouncer.ts'
-import { requireProgram } from '../support/program.ts'
+import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { until } from '../support/event-log/log.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { PgBouncer } from '../support/programs/pgbouncer.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 describe('a new node beside the nodes of another cluster, behind PgBouncer', () => {
   let cluster: KeyedCluster

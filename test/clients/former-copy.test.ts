@@ -2,9 +2,9 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster, takeReport } from '../support/keyed-cluster.ts'
-import { until } from '../support/log.ts'
-import type { NodeProcess } from '../support/node-process.ts'
+import { expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
+import { until } from '../support/event-log/log.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 
 const keys = 'gateway_keyauth_credentials'
 

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { Row } from '../../src/base/json.ts'
-import { certificate } from '../support/certificate.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { requirePython } from '../support/python.ts'
-import { RoutePlugin } from '../support/route-plugin.ts'
-import { runProgram } from '../support/run-program.ts'
-import { ServerProcess } from '../support/server-process.ts'
+import { certificate } from '../support/network/certificate.ts'
+import { RoutePlugin } from '../support/plugins/route-plugin.ts'
+import { requirePython } from '../support/programs/python.ts'
+import { runProgram } from '../support/programs/run-program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
 
 describe('grpcio as client and upstream', () => {
   let python: string
@@ -66,7 +66,7 @@ describe('grpcio as client and upstream', () => {
 })
 
 describe('grpcio behind the plugins that translate JSON', () => {
-  const proto = join(import.meta.dirname, '../support/library.proto')
+  const proto = join(import.meta.dirname, '../support/plugins/library.proto')
   const paths = { 'grpc-gateway': '/numbers/1', 'grpc-web': '/test.Echo/one' }
   const algorithms = { deflate: 1, gzip: 2 }
 

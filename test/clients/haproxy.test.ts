@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { certificate, certificateKey } from '../support/certificate.ts'
-import { curl } from '../support/curl.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { requireProgram } from '../support/program.ts'
-import { ServerProcess } from '../support/server-process.ts'
+import { certificate, certificateKey } from '../support/network/certificate.ts'
+import { curl } from '../support/programs/curl.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
 
 describe('HAProxy in front of the gateway', () => {
   let dir: string

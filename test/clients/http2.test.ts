@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { buildGoProgram } from '../support/go-program.ts'
-import { requireProgram } from '../support/program.ts'
-import { runProgram } from '../support/run-program.ts'
+import { buildGoProgram } from '../support/programs/go-program.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { runProgram } from '../support/programs/run-program.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
 
 for (const scheme of ['http', 'https'])
   describe(`clients of HTTP/2 over ${scheme}`, () => {

@@ -2,10 +2,10 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { NodeProcess } from '../support/node-process.ts'
-import { type TestDatabase, testDatabase } from '../support/postgres.ts'
-import { requireProgram } from '../support/program.ts'
-import { runProgram } from '../support/run-program.ts'
+import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { NodeProcess } from '../support/node/node-process.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { runProgram } from '../support/programs/run-program.ts'
 
 describe("Java's HttpClient as client", () => {
   let java: string

@@ -1,6 +1,6 @@
 // Sign-in with the real Keycloak. Its start takes most of the time, so all suites that need it run from this file.
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
-import { requireProgram } from '../support/program.ts'
+import { requireProgram } from '../support/programs/program.ts'
 import { bearerSuite } from './keycloak/bearer-suite.ts'
 import { oauth2ProxySuite } from './keycloak/oauth2-proxy-suite.ts'
 import { oidcSuite } from './keycloak/oidc-suite.ts'

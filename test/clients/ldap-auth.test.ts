@@ -4,11 +4,11 @@ import type { JsonObject, Row } from '../../src/base/json.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { hashPassword } from '../../src/model/tables/password-hash.ts'
 import { type Seen, Upstream } from '../../src/testing/upstream.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { ModelSetup, route } from '../support/models.ts'
-import { requireProgram } from '../support/program.ts'
-import { ask, type RawResponse } from '../support/raw-http.ts'
-import { Slapd, slapdBase } from '../support/slapd.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { Slapd, slapdBase } from '../support/programs/slapd.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { ModelSetup, route } from '../support/proxy/models.ts'
+import { ask, type RawResponse } from '../support/proxy/raw-http.ts'
 
 const people = {
   einstein: 'password',

@@ -1,8 +1,8 @@
 // Lua's resty.redis against a real server.
 import { expect } from 'chai'
-import { LuaBench } from '../support/lua-bench.ts'
-import { requireProgram } from '../support/program.ts'
-import { ServerProcess } from '../support/server-process.ts'
+import { LuaBench } from '../support/plugins/lua-bench.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
 
 const connected = 'local red = require("resty.redis"):new() assert(red:connect("127.0.0.1", (...))) '
 const loggedIn = `${connected} assert(red:auth "secret") `

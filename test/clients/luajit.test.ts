@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { LuaBench } from '../support/lua-bench.ts'
-import { requireProgram } from '../support/program.ts'
+import { LuaBench } from '../support/plugins/lua-bench.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 const seed = Number(process.env.LUA_SEED ?? 1)
 const casesPerKind = Number(process.env.LUA_CASES ?? 300)

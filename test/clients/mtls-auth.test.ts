@@ -4,11 +4,11 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { curl } from '../support/curl.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { type Issued, Issuing } from '../support/issuing.ts'
-import { route } from '../support/models.ts'
-import { requireProgram } from '../support/program.ts'
+import { type Issued, Issuing } from '../support/network/issuing.ts'
+import { curl } from '../support/programs/curl.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { route } from '../support/proxy/models.ts'
 
 describe('clients of mtls-auth', () => {
   let issuing: Issuing

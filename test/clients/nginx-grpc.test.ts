@@ -1,10 +1,10 @@
 // gRPC calls that pass nginx, which speaks HTTP/2 to the gateway: as its service, and as its client.
 import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
-import { TestGateway } from '../support/gateway.ts'
-import { GrpcClient, GrpcServer } from '../support/grpc-server.ts'
-import { Nginx } from '../support/nginx.ts'
-import { requireProgram } from '../support/program.ts'
+import { Nginx } from '../support/programs/nginx.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { GrpcClient, GrpcServer } from '../support/proxy/grpc-server.ts'
 
 describe('nginx between two gateways, over HTTP/2', () => {
   let server: GrpcServer

@@ -2,11 +2,11 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { ModelSetup, route } from '../support/models.ts'
-import { requirePython } from '../support/python.ts'
-import { runProgram } from '../support/run-program.ts'
-import { CatalogWriter } from '../support/writer.ts'
+import { CatalogWriter } from '../support/plugins/writer.ts'
+import { requirePython } from '../support/programs/python.ts'
+import { runProgram } from '../support/programs/run-program.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
+import { ModelSetup, route } from '../support/proxy/models.ts'
 
 describe('oauth2 with a client library', () => {
   it('gives tokens by each grant, and renews them', async function () {

@@ -1,10 +1,10 @@
 // OpenTelemetry's SDK for Python as client and as service, and its decoder of OTLP.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { OtlpReceiver } from '../support/otlp-receiver.ts'
-import { requirePython } from '../support/python.ts'
-import { RoutePlugin } from '../support/route-plugin.ts'
-import { runProgram } from '../support/run-program.ts'
+import { OtlpReceiver } from '../support/plugins/otlp-receiver.ts'
+import { RoutePlugin } from '../support/plugins/route-plugin.ts'
+import { requirePython } from '../support/programs/python.ts'
+import { runProgram } from '../support/programs/run-program.ts'
 
 const program = join(import.meta.dirname, 'programs', 'otel_client.py')
 

@@ -3,9 +3,6 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { Page, Route } from 'playwright-core'
-import { until } from '../support/log.ts'
-import { Nginx } from '../support/nginx.ts'
-import type { NodeProcess } from '../support/node-process.ts'
 import {
   button,
   field,
@@ -16,9 +13,12 @@ import {
   readToken,
   signIn,
   tokens,
-} from '../support/page.ts'
-import { type TestServer, testServer } from '../support/postgres.ts'
-import { requireProgram } from '../support/program.ts'
+} from '../support/admin/page.ts'
+import { type TestServer, testServer } from '../support/datastore/postgres.ts'
+import { until } from '../support/event-log/log.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { Nginx } from '../support/programs/nginx.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 describe('page of a cluster', () => {
   let server: TestServer

@@ -5,9 +5,7 @@ import type { Page, Route } from 'playwright-core'
 import type { JsonObject } from '../../src/base/json.ts'
 import { entitiesWith } from '../../src/model/entities/entities.ts'
 import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
-import { certificate, certificateKey, rootCertificate } from '../support/certificate.ts'
-import { entitySamples } from '../support/entity-samples.ts'
-import { until } from '../support/log.ts'
+import { entitySamples } from '../support/admin/entity-samples.ts'
 import {
   button,
   field,
@@ -19,8 +17,10 @@ import {
   row,
   signIn,
   tokens,
-} from '../support/page.ts'
-import { requireProgram } from '../support/program.ts'
+} from '../support/admin/page.ts'
+import { until } from '../support/event-log/log.ts'
+import { certificate, certificateKey, rootCertificate } from '../support/network/certificate.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, DataTransfer: any, DragEvent: any

@@ -1,9 +1,19 @@
 // The page says why a route fails.
 import { expect } from 'chai'
 import { makeSelfSigned } from '../../src/node/host/self-signed.ts'
-import { freeAddress } from '../support/free-port.ts'
-import { button, inspect, link, PageCluster, reads, readToken, row, signIn, tokens } from '../support/page.ts'
-import { requireProgram } from '../support/program.ts'
+import {
+  button,
+  inspect,
+  link,
+  PageCluster,
+  reads,
+  readToken,
+  row,
+  signIn,
+  tokens,
+} from '../support/admin/page.ts'
+import { freeAddress } from '../support/network/free-port.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, window: any

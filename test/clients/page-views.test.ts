@@ -2,8 +2,8 @@
 import { expect } from 'chai'
 import type { Page } from 'playwright-core'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { button, field, inspect, link, PageCluster, reads, row } from '../support/page.ts'
-import { requireProgram } from '../support/program.ts'
+import { button, field, inspect, link, PageCluster, reads, row } from '../support/admin/page.ts'
+import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, window: any

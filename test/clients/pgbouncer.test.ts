@@ -14,12 +14,12 @@ import {
 } from '../../src/datastore/postgres/migrate.ts'
 import { probeSharing } from '../../src/datastore/postgres/shared-sessions.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { openDatabase, until } from '../support/log.ts'
-import { type Answer, NodeProcess, patientCluster } from '../support/node-process.ts'
-import { PgBouncer } from '../support/pgbouncer.ts'
-import { type TestDatabase, testDatabase } from '../support/postgres.ts'
-import { requireProgram } from '../support/program.ts'
-import { Traffic } from '../support/traffic.ts'
+import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { openDatabase, until } from '../support/event-log/log.ts'
+import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
+import { PgBouncer } from '../support/programs/pgbouncer.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { Traffic } from '../support/proxy/traffic.ts'
 
 describe('a connection through PgBouncer', () => {
   let program: string

@@ -13,9 +13,9 @@ import { sql } from 'kysely'
 import { describeError } from '../../src/base/errors.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import { Database } from '../../src/datastore/postgres/database.ts'
-import { certificate, chain, chainKey, rootCertificate } from '../support/certificate.ts'
-import { DebianPostgres, requirePostgres } from '../support/debian-postgres.ts'
-import { freePort } from '../support/free-port.ts'
+import { certificate, chain, chainKey, rootCertificate } from '../support/network/certificate.ts'
+import { freePort } from '../support/network/free-port.ts'
+import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 
 const session = `select concat_ws(' ', current_user, current_database(), current_setting('port'), current_setting('work_mem'),
   case when inet_server_addr() is null then 'socket' when ssl then 'tls' else 'plain' end, client_dn,

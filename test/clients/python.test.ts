@@ -1,14 +1,14 @@
 // Python's standard library as client of both ports, and as upstream.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { curl } from '../support/curl.ts'
-import { TestGateway } from '../support/gateway.ts'
-import { NodeProcess } from '../support/node-process.ts'
-import { type TestDatabase, testDatabase } from '../support/postgres.ts'
-import { requireProgram } from '../support/program.ts'
-import { requirePython } from '../support/python.ts'
-import { runProgram } from '../support/run-program.ts'
-import { ServerProcess } from '../support/server-process.ts'
+import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { NodeProcess } from '../support/node/node-process.ts'
+import { curl } from '../support/programs/curl.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { requirePython } from '../support/programs/python.ts'
+import { runProgram } from '../support/programs/run-program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { TestGateway } from '../support/proxy/gateway.ts'
 
 const programs = join(import.meta.dirname, 'programs')
 

@@ -4,10 +4,10 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
-import { until } from '../support/log.ts'
-import type { NodeProcess } from '../support/node-process.ts'
-import { checkOutRelease } from '../support/released-checkout.ts'
+import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { until } from '../support/event-log/log.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { checkOutRelease } from '../support/node/released-checkout.ts'
 
 /** Makes a restore wait for the advisory lock 1 when it copies the plugins, or disables their triggers for that. */
 const pauseInPlugins = `

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster } from '../support/keyed-cluster.ts'
-import { until } from '../support/log.ts'
-import type { NodeProcess } from '../support/node-process.ts'
+import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
+import { until } from '../support/event-log/log.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 
 describe('nodes on a Postgres that cannot be used', () => {
   let cluster: KeyedCluster

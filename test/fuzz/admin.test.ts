@@ -1,7 +1,7 @@
 // Whatever is sent to the Admin API: an answer in JSON, and never one that blames the node.
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { startAdminOnPostgres, type TestAdmin } from '../support/admin.ts'
+import { startAdminOnPostgres, type TestAdmin } from '../support/admin/admin.ts'
 import { anyJson, isUnpolluted, memberNames, runs } from './runs.ts'
 
 /** Attributes that there are, alone, dotted and in brackets, and others. */

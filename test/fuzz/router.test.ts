@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import type { Row } from '../../src/base/json.ts'
 import { Router } from '../../src/kong08/routing/router.ts'
 import { parseTarget } from '../../src/proxy/http/url.ts'
-import { fill } from '../support/projection.ts'
+import { fill } from '../support/catalog/projection.ts'
 import { runs } from './runs.ts'
 
 const label = fc.constantFrom('a', 'b', 'com', 'x-1')

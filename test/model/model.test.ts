@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { requireProgram } from '../support/program.ts'
+import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 
 /** Mistakes by model, each with the bounds that make its search short. */

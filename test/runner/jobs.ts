@@ -17,7 +17,7 @@ const slowFiles = [
   'test/bench/bench.test.ts',
   'test/unit/cluster/membership/agreement.test.ts',
   'test/unit/cluster/membership/detection.test.ts',
-  'test/integration/package.test.ts',
+  'test/integration/cli/package.test.ts',
   'test/simulation/mutants.test.ts',
   'test/simulation/crew.test.ts',
 ]
@@ -30,14 +30,14 @@ const longest = [
   'test/clients/deck.test.ts',
   'test/clients/page-cluster.test.ts',
   'test/clients/page-views.test.ts',
-  'test/system/resume.test.ts',
+  'test/system/catalog/resume.test.ts',
   'test/containers/chart-install.test.ts',
   'test/clients/keycloak.test.ts',
   'test/clients/restores.test.ts',
   'test/clients/unusable-postgres.test.ts',
   'test/model/model.test.ts',
-  'test/system/cli.test.ts',
-  'test/system/faults.test.ts',
+  'test/system/cli/cli.test.ts',
+  'test/system/faults/faults.test.ts',
 ]
 
 const suites: Readonly<Record<string, () => Job[]>> = {

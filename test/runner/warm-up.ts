@@ -1,6 +1,7 @@
 // Starts and stops one node, so that Node writes its compile cache. A killed process writes none.
-import { NodeProcess } from '../support/node-process.ts'
-import { removeServers, testDatabase } from '../support/postgres.ts'
+
+import { removeServers, testDatabase } from '../support/datastore/postgres.ts'
+import { NodeProcess } from '../support/node/node-process.ts'
 
 const database = await testDatabase()
 const node = await NodeProcess.start(database)

@@ -1,6 +1,6 @@
-// The simulated datastore does what the real one does: test/integration/datastore.test.ts runs the same suite on Postgres.
-import { type DatastoreWorld, datastoreSuite } from '../support/datastore-suite.ts'
-import { storeSuite } from '../support/store-suite.ts'
+// The simulated datastore does what the real one does: test/integration/datastore/datastore.test.ts runs the same suite on Postgres.
+import { type DatastoreWorld, datastoreSuite } from '../support/datastore/datastore-suite.ts'
+import { storeSuite } from '../support/datastore/store-suite.ts'
 import { chanceFor } from './chance.ts'
 import { Datastore } from './datastore.ts'
 import { simulatedForms } from './forms.ts'

@@ -149,7 +149,7 @@ export const mutations: readonly Mutation[] = [
       },
     ],
   },
-  // What gives positions out is SQL (integration/log.test.ts holds it against Postgres); this is its model.
+  // What gives positions out is SQL (integration/event-log/log.test.ts holds it against Postgres); this is its model.
   one(
     'positions are assigned before the commit, so readers miss events',
     'test/simulation/datastore.ts',
@@ -299,7 +299,7 @@ export const mutations: readonly Mutation[] = [
       },
     ],
   },
-  // As above: the condition is SQL (integration/registry.test.ts), and this is its model.
+  // As above: the condition is SQL (integration/cluster/registry.test.ts), and this is its model.
   one(
     'a heartbeat is written for the generation of another process',
     'test/simulation/forms.ts',

@@ -1,7 +1,7 @@
 // The mesh over simulated streams holds to what it does over TLS.
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
-import { type TransportWorld, transportSuite } from '../support/transport-suite.ts'
+import { type TransportWorld, transportSuite } from '../support/cluster/transport-suite.ts'
 import { chanceFor } from './chance.ts'
 import { Network } from './network.ts'
 import { Process } from './process.ts'

@@ -2,7 +2,7 @@
 // whether it serves what it must.
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import type { NodeProcess } from '../support/node-process.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 
 export interface ChurnCounts {
   /** Writes by outcome: those answered with k of m are incomplete; those that failed were told so. */

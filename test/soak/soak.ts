@@ -1,12 +1,12 @@
 // `npm run soak -- --minutes 20`: three real nodes under load, faults and churn, watched for what grows. Prints what it
 // saw, and exits with 1 if something leaks, a request failed without a cause, or a node served what is stale.
 import { systemClock } from '../../src/base/clock.ts'
+import { removeServers } from '../support/datastore/postgres.ts'
 import { table } from '../support/measure.ts'
-import { NodeGroup } from '../support/node-group.ts'
-import type { NodeProcess } from '../support/node-process.ts'
-import { removeServers } from '../support/postgres.ts'
+import { NodeGroup } from '../support/node/node-group.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { Traffic } from '../support/proxy/traffic.ts'
 import { numberOf, toolArgs } from '../support/tool-args.ts'
-import { Traffic } from '../support/traffic.ts'
 import { Churn } from './churn.ts'
 import type { Usage } from './usage.ts'
 import { hasGrown, trendOf } from './verdict.ts'

@@ -1,6 +1,6 @@
 // What a process holds, as Linux counts it and as the node itself says.
 import { readdir, readFile, readlink } from 'node:fs/promises'
-import type { NodeProcess } from '../support/node-process.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 
 export interface Usage {
   readonly residentMb: number

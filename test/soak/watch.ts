@@ -1,6 +1,6 @@
 // Looks at nodes and at the log now and then, and keeps what it saw.
 import { systemClock } from '../../src/base/clock.ts'
-import type { NodeProcess } from '../support/node-process.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
 import { type Usage, usageOf } from './usage.ts'
 import type { Sample } from './verdict.ts'
 

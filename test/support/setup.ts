@@ -1,6 +1,6 @@
 // Mocha loads this file with every run (.mocharc.json).
 import fc from 'fast-check'
-import { removeServers } from './postgres.ts'
+import { removeServers } from './datastore/postgres.ts'
 
 export function mochaGlobalSetup(): void {
   // Fixed seeds: a failure comes from the change at hand. `npm run fuzz` tries new cases.

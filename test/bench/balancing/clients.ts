@@ -1,7 +1,7 @@
 // Clients that say which server served a request. Each keeps its connections.
 import http from 'node:http'
 import http2 from 'node:http2'
-import { certificate } from '../../support/certificate.ts'
+import { certificate } from '../../support/network/certificate.ts'
 
 export interface Client {
   /** Returns the address of the server, or undefined for a failed request. Never rejects. */

@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import type { DnsServer } from '../../support/dns-server.ts'
+import type { DnsServer } from '../../support/network/dns-server.ts'
 import { backlog, type Fault } from './faults.ts'
 
 /** Of records in DNS. Both gateways ask as often. */

@@ -1,8 +1,8 @@
 // Changes by the Admin API that a client of the proxy can tell: each makes answers say the next version.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
-import type { TestDatabase } from '../../support/postgres.ts'
+import type { TestDatabase } from '../../support/datastore/postgres.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 
 export const kinds = ['an API', 'a plugin'] as const
 export type Kind = (typeof kinds)[number]

@@ -1,7 +1,7 @@
 // How soon the others know that a node is gone, and how soon that it is back. Nodes log the very step in which their
 // view changes: hearing that keeps nobody busy, as asking them again and again would.
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import type { Fleet } from './fleet.ts'
 
 export type Fault = 'SIGKILL' | 'SIGSTOP'

@@ -2,12 +2,12 @@
 import { Agent } from 'node:http'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/log.ts'
-import { NodeGroup } from '../../support/node-group.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
-import type { TestDatabase, TestServer } from '../../support/postgres.ts'
-import { ask, type RawRequest, type RawResponse } from '../../support/raw-http.ts'
-import { TcpProxy } from '../../support/tcp-proxy.ts'
+import type { TestDatabase, TestServer } from '../../support/datastore/postgres.ts'
+import { until } from '../../support/event-log/log.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { ask, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
 
 export interface FleetOptions {
   readonly size: number

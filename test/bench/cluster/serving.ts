@@ -2,7 +2,7 @@
 // proxies know it.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import type { RawResponse } from '../../support/raw-http.ts'
+import type { RawResponse } from '../../support/proxy/raw-http.ts'
 import type { Fleet } from './fleet.ts'
 import { type Way, Writer } from './writer.ts'
 

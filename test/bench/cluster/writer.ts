@@ -2,8 +2,8 @@
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { api } from '../../../src/kong08/entities/api.ts'
-import { openDatabase } from '../../support/log.ts'
-import type { RawRequest, RawResponse } from '../../support/raw-http.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import type { RawRequest, RawResponse } from '../../support/proxy/raw-http.ts'
 import type { Fleet } from './fleet.ts'
 
 /**

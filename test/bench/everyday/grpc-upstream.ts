@@ -10,7 +10,7 @@ import {
   readFrames,
   text,
   types,
-} from '../../support/http2-frames.ts'
+} from '../../support/proxy/http2-frames.ts'
 import { ack, indexed, literalToIndex, newestIndex, status200, windowBytes } from './http2-numbers.ts'
 import { calling } from './traffic.ts'
 

@@ -10,7 +10,7 @@ import {
   readFrames,
   text,
   types,
-} from '../../support/http2-frames.ts'
+} from '../../support/proxy/http2-frames.ts'
 import type { Connection } from './connection.ts'
 import {
   ack,

@@ -1,8 +1,8 @@
 // A node with a route for each kind of traffic.
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { type Launch, NodeProcess } from '../../support/node-process.ts'
-import { testDatabase } from '../../support/postgres.ts'
+import { testDatabase } from '../../support/datastore/postgres.ts'
+import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
 import type { Stage } from './stage.ts'
 import { apiKey, exchangeOf, origin, type Traffic } from './traffic.ts'
 

@@ -1,10 +1,10 @@
 // Two datacenters 80 ms apart, with Postgres in the first.
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { freePort } from '../../support/free-port.ts'
-import { NodeGroup } from '../../support/node-group.ts'
-import type { Answer, NodeProcess } from '../../support/node-process.ts'
-import { TcpProxy } from '../../support/tcp-proxy.ts'
+import { freePort } from '../../support/network/free-port.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 
 const roundTripMs = 80
 

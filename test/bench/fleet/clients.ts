@@ -2,7 +2,7 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { type Acknowledged, judge, Ledger } from './ledger.ts'
 import type { Stage } from './stage.ts'
 

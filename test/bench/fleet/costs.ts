@@ -1,7 +1,7 @@
 // What a start, an idle node and a write cost at one size of cluster.
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, mean, median, p50p99 } from '../../support/measure.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import { usageOf } from '../../support/usage.ts'
 import { readSentBytes, sentBetween } from './sent-bytes.ts'
 import type { Stage } from './stage.ts'

@@ -2,7 +2,7 @@
 // server. That connection is to another database, so its own work is not counted.
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
-import type { DatastoreAddress } from '../../support/node-process.ts'
+import type { DatastoreAddress } from '../../support/node/node-process.ts'
 
 const sampleMs = 100
 const queryLimitMs = 30_000

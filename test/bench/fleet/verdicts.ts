@@ -1,5 +1,5 @@
 // Counts false verdicts of failure in the logs of the nodes: one for each time that a node calls a running member failed.
-import type { NodeProcess } from '../../support/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 
 const registration = /"life":(\d+),"msg":"registered"/g
 const verdict = /"life":(\d+),"msg":"member failed"/g

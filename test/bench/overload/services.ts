@@ -1,7 +1,7 @@
 // The healthy and the sick service, in a process of their own: `node services.ts <healthy port> <sick port>`.
 import { createServer, type RequestListener } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
-import { freePort } from '../../support/free-port.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { end, startProgram } from '../proxy/rivals.ts'
 
 /** The ports, by the first segment of the paths that lead there. */

@@ -1,11 +1,11 @@
 // The plugins as the benchmark has them: each configured as it usually is, with a request that it lets through.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { basic } from '../../support/passwords.ts'
-import type { ScriptedIssuer } from '../../support/scripted-issuer.ts'
-import { signedByDate } from '../../support/signing.ts'
-import { type Slapd, slapdBase } from '../../support/slapd.ts'
-import { encodedPart, signedToken } from '../../support/token.ts'
+import { basic } from '../../support/model/passwords.ts'
+import type { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
+import { signedByDate } from '../../support/plugins/signing.ts'
+import { encodedPart, signedToken } from '../../support/plugins/token.ts'
+import { type Slapd, slapdBase } from '../../support/programs/slapd.ts'
 import type { Receivers } from './receivers.ts'
 
 export interface Setup {

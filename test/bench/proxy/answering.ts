@@ -2,7 +2,7 @@
 // and after the whole body has come where it ends with `swallow`.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Nginx, type NginxPlace } from '../../support/nginx.ts'
+import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
 
 /** Bytes of an answer, by the end of the path. */
 export const sizes = { '10k': 10 * 1024, '1m': 1024 * 1024 } as const

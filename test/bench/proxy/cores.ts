@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { availableParallelism, loadavg } from 'node:os'
 import { promisify } from 'node:util'
-import { findProgram } from '../../support/program.ts'
+import { findProgram } from '../../support/programs/program.ts'
 
 const cores = { proxy: 1, others: 0 }
 

@@ -1,7 +1,7 @@
 // How the few connections of one client spread over the workers, beside connections that each choose a worker by chance.
 import { systemRandom } from '../../../src/base/random.ts'
-import { countAccepted } from '../../support/connection-spread.ts'
 import { markdownTable, mean } from '../../support/measure.ts'
+import { countAccepted } from '../../support/proxy/connection-spread.ts'
 
 /** Connections by worker. */
 type Spread = readonly number[]

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { clientSecret } from '../../support/keycloak-realm.ts'
+import { clientSecret } from '../../support/programs/keycloak-realm.ts'
 import { signedTokens } from './signed-tokens.ts'
 import { claimsOf, type Stage } from './stage.ts'
 

@@ -1,8 +1,8 @@
 // The recipe of docs/reference/plugins/forward-auth.md for oauth2-proxy, with Keycloak as its issuer.
 import { expect } from 'chai'
-import { clientSecret } from '../../support/keycloak-realm.ts'
-import { requireProgram } from '../../support/program.ts'
-import { ServerProcess } from '../../support/server-process.ts'
+import { clientSecret } from '../../support/programs/keycloak-realm.ts'
+import { requireProgram } from '../../support/programs/program.ts'
+import { ServerProcess } from '../../support/programs/server-process.ts'
 import { ManualPage } from './manual-page.ts'
 import { echoOf, type Stage } from './stage.ts'
 

@@ -4,8 +4,8 @@ import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { freePort } from '../../support/free-port.ts'
-import { audienceMapper, type Realm, type User } from '../../support/keycloak-realm.ts'
+import { freePort } from '../../support/network/free-port.ts'
+import { audienceMapper, type Realm, type User } from '../../support/programs/keycloak-realm.ts'
 import { claimsOf, type Stage } from './stage.ts'
 
 /**

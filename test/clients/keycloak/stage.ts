@@ -2,11 +2,11 @@
 import { expect } from 'chai'
 import type { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import type { Seen, Upstream } from '../../../src/testing/upstream.ts'
-import { Browser } from '../../support/browser.ts'
-import { Keycloak } from '../../support/keycloak.ts'
-import { Realm, type User } from '../../support/keycloak-realm.ts'
-import { NodeGroup } from '../../support/node-group.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { Browser } from '../../support/programs/browser.ts'
+import { Keycloak } from '../../support/programs/keycloak.ts'
+import { Realm, type User } from '../../support/programs/keycloak-realm.ts'
 
 type Ports = Readonly<Record<string, number>>
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { runProgram } from '../../support/run-program.ts'
+import { runProgram } from '../../support/programs/run-program.ts'
 import { root } from '../../support/sources.ts'
 import type { Container } from './container-node.ts'
 

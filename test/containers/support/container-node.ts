@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { chmod, mkdir, mkdtemp, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
-import { kongProgram, troopProgram } from '../../support/bundle.ts'
+import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
 import { imageEnvironment } from './dockerfile.ts'
 import type { Sandbox } from './sandbox.ts'
 

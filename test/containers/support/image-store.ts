@@ -1,7 +1,7 @@
 // Builds the Dockerfile with buildah, on a stand-in for `node:24-slim` that needs no image registry.
 import { mkdir, realpath, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { findProgram } from '../../support/program.ts'
+import { findProgram } from '../../support/programs/program.ts'
 import { root } from '../../support/sources.ts'
 import type { Sandbox } from './sandbox.ts'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect, createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import type { DatastoreAddress } from '../../support/node-process.ts'
+import type { DatastoreAddress } from '../../support/node/node-process.ts'
 
 /** Afterwards `dir` works as `postgres.host`, with the default port. */
 export async function openPostgresSocket(dir: string, { host, port }: DatastoreAddress): Promise<Server> {

@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { requireProgram } from '../../support/program.ts'
+import { requireProgram } from '../../support/programs/program.ts'
 
 /** `containers` has only a loopback device, so Kong's fixed ports are free. Builds need the machine's network. */
 export type Network = 'containers' | 'machine'

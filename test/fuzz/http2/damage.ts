@@ -1,7 +1,7 @@
 // Changes to fields and frames. Most make them invalid; the comparison does not need to know which.
 import type { Random } from '../../../src/base/random.ts'
 import { pick, whole } from '../../simulation/chance.ts'
-import { frame, int32 } from '../../support/http2-frames.ts'
+import { frame, int32 } from '../../support/proxy/http2-frames.ts'
 import { type Field, oneIn } from './messages.ts'
 
 const oddValues: Readonly<Record<string, readonly string[]>> = {

@@ -1,5 +1,5 @@
 // The listed reasons for which Troop may accept what node:http2 does not. Each run counts them by name.
-import { endHeaders, type Frame, types } from '../../support/http2-frames.ts'
+import { endHeaders, type Frame, types } from '../../support/proxy/http2-frames.ts'
 import type { Message, Role } from './messages.ts'
 
 /** A frame, and the error codes with which each side answered it, by stream. Stream 0 is the connection. */

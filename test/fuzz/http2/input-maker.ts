@@ -1,7 +1,7 @@
 // All that a peer sends on one connection: interleaved messages, with any frames between them that RFC 9113 allows.
 import type { Random } from '../../../src/base/random.ts'
 import { pick, whole } from '../../simulation/chance.ts'
-import { endHeaders, endStream, frame, int32 } from '../../support/http2-frames.ts'
+import { endHeaders, endStream, frame, int32 } from '../../support/proxy/http2-frames.ts'
 import { BlockMaker } from './block-maker.ts'
 import { damageFields, settingFrame } from './damage.ts'
 import { cut, type Field, type Message, makeMessage, oneIn, type Role } from './messages.ts'

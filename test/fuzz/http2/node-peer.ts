@@ -8,7 +8,7 @@ import http2, {
 } from 'node:http2'
 import { duplexPair } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { pairsOf } from '../../support/raw-http.ts'
+import { pairsOf } from '../../support/proxy/raw-http.ts'
 import { emptyMessage, type Field, inOrder, type Message, type Role } from './messages.ts'
 
 export class NodePeer {

@@ -13,7 +13,7 @@ import { Http2Connections } from '../../../src/proxy/inbound/http2-connections.t
 import type { Reply } from '../../../src/proxy/inbound/inbound.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
-import { endHeaders, endStream, FrameClient, fields, frame } from '../../support/http2-frames.ts'
+import { endHeaders, endStream, FrameClient, fields, frame } from '../../support/proxy/http2-frames.ts'
 
 /** A request as it is said. */
 export interface Http2Form {

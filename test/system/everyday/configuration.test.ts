@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import { localUser } from '../../../src/node/control/local-user.ts'
-import { asWriter, type SharedCluster, sharedCluster } from '../../support/shared-cluster.ts'
+import { asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
 
 describe('commands for the configuration of a cluster', () => {
   let cluster: SharedCluster

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { asReader, sharedCluster } from '../../support/shared-cluster.ts'
+import { asReader, sharedCluster } from '../../support/node/shared-cluster.ts'
 
 describe('the id of a node', () => {
   it('is the same in the Admin API and in the echo of request-termination', async () => {

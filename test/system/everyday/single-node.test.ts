@@ -4,9 +4,9 @@ import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { CommandLine } from '../../support/command-line.ts'
-import { until } from '../../support/log.ts'
-import { type TestDatabase, testDatabase } from '../../support/postgres.ts'
+import { CommandLine } from '../../support/cli/command-line.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { until } from '../../support/event-log/log.ts'
 
 describe('commands for one node', () => {
   let database: TestDatabase

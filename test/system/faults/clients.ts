@@ -4,7 +4,7 @@ import http from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
-import type { NodeProcess } from '../../support/node-process.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
 import type { Answer, History, Outcome, Write } from './history.ts'
 import type { Register } from './registers.ts'
 

@@ -3,7 +3,7 @@ import { codeOf, TroopError } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 import {
   api,
   byApi,

@@ -11,7 +11,7 @@ import { unpackRows } from '../../../src/catalog/packed-rows.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { Router } from '../../../src/kong08/routing/router.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 import { api, create, makeWorld, plugin, remove, rowOf, settle, uuid } from './world.ts'
 
 const apiRow = (n: number, host = `host-${n}.com`): Row =>

@@ -6,8 +6,8 @@ import { type LogFields, type Logger, silentLogger } from '../../../src/base/log
 import type { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { RecordingProjection } from '../../support/projection.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { RecordingProjection } from '../../support/catalog/projection.ts'
 import {
   api,
   byApi,

@@ -7,8 +7,8 @@ import { filteredLookups } from '../../../src/catalog/key-filter.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { RecordingProjection } from '../../support/projection.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { RecordingProjection } from '../../support/catalog/projection.ts'
 import {
   byKey,
   create,

@@ -5,7 +5,7 @@ import type { CachedValue } from '../../../src/catalog/apply.ts'
 import { Cache, type FlightResult } from '../../../src/catalog/cache/cache.ts'
 import type { Query } from '../../../src/catalog/keys.ts'
 import { LookupFallback } from '../../../src/catalog/lookup-fallback.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 describe('LookupFallback', () => {
   const purged = { value: { id: 'purged' }, position: 5, isStale: true }

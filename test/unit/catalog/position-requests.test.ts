@@ -7,9 +7,9 @@ import { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
-import { MemoryLog } from '../../support/log.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { RecordingProjection } from '../../support/projection.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { RecordingProjection } from '../../support/catalog/projection.ts'
+import { MemoryLog } from '../../support/event-log/log.ts'
 import { api, entities, settle } from './world.ts'
 
 const patient = new AbortController().signal

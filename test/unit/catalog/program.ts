@@ -8,7 +8,7 @@ import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../../src/catalog/worker-link.ts'
 import type { Lookup, Table } from '../../../src/model/tables/define.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
-import { RecordingProjection } from '../../support/projection.ts'
+import { RecordingProjection } from '../../support/catalog/projection.ts'
 import {
   api,
   byApi,

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Changes } from '../../../src/catalog/change-broadcaster.ts'
 import type { Table } from '../../../src/model/tables/define.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 import { api, byKey, create, credential, makeWorld, plugin, remove, rowOf, settle } from './world.ts'
 
 describe('AgentCatalog.revalidate', () => {

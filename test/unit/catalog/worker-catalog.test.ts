@@ -5,7 +5,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
-import { RecordingProjection } from '../../support/projection.ts'
+import { RecordingProjection } from '../../support/catalog/projection.ts'
 import {
   api,
   byApi,

@@ -6,7 +6,7 @@ import type { Member } from '../../../src/cluster/membership/member.ts'
 import type { RegisteredNode } from '../../../src/cluster/membership/registry.ts'
 import { Roster, type RosterDeps } from '../../../src/cluster/membership/roster.ts'
 import type { Peer } from '../../../src/cluster/transport/transport.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const member = (name: string, status: Member['status']): Member => ({
   ...{ name, address: `${name}:7946`, status, life: 1, incarnation: 0, sinceMs: 0 },

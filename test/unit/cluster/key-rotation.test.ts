@@ -6,7 +6,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { KeyRotation } from '../../../src/cluster/key-rotation.ts'
 import type { RegistrationState } from '../../../src/cluster/membership/registry.ts'
 import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 describe('the rotation of the cluster key', () => {
   const [own, other] = [makeKey(systemRandom), makeKey(systemRandom)]

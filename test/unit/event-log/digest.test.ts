@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { eventDigest, extendsChain } from '../../../src/event-log/digest.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
-import { MemoryLog } from '../../support/log.ts'
+import { MemoryLog } from '../../support/event-log/log.ts'
 
 describe('the digest of an event', () => {
   it('is SHA-256 over the previous digest, the position as 8 bytes and the body', () => {

@@ -6,8 +6,8 @@ import { LoadOvertaken } from '../../../src/catalog/errors.ts'
 import { DatastoreAway, NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
-import { MemoryLog, parts, Recorder, until } from '../../support/log.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { MemoryLog, parts, Recorder, until } from '../../support/event-log/log.ts'
 
 describe('the follower', () => {
   const followers: Follower[] = []

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
 import { LogPruner, type Retention } from '../../../src/event-log/log-pruner.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const retention: Retention = { keepDays: 90, keepEvents: 1000 }
 

@@ -11,11 +11,11 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import { LuaPattern } from '../../../src/model/regex/lua-pattern.ts'
 import { pluginTypeOf } from '../../../src/plugins/api/plugin-type.ts'
 import { gatewayPlugins } from '../../../src/plugins/shipped/plugins.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 import { requireContract } from '../../support/contract-folder.ts'
-import { leavesOf } from '../../support/field-table.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { readSchemaDocument } from '../../support/schema-document.ts'
-import { withShippedEntities } from '../../support/shipped-entities.ts'
+import { leavesOf } from '../../support/manual/field-table.ts'
+import { readSchemaDocument } from '../../support/model/schema-document.ts'
+import { withShippedEntities } from '../../support/model/shipped-entities.ts'
 
 /** The plugins and entities that the free Kong lacks. */
 const ownNames = [

@@ -10,9 +10,14 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import type { Entity } from '../../../src/model/schema.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { certificate, certificateKey, rootCertificate, sitesCertificate } from '../../support/certificate.ts'
-import { type GatewayAdmin, startGatewayAdmin } from '../../support/gateway-admin.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import {
+  certificate,
+  certificateKey,
+  rootCertificate,
+  sitesCertificate,
+} from '../../support/network/certificate.ts'
 
 /** Limits per name, each with a former place for its address. */
 const limiter: PluginType = {

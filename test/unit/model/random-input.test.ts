@@ -5,9 +5,9 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { schemaViolation } from '../../../src/model/errors.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import type { Entity, Field, Fields } from '../../../src/model/schema.ts'
-import { certificate, certificateKey, rootCertificate } from '../../support/certificate.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { withShippedEntities } from '../../support/shipped-entities.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { withShippedEntities } from '../../support/model/shipped-entities.ts'
+import { certificate, certificateKey, rootCertificate } from '../../support/network/certificate.ts'
 
 const plugins = [{ name: 'a', fields: {} }]
 const clock = new ManualClock()

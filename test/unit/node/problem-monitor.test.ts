@@ -6,8 +6,8 @@ import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { ProblemMonitor } from '../../../src/node/problems/problem-monitor.ts'
 import { rowChecks } from '../../../src/node/problems/row-checks.ts'
-import { collect } from '../../support/gateway.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { collect } from '../../support/proxy/gateway.ts'
 
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs

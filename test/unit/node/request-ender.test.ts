@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { endRequests, endRequestsAnswers } from '../../../src/node/admin/request-ender.ts'
 import type { RequestOwner } from '../../../src/reports/ended-requests.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const owner: RequestOwner = { kind: 'route', ids: ['7'] }
 const counts = { requests: 1, websockets: 2, connections: 3 }

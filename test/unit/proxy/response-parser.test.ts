@@ -4,7 +4,7 @@ import { duplexPair } from 'node:stream'
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { MalformedResponse, ResponseParser } from '../../../src/proxy/outbound/response-parser.ts'
-import { hostileAnswers } from '../../integration/hostile/hostile-answers.ts'
+import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
 
 interface Outcome {
   /** `open`: more is to come; `broken`: the connection ended before; `malformed`: it is none. */

@@ -5,8 +5,8 @@ import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credenti
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { insertRow, removeRow } from '../../support/single-writes.ts'
-import { gatewayStoreSuite, storeSuite } from '../../support/store-suite.ts'
+import { insertRow, removeRow } from '../../support/datastore/single-writes.ts'
+import { gatewayStoreSuite, storeSuite } from '../../support/datastore/store-suite.ts'
 
 const entities = [...coreEntities, keyauthCredential]
 

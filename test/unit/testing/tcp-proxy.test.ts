@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { TcpProxy } from '../../support/tcp-proxy.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 
 describe('TcpProxy', () => {
   const echo = createServer((socket) => socket.on('error', () => {}).pipe(socket))

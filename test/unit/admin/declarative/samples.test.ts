@@ -10,8 +10,8 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import type { Entity } from '../../../../src/model/schema.ts'
 import { requireShared } from '../../../support/contract-folder.ts'
-import { readSchemaDocument } from '../../../support/schema-document.ts'
-import { withShippedEntities } from '../../../support/shipped-entities.ts'
+import { readSchemaDocument } from '../../../support/model/schema-document.ts'
+import { withShippedEntities } from '../../../support/model/shipped-entities.ts'
 
 /** What Kong takes and Troop does not. */
 const refused: Readonly<Record<string, RegExp>> = {

@@ -4,7 +4,7 @@ import { type Watched, watchResponses } from '../../../../src/admin/history/resp
 import type { ResponseList } from '../../../../src/reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../../../src/reports/configuration-change.ts'
 import { chanceFor } from '../../../simulation/chance.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Requests a second on each node, and the shares of them that fail. */
 interface Flow {

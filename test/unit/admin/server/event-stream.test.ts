@@ -9,8 +9,8 @@ import { TroopError } from '../../../../src/base/errors.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
 import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-log/event-pages.ts'
-import { until } from '../../../support/log.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { until } from '../../../support/event-log/log.ts'
 
 /** More than any of these tests has reason for. */
 const readsMax = 1000

@@ -14,7 +14,7 @@ import type { Shape } from '../../../../src/model/schema.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
 import { pluginTypeOf } from '../../../../src/plugins/api/plugin-type.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
-import { chain } from '../../../support/certificate.ts'
+import { chain } from '../../../support/network/certificate.ts'
 
 const fieldsOf = (shape: Shape) => formFieldsOf([schemaDocument(shape) as unknown as FieldSchema])
 const hintOf = (plugin: Plugin) => formHintsOf([], [pluginTypeOf(plugin)]).plugins[plugin.name]

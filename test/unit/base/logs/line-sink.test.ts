@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { LineBuffer } from '../../../../src/base/logs/line-buffer.ts'
 import { LineSink, type LineSource } from '../../../../src/base/logs/line-sink.ts'
 import { lineRelay } from '../../../../src/node/workers/line-relay.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('a line sink', () => {
   let clock: ManualClock

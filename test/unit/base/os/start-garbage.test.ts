@@ -6,7 +6,7 @@ import {
   quietMs,
   releaseStartGarbage,
 } from '../../../../src/base/os/start-garbage.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { median } from '../../../support/measure.ts'
 
 describe('the garbage of a start', () => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { readClocks } from '../../../../src/base/clock.ts'
 import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('a deadline', () => {
   /** Two clocks, of which only the wall clock continues during sleep. */

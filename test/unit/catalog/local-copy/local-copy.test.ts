@@ -15,7 +15,7 @@ import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-
 import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
 import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
 import { commonFields, defineEntity } from '../../../../src/model/tables/define.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 import {
   api,
   byKey,

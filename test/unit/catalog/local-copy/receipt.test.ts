@@ -9,7 +9,7 @@ import { type Applicant, findObstacle, type Receipt } from '../../../../src/cata
 import { ReceiptFile } from '../../../../src/catalog/local-copy/receipt-file.ts'
 import { ReceiptKeeper } from '../../../../src/catalog/local-copy/receipt-keeper.ts'
 import { prepareDeparture } from '../../../../src/cluster/membership/departure.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const receipt: Receipt = {
   copyId: 'first',

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { PluginWatch } from '../../../../src/cli/dev/plugin-watch.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('PluginWatch', () => {
   let clock: ManualClock

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { AnnouncedPushes, announcedWithinMs } from '../../../../src/cluster/delivery/announced-pushes.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('announced pushes', () => {
   /** Announces a push of each writer, and then receives a notification. */

@@ -8,8 +8,8 @@ import {
   type PushTarget,
 } from '../../../../src/cluster/delivery/change-pusher.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
-import { until } from '../../../support/log.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { until } from '../../../support/event-log/log.ts'
 
 const digest = 'a'.repeat(64)
 const later = 'b'.repeat(64)

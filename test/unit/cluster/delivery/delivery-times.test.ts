@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { readClocks } from '../../../../src/base/clock.ts'
 import { Propagation } from '../../../../src/cluster/delivery/delivery-times.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('propagation times', () => {
   const event = (at: number): LogEvent => ({

@@ -3,7 +3,7 @@ import { addMs, readClocks } from '../../../../src/base/clock.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
 import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.ts'
 import { Freshness } from '../../../../src/cluster/delivery/freshness.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const at = (position: number, history = 'a'): Stamp => ({ position, digest: history.repeat(64) })
 

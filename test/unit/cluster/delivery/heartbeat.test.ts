@@ -8,7 +8,7 @@ import type {
   RegistrationState,
   Registry,
 } from '../../../../src/cluster/membership/registry.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const identity: NodeIdentity = {
   name: 'a',

@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { PeerLog, type PeerLogDeps } from '../../../../src/cluster/delivery/peer-log.ts'
 import { RecentTransactions } from '../../../../src/cluster/delivery/recent-transactions.ts'
 import { transactionsOf } from '../../../../src/event-log/event.ts'
-import { MemoryLog } from '../../../support/log.ts'
+import { MemoryLog } from '../../../support/event-log/log.ts'
 
 describe('the log of other nodes', () => {
   /** A log in the datastore, one node that has applied all of it, and another that has not. */

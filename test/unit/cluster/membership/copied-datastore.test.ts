@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { separateCopy } from '../../../../src/cluster/membership/copied-datastore.ts'
 import type { RegisteredNode, Registry } from '../../../../src/cluster/membership/registry.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Rows as they were dumped, 3 s after the last heartbeat. */
 const dumped: RegisteredNode[] = ['a', 'b'].map((name) => ({

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { JoinBatcher } from '../../../../src/cluster/membership/join-batcher.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('JoinBatcher', () => {
   const make = (members: number, rank = 0) => {

@@ -5,7 +5,7 @@ import { Membership } from '../../../../src/cluster/membership/membership.ts'
 import type { MembershipMessage } from '../../../../src/cluster/membership/message.ts'
 import { profiles } from '../../../../src/cluster/membership/profile.ts'
 import type { Peer, Transport } from '../../../../src/cluster/transport/transport.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const address = { host: '10.0.0.2', port: 7946 }
 const self = (life: number) => ({ name: 'self', address: '10.0.0.1:7946', life })

@@ -6,7 +6,7 @@ import { HelloRefused, NothingListens, PeerUnreachable } from '../../../../src/c
 import { NodeRegistrar } from '../../../../src/cluster/membership/node-registrar.ts'
 import type { NodeIdentity, RegisteredNode, Registry } from '../../../../src/cluster/membership/registry.ts'
 import type { Peer } from '../../../../src/cluster/transport/transport.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const name = `here_10.0.0.1:7946_${'1'.repeat(32)}`
 const node: NodeIdentity = {

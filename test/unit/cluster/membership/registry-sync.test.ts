@@ -3,7 +3,7 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { MemberStatus } from '../../../../src/cluster/membership/member.ts'
 import type { NodeIdentity, RegisteredNode } from '../../../../src/cluster/membership/registry.ts'
 import { RegistrySync } from '../../../../src/cluster/membership/registry-sync.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const self: NodeIdentity = {
   name: `here_127.0.0.1:7946_${'1'.repeat(32)}`,

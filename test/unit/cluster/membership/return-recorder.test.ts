@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { ReturnRecorder } from '../../../../src/cluster/membership/return-recorder.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('ReturnRecorder', () => {
   const returned = { name: 'n30', life: 7 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { nextTurn } from '../../../../src/base/event-loop.ts'
 import { keepPoolWarm } from '../../../../src/datastore/postgres/pool-warmer.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Nodes that start together on a server with 100 connections. Each has a listener besides its pool. */
 function startNodes(count: number, poolSize = 10) {

@@ -4,7 +4,7 @@ import { codeOf } from '../../../../src/base/errors.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Tables } from '../../../../src/datastore/postgres/tables.ts'
 import { Replica } from '../../../../src/datastore/rows/replica.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 type Mode = 'well' | 'silent' | 'refuses'
 

@@ -7,8 +7,8 @@ import { upstreamPath as pathOfApi } from '../../../../src/kong08/routing/upstre
 import { upstreamPath } from '../../../../src/proxy/routing/plans/upstream-request.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
-import { fill } from '../../../support/projection.ts'
-import { requestOf } from '../../../support/routing.ts'
+import { fill } from '../../../support/catalog/projection.ts'
+import { requestOf } from '../../../support/proxy/routing.ts'
 
 const timeouts = { connect_timeout: 1, write_timeout: 2, read_timeout: 3 }
 

@@ -9,7 +9,7 @@ import { convertApis } from '../../../../src/kong08/conversion/conversion.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
-import { certificate, certificateKey } from '../../../support/certificate.ts'
+import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 
 const model = new GatewayModel({
   ...{ clock: systemClock, random: systemRandom },

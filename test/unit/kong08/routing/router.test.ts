@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import type { Row } from '../../../../src/base/json.ts'
 import { hostsOf, Router } from '../../../../src/kong08/routing/router.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
-import { fill } from '../../../support/projection.ts'
+import { fill } from '../../../support/catalog/projection.ts'
 
 let ids = 0
 function api(request_host: string | null, request_path: string | null = null, created_at = 1000): Row {

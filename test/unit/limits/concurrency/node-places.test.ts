@@ -6,7 +6,7 @@ import { NodePlaces } from '../../../../src/limits/concurrency/node-places.ts'
 import { View } from '../../../../src/limits/concurrency/view.ts'
 import type { PlaceAsk, Places } from '../../../../src/plugins/api/shipped.ts'
 import { loneNode, singleThreadPlaces } from '../../../../src/testing/single-thread-places.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const key = [...'abcdefgh'].find((key) => new View('self', ['other']).ownerOf(key) === 'other') as string
 const ask: PlaceAsk = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { View } from '../../../../src/limits/concurrency/view.ts'
 import { pick, seededRandom, whole } from '../../../simulation/chance.ts'
-import { PlaceNetwork, type TestClaim } from '../../../support/place-network.ts'
+import { PlaceNetwork, type TestClaim } from '../../../support/limits/place-network.ts'
 import { itHolds } from '../../../support/property.ts'
 
 const names = ['a', 'b', 'c']

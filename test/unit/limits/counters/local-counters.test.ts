@@ -3,9 +3,9 @@ import { type Period, windowEndsAt } from '../../../../src/base/calendar.ts'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
 import type { Ask, Tally } from '../../../../src/plugins/api/host.ts'
-import { askFor, countingSuite } from '../../../support/counting-suite.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { askFor, countingSuite } from '../../../support/limits/counting-suite.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('local counters', () => {
   let clock: ManualClock

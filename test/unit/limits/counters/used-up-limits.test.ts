@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { UsedUpLimits } from '../../../../src/limits/counters/used-up-limits.ts'
 import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('used-up limits while Postgres does not count', () => {
   const ann = { table: 't', api: 'a', identifier: 'ann', limits: [null, 3], wanted: 1, forced: 0 }

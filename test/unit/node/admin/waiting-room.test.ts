@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { WaitingRoom } from '../../../../src/node/admin/waiting-room.ts'
 import type { Config } from '../../../../src/settings/config.ts'
-import { parts } from '../../../support/log.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { parts } from '../../../support/event-log/log.ts'
 
 describe('WaitingRoom of a start in the background', () => {
   it('gives each wait ten seconds, however long the steps before it took', async () => {

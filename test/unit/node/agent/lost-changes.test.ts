@@ -8,7 +8,7 @@ import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { LostChangesFiles } from '../../../../src/node/admin/lost-changes-files.ts'
 import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const stampAt = (position: number) => ({ position, digest: `old ${position}` })
 const transactionAt = (position: number, entity = 'keyauth_credentials') => {

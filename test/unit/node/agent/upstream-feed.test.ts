@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import type { Patch } from '../../../../src/catalog/projected-tables.ts'
 import { UpstreamFeed } from '../../../../src/node/agent/upstream-feed.ts'
-import { certificate } from '../../../support/certificate.ts'
+import { certificate } from '../../../support/network/certificate.ts'
 
 describe('UpstreamFeed', () => {
   /** Rows by table. */

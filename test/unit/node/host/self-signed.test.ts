@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import { makeSelfSigned } from '../../../../src/node/host/self-signed.ts'
-import { requireProgram } from '../../../support/program.ts'
+import { requireProgram } from '../../../support/programs/program.ts'
 
 describe('a self-signed certificate', () => {
   const validFrom = Date.UTC(2026, 0, 2, 3, 4, 5)

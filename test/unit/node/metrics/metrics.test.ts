@@ -10,8 +10,8 @@ import { PluginCounters } from '../../../../src/plugins/api/plugin-counters.ts'
 import { latencies } from '../../../../src/plugins/shipped/prometheus/metrics.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { SubjectCounts } from '../../../../src/proxy/stats/subject-counters.ts'
-import { Exposition } from '../../../support/exposition.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { Exposition } from '../../../support/node/exposition.ts'
 
 const histogram = (...values: number[]) => {
   const made = new Histogram([5, 250])

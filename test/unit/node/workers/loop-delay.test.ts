@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Histogram } from '../../../../src/base/histogram.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../../../../src/node/workers/loop-delay.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('event-loop delay', () => {
   it('is sampled ten times within a short limit of the watchdog', () => {

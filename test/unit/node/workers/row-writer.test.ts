@@ -10,7 +10,7 @@ import { createAgentClient } from '../../../../src/node/workers/agent-client.ts'
 import { rowWriter } from '../../../../src/node/workers/row-writer.ts'
 import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { MemoryStore } from '../../../../src/testing/memory-store.ts'
-import { insertRow } from '../../../support/single-writes.ts'
+import { insertRow } from '../../../support/datastore/single-writes.ts'
 
 const code = defineEntity({
   name: 'codes',

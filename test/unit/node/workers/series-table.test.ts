@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { SeriesTable } from '../../../../src/node/workers/series-table.ts'
 import { latencies, requestsTotal } from '../../../../src/plugins/shipped/prometheus/metrics.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const labels = (consumer: string, code = '200') => ['s', 'r', code, 'service', 'default', consumer]
 

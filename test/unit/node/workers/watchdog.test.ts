@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { type Stall, type ThreadSample, Watchdog } from '../../../../src/node/workers/watchdog.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** A thread whose event loop runs ten times a second, or blocks. */
 class Thread {

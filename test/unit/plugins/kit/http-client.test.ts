@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { type HttpCall, HttpClient } from '../../../../src/plugins/kit/http-client.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('the HTTP client of plugins, on a reused connection', () => {
   let service: Upstream

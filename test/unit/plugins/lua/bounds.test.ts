@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { endCall, type LuaLibrary } from '../../../../src/plugins/lua/runtime/library.ts'
-import { LuaBench } from '../../../support/lua-bench.ts'
+import { LuaBench } from '../../../support/plugins/lua-bench.ts'
 
 const libraries: LuaLibrary<unknown>[] = [
   {

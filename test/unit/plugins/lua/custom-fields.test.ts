@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import { Fault } from '../../../../src/model/fault.ts'
 import type { PluginHost } from '../../../../src/plugins/api/host.ts'
 import { customFields, recordTextFor } from '../../../../src/plugins/lua/fields/custom-fields.ts'
-import { subsetFields } from '../../../support/lua-fields.ts'
+import { subsetFields } from '../../../support/plugins/lua-fields.ts'
 
 const record = {
   request: { method: 'GET', uri: '/a?b=1', headers: { 'x-team': 'red' } },

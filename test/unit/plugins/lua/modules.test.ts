@@ -2,8 +2,8 @@ import { createCipheriv, createHmac, generateKeyPairSync, hash, verify, X509Cert
 import { expect } from 'chai'
 import { jwtVerify, SignJWT } from 'jose'
 import type { LuaLibrary } from '../../../../src/plugins/lua/runtime/library.ts'
-import { rsaCertificate, rsaCertificateKey } from '../../../support/certificate.ts'
-import { LuaBench } from '../../../support/lua-bench.ts'
+import { rsaCertificate, rsaCertificateKey } from '../../../support/network/certificate.ts'
+import { LuaBench } from '../../../support/plugins/lua-bench.ts'
 
 const nowSeconds = 1_700_000_000
 const secret = 'a secret of at least thirty-two bytes'

@@ -3,8 +3,8 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { certificate, certificateKey } from '../../../support/certificate.ts'
-import { LuaBench } from '../../../support/lua-bench.ts'
+import { certificate, certificateKey } from '../../../support/network/certificate.ts'
+import { LuaBench } from '../../../support/plugins/lua-bench.ts'
 
 const client = 'local client, url, port = require("resty.http").new(), ... '
 

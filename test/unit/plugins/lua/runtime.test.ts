@@ -5,8 +5,8 @@ import { endCall, type LuaLibrary, namesOf, results } from '../../../../src/plug
 import { checkSyntax, LuaRuntime } from '../../../../src/plugins/lua/runtime/runtime.ts'
 import { standardLibraries } from '../../../../src/plugins/lua/runtime/standard-library.ts'
 import type { LuaRef } from '../../../../src/plugins/lua/runtime/values.ts'
-import { LuaBench } from '../../../support/lua-bench.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { LuaBench } from '../../../support/plugins/lua-bench.ts'
 
 const refusal = new Error('a refusal of the host')
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { LuaBench } from '../../../support/lua-bench.ts'
+import { LuaBench } from '../../../support/plugins/lua-bench.ts'
 
 describe('resty.template', () => {
   const bench = new LuaBench()

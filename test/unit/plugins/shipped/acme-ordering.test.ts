@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { IssuerRefusal } from '../../../../src/plugins/shipped/acme/errors.ts'
 import { Ordering, type OrderingDeps } from '../../../../src/plugins/shipped/acme/ordering.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('an order of acme', () => {
   const timedOut = { type: 'urn:ietf:params:acme:error:connection', detail: 'port 80 is closed' }

@@ -21,9 +21,9 @@ import {
 import { makeKey } from '../../../../src/plugins/shipped/acme/signing.ts'
 import { storeCertificate } from '../../../../src/plugins/shipped/acme/stored-certificates.ts'
 import { basisOf } from '../../../../src/plugins/shipped/acme/turn.ts'
-import { certificate } from '../../../support/certificate.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
-import { pluginWarnings } from '../../../support/plugin-warnings.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { certificate } from '../../../support/network/certificate.ts'
+import { pluginWarnings } from '../../../support/plugins/plugin-warnings.ts'
 
 const minuteMs = 60_000
 const lasting = (days: number) => ({ fromMs: 0, toMs: days * dayMs, serial: '01' })

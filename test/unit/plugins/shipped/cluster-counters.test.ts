@@ -5,9 +5,9 @@ import type { Tally } from '../../../../src/plugins/api/host.ts'
 import { PluginCounters } from '../../../../src/plugins/api/plugin-counters.ts'
 import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
-import { askFor } from '../../../support/counting-suite.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { askFor } from '../../../support/limits/counting-suite.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 /** A datastore with one counter and windows of a minute. It responds on request. */
 class Datastore {

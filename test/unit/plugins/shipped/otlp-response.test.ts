@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { checkResponse } from '../../../../src/plugins/shipped/opentelemetry/otlp-response.ts'
-import { encodeResponse } from '../../../support/otlp-receiver.ts'
+import { encodeResponse } from '../../../support/plugins/otlp-receiver.ts'
 
 describe('a response of OTLP', () => {
   const partial = encodeResponse({ rejectedSpans: 200, errorMessage: 'tür '.repeat(500) })

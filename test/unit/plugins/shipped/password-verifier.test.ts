@@ -17,10 +17,10 @@ import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { Refusal } from '../../../../src/plugins/api/plugin.ts'
 import { PasswordVerifier } from '../../../../src/plugins/shipped/basic-auth/password-verifier.ts'
 import { noWriter } from '../../../../src/testing/data-plane.ts'
-import { testCounters } from '../../../support/counters.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
-import { cheapHash, oldHash } from '../../../support/passwords.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { testCounters } from '../../../support/limits/counters.ts'
+import { cheapHash, oldHash } from '../../../support/model/passwords.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('password hashes', () => {
   it('differ each time and match only their password', async () => {

@@ -5,7 +5,7 @@ import {
   parseTemplate,
   type TemplateInput,
 } from '../../../../src/plugins/shipped/request-transformer/template.ts'
-import { subsetTemplates } from '../../../support/lua-fields.ts'
+import { subsetTemplates } from '../../../support/plugins/lua-fields.ts'
 
 const values: Readonly<Record<string, Value>> = {
   'x-user': 'joe',

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { BadToken } from '../../../../src/plugins/kit/auth/token.ts'
 import { algorithmNames, type Verify } from '../../../../src/plugins/kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../../../src/plugins/kit/auth/token-cache.ts'
-import { signedToken } from '../../../support/token.ts'
+import { signedToken } from '../../../support/plugins/token.ts'
 
 describe('TokenCache', () => {
   const text = signedToken({ iss: 'bobs', exp: 5 }, 'secret')

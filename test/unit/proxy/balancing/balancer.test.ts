@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { Balancer } from '../../../../src/proxy/balancing/balancer.ts'
 import type { TargetAddress } from '../../../../src/proxy/balancing/target-address.ts'
-import { addTo, passiveChecks, SharedUpstream } from '../../../support/balanced.ts'
+import { addTo, passiveChecks, SharedUpstream } from '../../../support/proxy/balanced.ts'
 
 describe('Balancer', () => {
   const hashing = { algorithm: 'consistent-hashing', hash_on: 'ip' }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { passiveChecks } from '../../../support/balanced.ts'
-import { type Server, TimedService, type TimedServiceOptions } from '../../../support/timed-service.ts'
+import { passiveChecks } from '../../../support/proxy/balanced.ts'
+import { type Server, TimedService, type TimedServiceOptions } from '../../../support/proxy/timed-service.ts'
 
 describe('faulty targets', () => {
   const started: TimedService[] = []

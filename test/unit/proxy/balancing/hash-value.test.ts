@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { type HashedRequest, hashValue } from '../../../../src/proxy/balancing/hash-value.ts'
 import { upstreamSettings } from '../../../../src/proxy/balancing/upstream-settings.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
-import { upstreamRow } from '../../../support/balanced.ts'
+import { upstreamRow } from '../../../support/proxy/balanced.ts'
 
 describe('the hashed value of a request', () => {
   const headers = Headers.from(['X-Session', 'a', 'x-session', 'b', 'Cookie', 'other=1; sid=abc'])

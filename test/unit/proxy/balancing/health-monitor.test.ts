@@ -13,9 +13,9 @@ import type { MonitoredAddress } from '../../../../src/proxy/balancing/monitored
 import type { TargetAddress } from '../../../../src/proxy/balancing/target-address.ts'
 import type { AddressState } from '../../../../src/proxy/balancing/upstream-state.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
-import { passiveChecks, targetRows, upstreamRow } from '../../../support/balanced.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { passiveChecks, targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('HealthMonitor', () => {
   let clock: ManualClock

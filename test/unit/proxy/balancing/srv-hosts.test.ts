@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { type NamedService, SrvHosts } from '../../../../src/proxy/balancing/srv-hosts.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('SrvHosts', () => {
   let clock: ManualClock

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import type { ResolvedAddress } from '../../../../src/proxy/balancing/srv-records.ts'
 import { TargetResolver } from '../../../../src/proxy/balancing/target-resolver.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Answers of a name server; a text is the code of an error. */
 class ScriptedResolver {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { Wheel } from '../../../../src/proxy/balancing/wheel.ts'
-import { addTo } from '../../../support/balanced.ts'
+import { addTo } from '../../../support/proxy/balanced.ts'
 
 describe('Wheel', () => {
   it('gives exact shares in a full turn, wherever it starts', () => {

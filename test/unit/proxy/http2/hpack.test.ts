@@ -7,7 +7,7 @@ import { HpackEncoder } from '../../../../src/proxy/http2/hpack-encoder.ts'
 import { NodePeer } from '../../../fuzz/http2/node-peer.ts'
 import { fieldsOf } from '../../../fuzz/http2/troop-peer.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
-import { preface, readFrames, request, text, types } from '../../../support/http2-frames.ts'
+import { preface, readFrames, request, text, types } from '../../../support/proxy/http2-frames.ts'
 
 type Head = Record<string, string>
 

@@ -28,7 +28,7 @@ import {
   text,
   types,
   windowUpdate,
-} from '../../../support/http2-frames.ts'
+} from '../../../support/proxy/http2-frames.ts'
 
 const fullFrame = 16_384
 const ack = frame('settings', frameFlags.ack, 0)

@@ -1,6 +1,12 @@
 import { expect } from 'chai'
 import { formatProxyHeader, parseProxyHeader } from '../../../../src/proxy/inbound/proxy-header.ts'
-import { binaryHeader, extensions, ipv4Block, ipv6Block, textHeader } from '../../../support/proxy-headers.ts'
+import {
+  binaryHeader,
+  extensions,
+  ipv4Block,
+  ipv6Block,
+  textHeader,
+} from '../../../support/proxy/proxy-headers.ts'
 
 describe('a PROXY header', () => {
   const longest = 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { RetryBudget, retryBudgetBuffer } from '../../../../src/proxy/outbound/retry-budget.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
-import { type Server, TimedService, type TimedServiceOptions } from '../../../support/timed-service.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { type Server, TimedService, type TimedServiceOptions } from '../../../support/proxy/timed-service.ts'
 
 describe('RetryBudget', () => {
   let clock: ManualClock

@@ -15,9 +15,9 @@ import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
 import { noWriter } from '../../../../src/testing/data-plane.ts'
 import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
-import { testCounters } from '../../../support/counters.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { testCounters } from '../../../support/limits/counters.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 import { settle } from '../../catalog/world.ts'
 
 const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url: 'http://old' }

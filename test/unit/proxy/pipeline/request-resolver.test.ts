@@ -16,8 +16,8 @@ import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
 import { noWriter } from '../../../../src/testing/data-plane.ts'
 import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
-import { testCounters } from '../../../support/counters.ts'
-import { collect } from '../../../support/gateway.ts'
+import { testCounters } from '../../../support/limits/counters.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url: 'http://up' }
 const bob: Row = { id: 'bob', created_at: 1, username: 'bob', custom_id: null }

@@ -4,8 +4,8 @@ import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.t
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../../src/proxy/http/errors.ts'
 import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { UpstreamFailureLog } from '../../../../src/proxy/pipeline/upstream-failure-log.ts'
-import { collect } from '../../../support/gateway.ts'
-import { ManualClock } from '../../../support/manual-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { collect } from '../../../support/proxy/gateway.ts'
 
 describe('UpstreamFailureLog', () => {
   let clock: ManualClock

@@ -7,7 +7,7 @@ import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { conditionOf } from '../../../../src/proxy/routing/router/route-expression.ts'
 import { RouteIndex, type RouteIndexOptions } from '../../../../src/proxy/routing/router/route-index.ts'
 import { itHolds } from '../../../support/property.ts'
-import { makeRoute, type RequestText, requestOf } from '../../../support/routing.ts'
+import { makeRoute, type RequestText, requestOf } from '../../../support/proxy/routing.ts'
 
 type Fields = Omit<Route, 'id'>
 

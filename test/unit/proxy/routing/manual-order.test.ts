@@ -8,8 +8,8 @@ import { GatewayModel } from '../../../../src/model/model.ts'
 import type { Entity } from '../../../../src/model/schema.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
-import { routesFor } from '../../../support/plain-router.ts'
-import { requestOf, routeId } from '../../../support/routing.ts'
+import { routesFor } from '../../../support/proxy/plain-router.ts'
+import { requestOf, routeId } from '../../../support/proxy/routing.ts'
 
 const model = new GatewayModel({ plugins: [], clock: systemClock, random: systemRandom })
 

@@ -4,7 +4,7 @@ import type { Exactness } from '../../../../src/proxy/pipeline/match.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
-import { makeRoute, requestOf } from '../../../support/routing.ts'
+import { makeRoute, requestOf } from '../../../support/proxy/routing.ts'
 
 describe('RouteIndex, with random routes', () => {
   it('finds the same route as a comparison with all of them, through any inserts and removals', () => {

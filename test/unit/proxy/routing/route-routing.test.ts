@@ -14,7 +14,7 @@ import { gatewayHeaders } from '../../../../src/proxy/routing/dialect/gateway-he
 import { RouteTables } from '../../../../src/proxy/routing/plans/route-tables.ts'
 import { RouteRouting } from '../../../../src/proxy/routing/route-routing.ts'
 import { itHolds } from '../../../support/property.ts'
-import { routeId } from '../../../support/routing.ts'
+import { routeId } from '../../../support/proxy/routing.ts'
 
 describe('RouteRouting', () => {
   it('leaves a request to an API unless the route is more exact, for random pairs', () => {

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { upstreamHost, upstreamPath } from '../../../../src/proxy/routing/plans/upstream-request.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../src/proxy/routing/router/route-index.ts'
-import { makeRoute, type RequestText, requestOf, routeId } from '../../../support/routing.ts'
+import { makeRoute, type RequestText, requestOf, routeId } from '../../../support/proxy/routing.ts'
 import { requireSample } from '../../../support/sample.ts'
 
 interface Service {

@@ -10,7 +10,7 @@ import type { Json, JsonObject, Row } from '../../../../../src/base/json.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
 import { GatewayModel } from '../../../../../src/model/model.ts'
 import { pluginTypes } from '../../../../../src/node/host/plugins.ts'
-import { configuration, entriesOf, kinds, model } from '../../../../support/gateway-entries.ts'
+import { configuration, entriesOf, kinds, model } from '../../../../support/admin/gateway-entries.ts'
 import { itHolds } from '../../../../support/property.ts'
 
 const { entities } = model

@@ -7,8 +7,8 @@ import { HttpSender } from '../../../../../src/plugins/kit/logging/http-sender.t
 import type { QueueOptions } from '../../../../../src/plugins/kit/logging/queue-fields.ts'
 import { RecordQueue } from '../../../../../src/plugins/kit/logging/record-queue.ts'
 import { Upstream } from '../../../../../src/testing/upstream.ts'
-import { collect } from '../../../../support/gateway.ts'
-import { ManualClock } from '../../../../support/manual-clock.ts'
+import { ManualClock } from '../../../../support/base/manual-clock.ts'
+import { collect } from '../../../../support/proxy/gateway.ts'
 
 describe('a receiver that asks for a pause', () => {
   const pauses = [

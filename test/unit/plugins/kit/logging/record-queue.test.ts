@@ -11,9 +11,9 @@ import {
   Rejected,
 } from '../../../../../src/plugins/kit/logging/record-queue.ts'
 import { noWriter } from '../../../../../src/testing/data-plane.ts'
-import { testCounters } from '../../../../support/counters.ts'
-import { collect } from '../../../../support/gateway.ts'
-import { ManualClock } from '../../../../support/manual-clock.ts'
+import { ManualClock } from '../../../../support/base/manual-clock.ts'
+import { testCounters } from '../../../../support/limits/counters.ts'
+import { collect } from '../../../../support/proxy/gateway.ts'
 
 interface ScriptedOptions {
   readonly lanes?: number

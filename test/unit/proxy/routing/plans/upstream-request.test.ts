@@ -7,7 +7,7 @@ import {
 } from '../../../../../src/proxy/routing/plans/upstream-request.ts'
 import type { Route } from '../../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../../../src/proxy/routing/router/route-index.ts'
-import { makeRoute, requestOf } from '../../../../support/routing.ts'
+import { makeRoute, requestOf } from '../../../../support/proxy/routing.ts'
 
 function forwarded(fields: Omit<Route, 'id'>, uri: string, servicePath?: string): UpstreamPath | undefined {
   const index = new RouteIndex()

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Explanation, type ExplanationOptions } from '../../../../../src/proxy/routing/router/explanation.ts'
 import type { Route } from '../../../../../src/proxy/routing/router/route.ts'
-import { makeRoute, requestOf, routeId } from '../../../../support/routing.ts'
+import { makeRoute, requestOf, routeId } from '../../../../support/proxy/routing.ts'
 
 function explain(routes: readonly Omit<Route, 'id'>[], options?: ExplanationOptions): Explanation {
   const explanation = new Explanation(requestOf(), options)

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { loadRe2 } from '../../../../../src/base/packages.ts'
 import type { Route } from '../../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex, type RouteMatch } from '../../../../../src/proxy/routing/router/route-index.ts'
-import { makeRoute, type RequestText, requestOf } from '../../../../support/routing.ts'
+import { makeRoute, type RequestText, requestOf } from '../../../../support/proxy/routing.ts'
 
 type Fields = Omit<Route, 'id'>
 

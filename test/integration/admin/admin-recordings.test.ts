@@ -1,0 +1,92 @@
+import { expect } from 'chai'
+import { isSame, playRecordings } from '../../support/admin/admin-recordings.ts'
+import { requireContract } from '../../support/contract-folder.ts'
+
+/** The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells users of them. */
+const differences: Readonly<Record<string, readonly string[]>> = {
+  'Kong fails with 500, and Troop serves the request or says what is wrong with it': [
+    'key-sets: PUT by name replaces',
+    'key-sets: PUT new name',
+    'keys: PUT by name replaces',
+    'keys: PUT new name',
+    'plugin.service = 5',
+    'target: POST null target',
+    'list ?size=1&size=2',
+    'list ?offset=WyJ4Il0',
+    'tags: DELETE',
+    'body: null',
+    'body: number',
+  ],
+  'An earlier PUT by name, at which Kong fails, has replaced the tags of a row': [
+    'key-sets: list',
+    'keys: list',
+  ],
+  'Both the id and the key are taken; Kong names the key, and Troop the id': [
+    'key-auths: POST, id taken',
+    'jwts: POST, id taken',
+  ],
+  "The hash of a password does not depend on the consumer's id, so either can change alone": [
+    'basic-auths: PATCH by id',
+    'basic-auth: PATCH consumer id alone',
+  ],
+  'Kong sends this 404 in the format of its proxy, with a request_id': [
+    'consumer acls: PATCH, other consumer',
+  ],
+  'The reason comes from another engine for regular expressions, and quotes no expression of a router': [
+    'route.paths = ["~/a[1-"]',
+    'route.headers = {"x-a":[]}',
+    'route.headers = {"x-a":["~*("]}',
+  ],
+  'Troop refuses these fields beside paths, where the default router of Kong does not know them': [
+    'route.priority = 1',
+    'route.expression = "http.path == \\"/x\\""',
+  ],
+  'Kong blames the primary key or the protocols, and Troop the field that is wrong': [
+    'upstream.slots = null',
+    'target: PATCH weight null',
+    'plugin.service = {"name":"nobody"}',
+  ],
+  'Troop always quotes an invalid target, which Kong does when it only validates': [
+    'target: POST port 65536',
+    'target: POST with scheme',
+  ],
+  'Targets are paged like other lists, which refuse this size': ['target: list, size 0'],
+  'Troop refuses an offset that holds no id, where Kong sends an empty page': ['list ?offset=e30'],
+  'A certificate has its server names on every path': ['reference: certificate of a service: GET'],
+  'Kong drops all values but the last of a repeated multipart field': [
+    'multipart: repeated',
+    'multipart: brackets',
+  ],
+  'Troop refuses a body that it cannot read, where Kong checks the fields that it could make of it': [
+    'body: no boundary',
+    'body: multipart cut off',
+    'body: NaN',
+    'body: json sent as form',
+  ],
+  'An unknown plugin also gets a hint': ['plugin.name = "nothing"', 'validate plugins {"name":"nothing"}'],
+  'Troop names its limit of levels': ['body: deep'],
+  'Troop accepts what editors and tools write': ['body: byte order mark', 'body: type upper case'],
+  'Kong sends an HTML page of its web server, and Troop a message in JSON': [
+    'body: type vnd json',
+    'body: type xml',
+    'body: PUT text',
+    'GET /services/a%00b',
+    'GET /services/%zz',
+  ],
+  'The text ends with a line feed': ['GET /robots.txt'],
+  'The level is the setting log_level, which the Admin API of this test does not have': [
+    'GET /debug/node/log-level/',
+  ],
+  'Troop refuses pages of an origin that is not in admin_api_origins': ['CORS: simple', 'CORS: preflight'],
+}
+
+describe("Kong 3's Admin API, compared with recorded responses", () => {
+  it('gives the same responses, except to the listed records @slow', async function () {
+    const comparisons = await playRecordings(requireContract(this, 'v3'))
+    const different = comparisons.filter((comparison) => !isSame(comparison))
+    const listed = Object.values(differences).flat()
+    const unlisted = different.filter(({ name }) => !listed.includes(name))
+    const outdated = listed.filter((name) => !different.some((comparison) => comparison.name === name))
+    expect({ unlisted, outdated }).to.deep.equal({ unlisted: [], outdated: [] })
+  })
+})

@@ -1,0 +1,87 @@
+// Values that are valid but doubtful are stored, and their author hears of them.
+import { expect } from 'chai'
+import { readGateway } from '../../../src/admin/declarative/declarative.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { list, record, text } from '../../../src/model/fields.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
+
+const word = text({ warn: (value: string) => (value.includes('!') ? `${value} is loud` : undefined) })
+const plugins = [
+  { name: 'words', fields: { config: record({ words: list(word) }) } },
+  { name: 'mute', fields: { config: record({}) } },
+]
+
+describe('a doubtful value', () => {
+  let admin: GatewayAdmin
+  before(async () => {
+    admin = await startGatewayAdminOnPostgres({ plugins })
+  })
+  after(() => admin.stop())
+
+  const put = (words: string[]) =>
+    fetch(`${admin.origin}/plugins/mine`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'words', config: { words } }),
+    })
+
+  it('is stored, and named in X-Troop-Warning', async () => {
+    const response = await put(['calm', 'hey!'])
+    expect(response.status).to.equal(200)
+    expect(response.headers.get('x-troop-warning')).to.equal('config.words[1]: hey! is loud')
+    expect((await put(['calm'])).headers.has('x-troop-warning')).to.equal(false)
+  })
+
+  it('can be a protocol of routes that no node serves', async () => {
+    const post = (fields: string) =>
+      fetch(`${admin.origin}/routes`, { method: 'POST', body: new URLSearchParams(fields) })
+    const { status, headers } = await post('protocols=tcp&protocols=udp&destinations[1].port=9000')
+    expect(status).to.equal(201)
+    expect(headers.get('x-troop-warning')).to.equal('protocols: routes for udp are stored, but not served')
+    expect((await post('protocols=tcp&destinations[1].port=9001')).headers.has('x-troop-warning')).to.equal(
+      false,
+    )
+    expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
+  })
+
+  it('can be a plugin that closes stream routes, or that runs on requests against its protocols', async () => {
+    const post = async (path: string, fields: string) => {
+      const response = await fetch(admin.origin + path, { method: 'POST', body: new URLSearchParams(fields) })
+      expect(response.status, await response.text()).to.equal(201)
+      return response.headers.get('x-troop-warning')
+    }
+    for (const name of ['db', 'web']) await post('/services', `name=${name}&host=h`)
+    await post('/services/db/routes', 'name=db&protocols=tcp&destinations[1].port=9002')
+    await post('/services/web/routes', 'name=web&paths=/web')
+    expect(await post('/routes/db/plugins', 'name=words')).to.include('so its route closes them')
+    expect(await post('/services/db/plugins', 'name=words')).to.include('route of its service closes them')
+    for (const owner of ['routes', 'services'])
+      expect(await post(`/${owner}/web/plugins`, 'name=words')).to.equal(null)
+    expect(await post('/plugins', 'name=mute&protocols=tcp'))
+      .to.include('runs on HTTP requests too')
+      .and.include('so each stream route closes them')
+  })
+
+  it('is escaped and bounded in the header', async () => {
+    const escaped = await put(['東\r\n!'])
+    expect(escaped.headers.get('x-troop-warning')).to.equal('config.words[0]: \\u6771\\u000d\\u000a! is loud')
+    const many = await put(Array.from({ length: 100 }, () => '!'.repeat(1000)))
+    expect(many.status).to.equal(200)
+    expect(many.headers.get('x-troop-warning')).to.have.length.below(6000)
+  })
+
+  it('is a warning with its line at each place in a file', async () => {
+    const service = (name: string) =>
+      `- name: ${name}\n  host: h\n  plugins:\n  - name: words\n    config:\n      words: [hey!]\n`
+    const bytes = Buffer.from(`_format_version: "3.0"\nservices:\n${service('a')}${service('b')}`)
+    const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
+    const { errors, warnings } = await readGateway([{ name: 'kong.yml', bytes }], { model, environment: {} })
+    expect(errors).to.deep.equal([])
+    expect(warnings.map(String)).to.deep.equal([
+      'kong.yml:8: plugin words on service a, config.words[0]: hey! is loud',
+      'kong.yml:14: plugin words on service b, config.words[0]: hey! is loud',
+    ])
+  })
+})

@@ -1,0 +1,262 @@
+// The nodes table: lives, heartbeats and what of them is an event.
+import { expect } from 'chai'
+import { isJoin, nodeChanges } from '../../../src/cluster/membership/joins.ts'
+import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
+import type { NodeIdentity } from '../../../src/cluster/membership/registry.ts'
+import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
+import type { Page } from '../../../src/event-log/event-log.ts'
+import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+
+const node: NodeIdentity = {
+  name: 'a',
+  address: '10.0.0.1:7946',
+  version: '0.1.0',
+  ttlSeconds: 60,
+  refusesAfterMs: null,
+}
+
+describe('node registry', () => {
+  let test: TestDatabase
+  let database: Database
+  let registry: PostgresRegistry
+
+  beforeEach(async () => {
+    test = await testDatabase()
+    database = openDatabase(test)
+    registry = new PostgresRegistry(database)
+  })
+
+  afterEach(async () => {
+    await database.stop()
+    await test.drop()
+  })
+
+  const stampAt = async (position: number) =>
+    (
+      await test.query(
+        `select position::int, encode(digest, 'hex') as digest from events where position = $1`,
+        [position],
+      )
+    )[0]
+  const head = async () => (await test.query('select max(position)::int as position from events'))[0].position
+  const rowOf = async (name: string) => (await registry.rows()).find((row) => row.name === name)
+  /** Registers, in place of whoever has the name. */
+  const register = async (identity: NodeIdentity): Promise<number> => {
+    const row = await rowOf(identity.name)
+    const life = await registry.register(identity, row?.life)
+    if (life === undefined) throw new Error('somebody was faster')
+    return life
+  }
+  const grow = (name: string, by: string) =>
+    test.query(`update nodes set last_seen = last_seen - $2::interval where name = $1`, [name, by])
+
+  it('takes a busy server for no other one', async () => {
+    await registry.settle()
+    const busy = new NoFreeConnection('no datastore connection was free in time')
+    const primary = database.primary.withPlugin({
+      transformQuery: ({ node }) => {
+        if (JSON.stringify(node).includes('pg_control_system')) throw busy
+        return node
+      },
+      transformResult: async ({ result }) => result,
+    })
+    const starved = new PostgresRegistry({ primary } as Database)
+    expect(await starved.isSettled().catch((error) => error)).to.equal(busy)
+  })
+
+  it("uses the position of the registration's event as generation, so that later ones are higher", async () => {
+    const life = await register(node)
+    expect(life).to.equal(await head())
+    const [row] = await registry.rows()
+    expect(row).to.deep.include({ name: 'a', address: node.address, status: 'alive', life, applied: null })
+    expect(row?.expired).to.equal(false)
+    const again = await register(node)
+    expect(again).to.equal(life + 1)
+    expect((await registry.rows()).map((each) => each.life)).to.deep.equal([again])
+  })
+
+  it('registers a node only in place of the generation that the caller names', async () => {
+    const life = await register(node)
+    expect(await registry.register(node, undefined)).to.equal(undefined)
+    expect(await registry.register(node, life - 1)).to.equal(undefined)
+    expect((await rowOf('a'))?.life).to.equal(life)
+    expect(await registry.register(node, life)).to.equal(life + 1)
+    expect(await rowOf('nobody')).to.equal(undefined)
+  })
+
+  it('lets one node win a concurrent takeover of a name', async () => {
+    const life = await register(node)
+    const lives = await Promise.all(Array.from({ length: 8 }, () => registry.register(node, life)))
+    expect(lives.filter((one) => one !== undefined)).to.deep.equal([life + 1])
+  })
+
+  it('records one join when a node returns in its old generation', async () => {
+    const life = await register(node)
+    // However many notice it.
+    await Promise.all([1, 2, 3].map(() => registry.rejoin('a', life, 30_000)))
+    const changes = nodeChanges(await new PostgresEventLog(database).read(await stampAt(life)).then(eventsOf))
+    expect(changes.map(isJoin)).to.deep.equal([true])
+    expect((await rowOf('a'))?.life).to.equal(life)
+    await registry.forceLeave('a')
+    const position = await head()
+    await registry.rejoin('a', life, 0)
+    expect(await head()).to.equal(position)
+  })
+
+  it('counts a forced out node as long as it may still serve, and no other that has left', async () => {
+    const counted = async () => {
+      const { nodes } = await database.transaction(async () => undefined, { actor: null })
+      return nodes.map(({ name }) => name).sort()
+    }
+    await register(node)
+    await register({ ...node, name: 'b', refusesAfterMs: 60_000 })
+    expect(await counted()).to.deep.equal(['a', 'b'])
+    await registry.forceLeave('a')
+    await registry.forceLeave('b')
+    expect(await counted()).to.deep.equal(['b'])
+    const { nodes } = await database.transaction(async () => undefined, { actor: null })
+    expect(nodes[0]?.lapsesMs).to.be.within(50_000, 60_000)
+    await test.query(`update nodes set forced_at = forced_at - interval '61 seconds'`)
+    expect(await counted()).to.deep.equal([])
+    // One that left by itself serves nothing.
+    const life = await register({ ...node, name: 'b', refusesAfterMs: 60_000 })
+    await registry.leave('b', life, 'left')
+    expect(await counted()).to.deep.equal([])
+  })
+
+  it('distinguishes joins by row images without a generation', async () => {
+    const life = await register(node)
+    await registry.leave('a', life, 'leaving')
+    await register(node)
+    const bodies = await test.query('select body from events where position >= $1 order by position', [life])
+    const images = bodies.map(({ body }) => JSON.parse(body).new)
+    expect(images.map((image) => [image.life, image.status])).to.deep.equal([
+      [null, 'alive'],
+      [life, 'leaving'],
+      [null, 'alive'],
+    ])
+  })
+
+  it('writes heartbeats without events, and returns the head with them', async () => {
+    const life = await register(node)
+    await grow('a', '30 seconds')
+    const { head: seen, state } = await registry.heartbeat('a', life, 7)
+    expect(state).to.equal('held')
+    expect(seen.position)
+      .to.equal(life)
+      .and.to.equal(await head())
+    const [row] = await registry.rows()
+    expect(row?.applied).to.equal(7)
+    expect(row?.silentMs).to.be.lessThan(30_000)
+  })
+
+  it('refuses a heartbeat of an old generation, and returns the current one', async () => {
+    const old = await register(node)
+    const life = await register(node)
+    expect((await registry.heartbeat('a', old, 7)).state).to.equal('taken')
+    expect((await registry.rows())[0]?.applied).to.equal(null)
+    await registry.forceLeave('a')
+    expect((await registry.heartbeat('a', life, 7)).state).to.equal('forced-out')
+    await test.query('delete from nodes')
+    expect((await registry.heartbeat('a', life, 7)).state).to.equal('gone')
+  })
+
+  it('restores a deleted row with its old generation, unless the name is taken', async () => {
+    const life = await register(node)
+    await test.query('delete from nodes')
+    expect(await registry.restore(node, life)).to.equal(true)
+    expect((await registry.rows())[0]?.life).to.equal(life)
+    expect((await registry.heartbeat('a', life, 1)).state).to.equal('held')
+    await register(node)
+    expect(await registry.restore(node, life)).to.equal(false)
+  })
+
+  it('records a leave with the generation that it ends, and ignores one of an old generation', async () => {
+    const old = await register(node)
+    const life = await register(node)
+    await registry.leave('a', old, 'left')
+    expect((await registry.rows())[0]?.status).to.equal('alive')
+    await registry.leave('a', life, 'leaving')
+    await registry.leave('a', life, 'left')
+    expect((await registry.rows())[0]?.status).to.equal('left')
+  })
+
+  it('forces a node out once, and reports an unknown name', async () => {
+    await register(node)
+    expect(await registry.forceLeave('a')).to.equal(true)
+    const position = await head()
+    expect(await registry.forceLeave('a')).to.equal(true)
+    expect(await head()).to.equal(position)
+    expect(await registry.forceLeave('nobody')).to.equal(false)
+  })
+
+  it("deletes rows that are expired by the database's clock, and no others", async () => {
+    const life = await register(node)
+    await register({ ...node, name: 'b' })
+    await grow('a', '61 seconds')
+    expect((await registry.rows()).map(({ name, expired }) => [name, expired])).to.deep.equal([
+      ['b', false],
+      ['a', true],
+    ])
+    // Its heartbeat came first.
+    await registry.heartbeat('a', life, 1)
+    await registry.removeExpired(['a', 'b'])
+    expect(await registry.rows()).to.have.length(2)
+    await grow('a', '61 seconds')
+    await registry.removeExpired(['a', 'b'])
+    expect((await registry.rows()).map(({ name }) => name)).to.deep.equal(['b'])
+  })
+
+  it('gives concurrent registrations different generations', async () => {
+    const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
+    const lives = await Promise.all(names.map((name) => register({ ...node, name })))
+    expect(new Set(lives).size).to.equal(20)
+    const rows = await registry.rows()
+    for (const [i, name] of names.entries()) {
+      expect(rows.find((row) => row.name === name)?.life).to.equal(lives[i])
+    }
+  })
+
+  describe('node registry of a copied datastore', () => {
+    const credentials = () => registry.credentials('unused')
+
+    it('starts a copied datastore with a new cluster id and secret, and without nodes, once', async () => {
+      await registry.settle()
+      const original = await registry.credentials('original')
+      await register(node)
+      expect(await registry.isSettled()).to.equal(true)
+      expect(await registry.separate('ignored'), 'where it was').to.equal(false)
+      expect(await credentials()).to.deep.equal(original)
+
+      await test.query(`update datastore_identity set database = '1'`)
+      expect(await registry.isSettled()).to.equal(false)
+      const separated = await Promise.all([registry.separate('copy'), registry.separate('copy')])
+      expect(separated.sort()).to.deep.equal([false, true])
+      expect(await registry.isSettled()).to.equal(true)
+      expect(await registry.rows()).to.deep.equal([])
+      const { id, secret } = await credentials()
+      expect(id).not.to.equal(original.id)
+      expect(secret).to.equal('copy')
+    })
+
+    it('gives running nodes the new id and secret with their next heartbeat', async () => {
+      const life = await register(node)
+      await registry.separate('first')
+      const before = await credentials()
+      expect(await registry.heartbeat('a', life, 1)).to.deep.include({ state: 'gone', credentials: before })
+      await test.query(`update datastore_identity set server = 'elsewhere'`)
+      await registry.separate('second')
+      const { credentials: after, instance } = await registry.heartbeat('a', life, 1)
+      expect(after).to.deep.equal(await credentials())
+      expect(after?.secret).to.equal('second')
+      expect(instance).to.equal(await registry.instance())
+    })
+  })
+})
+
+function eventsOf(page: Page) {
+  return page.kind === 'events' ? page.events : []
+}

@@ -1,0 +1,73 @@
+// A database whose encoding lacks characters.
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { LogFields } from '../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
+import { consumer } from '../../../src/model/tables/consumer.ts'
+import { migrateDatastore } from '../../../src/node/host/datastore.ts'
+import { startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { dropDatabase, type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { collect } from '../../support/proxy/gateway.ts'
+
+describe('a database in LATIN1', () => {
+  let utf8: TestDatabase
+  let latin1: TestDatabase
+  let database: Database
+  let admin: TestAdmin
+
+  before(async () => {
+    utf8 = await testDatabase()
+    latin1 = { ...utf8, database: `${utf8.database}_latin1` }
+    await utf8.query(`create database ${latin1.database} template template0 encoding 'LATIN1' locale 'C'`)
+    await migrate(latin1)
+    database = openDatabase(latin1)
+    admin = await startAdmin(new PostgresStore(database))
+  })
+  after(async () => {
+    await admin.stop()
+    await database.stop()
+    await dropDatabase(utf8, latin1.database)
+    await utf8.drop()
+  })
+
+  /** Migrates as the start of a node does, and returns the encodings that the log names. */
+  async function migrate(test: TestDatabase): Promise<unknown[]> {
+    const lines: { sentence: string; fields: LogFields }[] = []
+    const services = { clock: systemClock, random: systemRandom, logger: collect(lines) }
+    const migrated = openDatabase(test)
+    await migrateDatastore(migrated, [], services, () => undefined).finally(() => migrated.stop())
+    return lines.flatMap(({ fields }) => fields.encoding ?? [])
+  }
+
+  it('gets a warning at the start, which one in UTF8 does not', async () => {
+    expect(await migrate(latin1)).to.deep.equal(['LATIN1'])
+    expect(await migrate(utf8)).to.deep.equal([])
+  })
+
+  it("finds no row under a client's key that it cannot store, and still those under other keys", async () => {
+    const { id } = (await admin.json('POST', '/consumers', { username: 'René' })).body
+    const byName = { prefix: 'names', by: ['username'] }
+    const find = async (...names: string[]) => {
+      const keys = names.map((name) => [name])
+      const { value } = await new PostgresStore(database).find(consumer, byName, keys, 'primary')
+      return value.map((row) => row.id)
+    }
+    expect(await find('東京')).to.deep.equal([])
+    expect(await find('東京', 'René')).to.deep.equal([id])
+  })
+
+  it('stores the characters that it has, and refuses others with its encoding', async () => {
+    expect((await admin.json('POST', '/consumers', { username: 'Zoë' })).body.username).to.equal('Zoë')
+    const refused = [
+      await admin.json('POST', '/consumers', { username: '東京' }),
+      await admin.get('/consumers/東京'),
+    ]
+    for (const { status, body } of refused) {
+      expect(status).to.equal(400)
+      expect(body.message).to.include('LATIN1')
+    }
+  })
+})

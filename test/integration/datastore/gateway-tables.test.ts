@@ -1,0 +1,65 @@
+import { expect } from 'chai'
+import { Kysely, PostgresDialect } from 'kysely'
+import pg from 'pg'
+import { gatewayMigrations } from '../../../migrations/migrations.ts'
+import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+
+describe('tables of the gateway model', () => {
+  let owned: TestDatabase
+  beforeEach(async () => {
+    owned = await testDatabase()
+  })
+  afterEach(() => owned.drop())
+
+  it('have a column for each field', async () => {
+    const columns = await owned.query(
+      `select table_name as name, array_agg(column_name::text order by column_name::text collate "C") as columns
+       from information_schema.columns where table_name like 'gateway_%' and table_name <> 'gateway_changes'
+       group by table_name`,
+    )
+    const expected = storedEntities.map(({ name, fields }) => ({ name, columns: Object.keys(fields).sort() }))
+    expect(columns).to.have.deep.members(expected)
+  })
+
+  it('are logged, and keep nodes away that are too old for them', async () => {
+    const found = await owned.query(
+      `select tgrelid::regclass::text as name from pg_trigger where tgname in ('log_change', 'require_version')
+       group by name having count(*) = 2`,
+    )
+    const logged = storedEntities.filter((entity) => entity.logged !== false)
+    expect(found.map(({ name }) => name)).to.include.members(logged.map(({ name }) => name))
+  })
+
+  it('have short conditions in their triggers, which Postgres copies for each cascading deletion', async () => {
+    const long = await owned.query(
+      'select tgrelid::regclass::text as name from pg_trigger group by name having sum(length(tgqual::text)) > 80000',
+    )
+    expect(long).to.deep.equal([])
+  })
+
+  it('can be removed and made again @slow', async () => {
+    const pool = new pg.Pool({ ...owned, max: 1 })
+    const db = new Kysely<unknown>({ dialect: new PostgresDialect({ pool }) })
+    const tables = `select from pg_tables where tablename like 'gateway_%' and tablename <> 'gateway_changes'`
+    const migrations = Object.values(gatewayMigrations)
+    for (const { down } of migrations.toReversed()) await down?.(db)
+    expect(await owned.query(tables)).to.have.length(0)
+    for (const { up } of migrations) await up(db)
+    expect(await owned.query(tables)).to.have.length(storedEntities.length)
+    await db.destroy()
+  })
+
+  const plugin = (columns: string, values: string) =>
+    owned.query(`insert into gateway_plugins (name, protocols${columns}) values ('cors', '[]'${values})`)
+  const refusal = (inserted: Promise<unknown>) =>
+    inserted.then(
+      () => expect.fail('it was accepted'),
+      (error) => error.constraint,
+    )
+
+  it('name the plugin that exists before its taken instance name', async () => {
+    await plugin(', instance_name', `, 'a'`)
+    expect(await refusal(plugin(', instance_name', `, 'a'`))).to.equal('gateway_plugins_once')
+  })
+})

@@ -1,0 +1,52 @@
+// The notes of a datastore, and the migration that creates their table.
+import { expect } from 'chai'
+import { up } from '../../../migrations/gateway/0022_datastore_notes.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { Database } from '../../../src/datastore/postgres/database.ts'
+import {
+  noteExpectation,
+  readExpectations,
+  waitForOtherCluster,
+} from '../../../src/datastore/postgres/notes.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+
+describe('the notes of a datastore', () => {
+  let test: TestDatabase
+  let database: Database
+
+  beforeEach(async () => {
+    test = await testDatabase()
+    database = openDatabase(test)
+  })
+  afterEach(async () => {
+    await database.stop()
+    await test.drop()
+  })
+
+  it('holds a start on new tables back until another cluster has left its note', async () => {
+    const { primary } = database
+    const renew = () => test.query('update migrations_core_gateway set timestamp = now()')
+    let pauses = 0
+    const clock = Object.create(systemClock, {
+      sleep: { value: () => (++pauses < 3 ? renew() : noteExpectation(primary, 'other-cluster')) },
+    })
+    await renew()
+    await waitForOtherCluster(primary, clock)
+    expect([pauses, await readExpectations(primary)]).to.deep.equal([3, ['other-cluster']])
+
+    const events = await test.query('select position from events')
+    await noteExpectation(primary, 'other-cluster')
+    expect(await test.query('select position from events'), 'a repeated note').to.deep.equal(events)
+  })
+
+  it('replaces the table that a restore has left, and gives it the grants of the others', async () => {
+    await noteExpectation(database.primary, 'import-refused')
+    await test.query('grant select, insert on nodes to pg_monitor')
+    await up(database.primary as never)
+    expect(await readExpectations(database.primary)).to.deep.equal([])
+    const rights = await test.query(`select name from unnest('{select,insert,delete}'::text[]) name
+      where has_table_privilege('pg_monitor', 'datastore_notes', name)`)
+    expect(rights).to.deep.equal([{ name: 'select' }, { name: 'insert' }])
+  })
+})

@@ -1,0 +1,326 @@
+// Plugins in Lua: their folders, their schemas, and the check of what they use.
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { expect } from 'chai'
+import { describeError } from '../../../../src/base/errors.ts'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { loadPlugins } from '../../../../src/node/host/plugins.ts'
+import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { checkLuaPlugin } from '../../../../src/plugins/lua/lua.ts'
+import { shownLine } from '../../../../src/testing/captured-lines.ts'
+import { type Bench, startBench } from '../../../../src/testing/testing.ts'
+
+type Files = Readonly<Record<string, string>>
+
+const schemaOf = (fields: string, more = '') => `
+  local typedefs = require "kong.db.schema.typedefs"
+  return { name = "mine", fields = { { config = { type = "record", fields = { ${fields} } } } }, ${more} }`
+
+const plain: Files = { 'schema.lua': schemaOf(''), 'handler.lua': 'return { PRIORITY = 1, VERSION = "1" }' }
+
+const stamp: Files = {
+  'kong/plugins/Team_stamp/schema.lua': `
+    local typedefs = require "kong.db.schema.typedefs"
+    local words = require "kong.plugins.Team_stamp.words"
+    return {
+      name = "another-name",
+      fields = {
+        { consumer = typedefs.no_consumer },
+        { protocols = typedefs.protocols_http },
+        { config = {
+          type = "record",
+          fields = {
+            { header = typedefs.header_name { required = true, default = "X-Team", description = "The header to set." } },
+            { team = { type = "string", default = "grün", not_match = "^_", custom_validator = words.allow } },
+            { methods = typedefs.methods { default = { "GET" } } },
+            { tags = { type = "array", elements = { type = "string" }, default = {} } },
+            { url = typedefs.url },
+            { mode = { type = "string", one_of = { "near", "far" }, default = "near" } },
+            { range = { type = "record", fields = {
+              { low = typedefs.port { default = 1 } },
+              { high = typedefs.port { default = 9 } },
+            } } },
+            { code = { type = "string", match = "^%d+$", err = "a code has digits" } },
+            { word = { type = "string", custom_validator = require("kong.tools.utils").validate_header_name } },
+          },
+          shorthand_fields = { { squad = { type = "string", func = function(value) return { team = value } end } } },
+          entity_checks = { { mutually_exclusive_sets = { set1 = { "code" }, set2 = { "word" } } } },
+        } },
+      },
+      entity_checks = {
+        { conditional = {
+          if_field = "config.mode", if_match = { eq = "far" }, then_field = "config.url", then_match = { required = true },
+        } },
+        { custom_entity_check = {
+          field_sources = { "config.range" },
+          fn = function(entity)
+            assert(entity.config.mode == nil)
+            return entity.config.range.low <= entity.config.range.high, "low is above high"
+          end,
+        } },
+      },
+    }`,
+  'kong/plugins/Team_stamp/words/init.lua': `
+    return { allow = function(word)
+      if word == "crash" then error("no luck") end
+      if word == "rot" then return nil, "rot is taken" end
+      return true
+    end }`,
+  'kong/plugins/Team_stamp/handler.lua': `
+    local shout = require "text.shout"
+    local headers = require("kong.constants").HEADERS
+    local Stamp = { PRIORITY = 900, VERSION = require("kong.meta").version, starts = 0 }
+    function Stamp:init_worker() self.starts = self.starts + 1 end
+    function Stamp:configure(all) self.newest = all[#all] end
+    function Stamp:access(conf)
+      if not conf.methods[kong.request.get_method()] then return kong.response.exit(405, { first = conf.methods[1] }) end
+      if kong.request.get_path() == "/fail" then kong.db.consumers:select() end
+      kong.ctx.plugin.caller = kong.request.get_header(headers.CONSUMER_USERNAME)
+      kong.service.request.set_header(conf.header, shout(type(conf.url)) .. " " .. self.starts .. " " .. #conf.team)
+    end
+    function Stamp:header_filter(conf)
+      kong.response.set_header("X-Row", self.newest.__plugin_id .. " " .. conf.route_id)
+      kong.response.set_header("X-Caller", kong.ctx.plugin.caller or "none")
+      kong.response.clear_header("Content-Length")
+    end
+    function Stamp:body_filter(conf)
+      if ngx.arg[2] then ngx.arg[1] = ngx.arg[1] .. conf.team end
+    end
+    return Stamp`,
+  'text/shout.lua': 'return function(text) return text:upper() end',
+}
+
+describe('a plugin in Lua', () => {
+  let root: string
+  before(async () => {
+    root = await mkdtemp(join(tmpdir(), 'troop-lua-plugins-'))
+  })
+  after(() => rm(root, { recursive: true }))
+
+  async function write(files: Files, folder?: string): Promise<string> {
+    const target = folder ?? (await mkdtemp(join(root, 'plugin-')))
+    for (const [name, text] of Object.entries(files)) {
+      await mkdir(dirname(join(target, name)), { recursive: true })
+      await writeFile(join(target, name), text)
+    }
+    return target
+  }
+
+  const load = async (folder: string) => (await loadPlugins([folder], undefined)).at(-1) as Plugin
+
+  describe('in a gateway', () => {
+    let bench: Bench
+    let plugin: Plugin
+    before(async () => {
+      plugin = await load(join(await write(stamp), 'kong/plugins/Team_stamp'))
+      bench = await startBench({ plugins: [plugin], routes: true, print: () => {} })
+    })
+    after(() => bench.stop())
+
+    const validate = (config: JsonObject, more = {}) =>
+      bench.admin('POST', '/schemas/plugins/validate', { name: 'Team_stamp', config, ...more })
+
+    it('gets the defaults of its schema, and takes former names of fields', async () => {
+      expect((await bench.configure('Team_stamp', { squad: 'blau' })).config).to.deep.equal({
+        header: 'X-Team',
+        team: 'blau',
+        methods: ['GET'],
+        tags: [],
+        url: null,
+        mode: 'near',
+        range: { low: 1, high: 9 },
+        code: null,
+        word: null,
+      })
+    })
+
+    it('has a schema document with the order and the help of its fields', async () => {
+      const { fields } = (await bench.admin('GET', '/schemas/plugins/Team_stamp')).body
+      const [header, , , tags] = fields[2].config.fields
+      const description = 'The header to set.'
+      expect(header).to.deep.equal({
+        header: { type: 'string', required: true, default: 'X-Team', description },
+      })
+      expect(tags.tags.default).to.deep.equal([])
+    })
+
+    const refusals: readonly (readonly [config: JsonObject, message: string])[] = [
+      [{ header: 'a b' }, "config.header: bad header name 'a b'"],
+      [{ team: 'rot' }, 'config.team: rot is taken'],
+      [{ team: '_a' }, 'config.team: invalid value: _a'],
+      [{ team: 'crash' }, 'the schema failed: Team_stamp/words/init.lua:3: no luck'],
+      [{ methods: ['get'] }, 'invalid value: get'],
+      [{ url: 'orders' }, 'missing host in url'],
+      [{ mode: 'other' }, 'expected one of: near, far'],
+      [{ mode: 'far' }, 'config.url: required field missing'],
+      [{ range: { low: 70_000 } }, 'value should be between 0 and 65535'],
+      [{ range: { low: 10 } }, 'low is above high'],
+      [{ code: 'x' }, 'a code has digits'],
+      [{ code: '1', word: 'a' }, "these sets are mutually exclusive: ('code'), ('word')"],
+      [{ word: 'a b' }, "config.word: bad header name 'a b'"],
+      [{ other: 1 }, 'config.other: unknown field'],
+    ]
+    for (const [config, message] of refusals)
+      it(`refuses ${JSON.stringify(config)}`, async () => {
+        const { status, body } = await validate(config)
+        expect(status).to.equal(400)
+        expect(body.message).to.include(message)
+      })
+
+    it('refuses a consumer if its schema says so', async () => {
+      const { id = null } = await bench.consumer('ann')
+      expect((await validate({}, { consumer: { id } })).body.fields).to.have.keys('consumer')
+    })
+
+    it('runs its phases with its modules and its configuration, after one init_worker', async () => {
+      await bench.configure('Team_stamp', {})
+      await (await bench.fetch('/')).text()
+      const text = await (await bench.fetch('/')).text()
+      expect(text).to.match(/grün$/)
+      expect(JSON.parse(text.replace(/grün$/, '')).headers['x-team']).to.equal('NIL 1 5')
+      expect(await (await bench.fetch('/', { method: 'POST' })).text()).to.include('{"first":"GET"}')
+    })
+
+    it('has configure called with each new configuration, which names its row', async () => {
+      for (const _ of [1, 2]) {
+        const { id, route } = await bench.configure('Team_stamp', {})
+        expect((await bench.fetch('/')).headers.get('x-row')).to.equal(`${id} ${(route as JsonObject).id}`)
+      }
+    })
+
+    it('fails a request that reaches a missing function, and logs the line', async () => {
+      await bench.configure('Team_stamp', {})
+      expect((await bench.fetch('/fail')).status).to.equal(500)
+      expect(bench.lines.map(shownLine).join()).to.include('Team_stamp/handler.lua:9:')
+    })
+
+    it('runs after a plugin with a higher priority', async () => {
+      await bench.configure('Team_stamp', {})
+      const guard = await bench.configure('key-auth')
+      await bench.consumer('joe')
+      await bench.admin('POST', '/consumers/joe/key-auth', { key: 'k' })
+      expect((await bench.fetch('/?apikey=k')).headers.get('x-caller')).to.equal('joe')
+      await bench.admin('DELETE', `/plugins/${guard.id}`)
+    })
+
+    it('is refused for an API', async () => {
+      const old = await startBench({ plugins: [plugin] })
+      const error = await old.configure('Team_stamp').catch(describeError)
+      await old.stop()
+      expect(error).to.include('services and routes alone')
+    })
+  })
+
+  it('keeps its code until it is loaded again, and then has the new code of its modules', async () => {
+    const folder = await write({
+      ...plain,
+      'handler.lua': `return { PRIORITY = 1, access = function() kong.response.exit(200, (require("kong.plugins.mine." .. "word"))) end }`,
+      'word.lua': 'return "old"',
+    })
+    const first = await load(folder)
+    expect(await load(folder)).to.equal(first)
+    await write({ 'word.lua': 'return "new"' }, folder)
+    const answers: string[] = []
+    for (const plugin of [first, await load(folder)]) {
+      const bench = await startBench({ plugins: [plugin], routes: true })
+      await bench.configure('mine')
+      answers.push(await (await bench.fetch('/')).text())
+      await bench.stop()
+    }
+    expect(answers).to.deep.equal(['old', 'new'])
+  })
+
+  const broken: readonly (readonly [what: string, files: Files, message: string | RegExp])[] = [
+    ['a syntax error', { 'handler.lua': '\nreturn {' }, /failed to load: [\w-]+\/handler.lua:2:/],
+    ['no priority', { 'handler.lua': 'return {}' }, 'PRIORITY must be a number'],
+    ['a refused module', { 'handler.lua': 'require "ffi"' }, 'ffi'],
+    [
+      'a phase that never runs',
+      { 'handler.lua': 'return { PRIORITY = 1, certificate = type }' },
+      'certificate',
+    ],
+    [
+      'an unknown typedef',
+      { 'schema.lua': schemaOf('{ a = typedefs.run_on }') },
+      'typedefs.run_on does not exist',
+    ],
+    [
+      'an unknown attribute',
+      { 'schema.lua': schemaOf('{ a = { type = "string", enum = {} } }') },
+      'config.a.enum is not',
+    ],
+    ['the type json', { 'schema.lua': schemaOf('{ a = { type = "json" } }') }, 'config.a has the type json'],
+    [
+      'a list without elements',
+      { 'schema.lua': schemaOf('{ a = { type = "array" } }') },
+      'config.a needs elements',
+    ],
+    [
+      'transformations',
+      { 'schema.lua': schemaOf('', 'transformations = {}') },
+      'transformations is not supported',
+    ],
+    [
+      "a shipped plugin's name",
+      { 'schema.lua': schemaOf('').replace('mine', 'acl') },
+      'a plugin acl already',
+    ],
+  ]
+  for (const [what, files, message] of broken)
+    it(`does not load with ${what}`, async () => {
+      const error = await load(await write({ ...plain, ...files })).catch((error) => error)
+      expect(error.code).to.equal('plugin-broken')
+      expect(describeError(error)).to.match(new RegExp(message))
+    })
+
+  describe('that is checked', () => {
+    async function findingsOf(files: Files): Promise<string[]> {
+      const folder = await write({ ...plain, ...files })
+      const { findings } = await checkLuaPlugin(folder)
+      return findings.map(({ file, line, message }) => `${file.slice(folder.length + 1)}:${line}: ${message}`)
+    }
+
+    it('has its name, priority and phases reported', async () => {
+      const { plugin, findings } = await checkLuaPlugin(join(await write(stamp), 'kong/plugins/Team_stamp'))
+      const phases = ['init_worker', 'configure', 'access', 'header_filter', 'body_filter']
+      expect(plugin).to.deep.equal({ name: 'Team_stamp', priority: 900, phases })
+      expect(findings.map(({ line }) => line)).to.deep.equal([9])
+    })
+
+    it('has the missing names of all its files listed, also behind local variables', async () => {
+      const findings = await findingsOf({
+        'later.lua': `local request, json = kong.request, require "cjson"
+          local function run()
+            request.get_weather(json.encode(1), json.shrink)
+            return io.open("a"), require("resty.unknown").new(), ngx["thread"].spawn
+          end`,
+        'daos.lua': 'return {}',
+        'spec/a_spec.lua': 'require "spec.helpers"',
+      })
+      expect(findings.map((text) => text.split(': ', 2).join(': '))).to.deep.equal([
+        'later.lua:3: Troop lacks kong.request.get_weather',
+        'later.lua:3: Troop lacks cjson.shrink',
+        'later.lua:4: Troop lacks io',
+        'later.lua:4: Troop lacks the module resty.unknown',
+        'later.lua:4: Troop lacks ngx.thread',
+        'daos.lua:null: Troop does not read this file',
+      ])
+    })
+
+    it('has no findings for names of its own, open tables and optional modules', async () => {
+      const source = `-- kong.db
+        function string.trim(text) return text end
+        local function run(io, kong) return io.open("kong.db"), kong.db, { debug = 1 } end
+        for _, ngx in ipairs {} do run(ngx.thread) end
+        return string.trim(ngx.var.http_a), ngx.ctx.a.b, kong.ctx.shared.a, pcall(require, "ffi"), require("kong.plugins.mine.own").a`
+      expect(await findingsOf({ 'later.lua': source, 'own.lua': 'return {}' })).to.deep.equal([])
+    })
+
+    it('has the reason reported for which it does not load', async () => {
+      expect(await findingsOf({ 'handler.lua': 'return {}' })).to.deep.equal([
+        ':null: handler.lua: PRIORITY must be a number',
+      ])
+    })
+  })
+})

@@ -1,0 +1,166 @@
+// Which kinds of JWT pass openid-connect and oidc as bearer tokens, and how a user learns of the others.
+import { expect } from 'chai'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { oidc } from '../../../../src/plugins/shipped/openid-connect/oidc.ts'
+import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/openid-connect.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
+import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
+
+/** The claims beside `iss`, `sub`, `aud: gateway`, `iat` and `exp`, and the type in the header if that is not `JWT`. */
+type Shape = readonly [claims: JsonObject, typ?: string]
+
+const session = { jti: 'j', azp: 'gateway', sid: 's' }
+const scope = 'openid profile'
+const nobody = { sub: null, iat: null }
+const events = { 'http://schemas.openid.net/event/backchannel-logout': {} }
+
+const accessTokens: Record<string, Shape> = {
+  Keycloak: [{ ...session, typ: 'Bearer', scope }],
+  'Keycloak, by RFC 9068': [{ ...session, typ: 'Bearer', scope }, 'at+jwt'],
+  'Keycloak, of a service account': [{ azp: 'gateway', client_id: 'gateway', typ: 'Bearer', scope }],
+  'Keycloak, lightweight': [{ ...session, typ: 'Bearer', scope, sub: null }],
+  Cognito: [{ token_use: 'access', client_id: 'app', scope }],
+  'a client alone': [{ sub: null, client_id: 'app' }],
+  'at+jwt with a nonce': [{ nonce: 'n' }, 'application/at+JWT'],
+  unmarked: [{}],
+}
+
+const idTokens: Record<string, Shape> = {
+  Keycloak: [{ ...session, typ: 'ID', nonce: 'n', at_hash: 'h' }],
+  'Keycloak, after a refresh': [{ ...session, typ: 'ID', at_hash: 'h' }],
+  'typed in a claim': [{ typ: 'ID' }],
+  'with c_hash': [{ c_hash: 'h' }],
+  'typed in the header': [{}, 'id_token+jwt'],
+}
+
+/**
+ * Keycloak 26 signs its refresh, offline, action, initial and registration tokens and its cookie with a secret, and gives some no
+ * expiry. Here they have its public key, an expiry and a fitting audience, which is the worst case.
+ */
+const otherTokens: Record<string, Shape> = {
+  refresh: [{ ...session, typ: 'Refresh', scope }],
+  offline: [{ ...session, typ: 'Offline', scope }],
+  logout: [{ typ: 'Logout', sid: 's', events }, 'logout+jwt'],
+  'user info': [{ iat: null, exp: null, preferred_username: 'ann' }],
+  'authorization response with an error': [{ ...nobody, error: 'login_required' }],
+  'authorization response with a code': [{ ...nobody, code: 'c', session_state: 's' }],
+  'authorization response with a token': [{ ...nobody, access_token: 't', token_type: 'Bearer' }],
+  action: [{ typ: 'verify-email', azp: 'gateway', nonce: 'n', eml: 'ann@example.test' }],
+  'action, by its type alone': [{ typ: 'execute-actions', azp: 'gateway' }],
+  'initial access': [{ typ: 'InitialAccessToken', sub: null }],
+  'registration access': [{ typ: 'RegistrationAccessToken', sub: null, registration_auth: 'anonymous' }],
+  'identity cookie': [{ typ: 'Serialized-ID', sid: 's' }],
+  'bound to a key': [{ ...session, typ: 'DPoP', cnf: { jkt: 'k' } }],
+  'logout, by its header alone': [{}, 'logout+jwt'],
+  'result of introspection': [{}, 'token-introspection+jwt'],
+  'refresh, by token_use': [{ token_use: 'refresh' }],
+  'refresh with the header of an access token': [{ typ: 'Refresh' }, 'at+jwt'],
+  'empty subject': [{ sub: '' }],
+}
+
+describe('bearer tokens of an OpenID issuer', () => {
+  let plugin: RoutePlugin
+  let issuer: ScriptedIssuer
+  let clock: ManualClock
+  afterEach(async () => {
+    await plugin?.stop()
+    await issuer?.stop()
+  })
+
+  async function start(name: string, config: JsonObject): Promise<void> {
+    clock = new ManualClock()
+    issuer = await new ScriptedIssuer().start()
+    plugin = await RoutePlugin.start(name, { pluginClock: clock })
+    const place = { [name === 'oidc' ? 'discovery' : 'issuer']: issuer.url }
+    await plugin.configure({ ...place, client_id: 'gateway', client_secret: 'secret', ...config })
+  }
+
+  const send = (token: string) => plugin.send('/', ['Authorization', `Bearer ${token}`])
+  const sign = ([claims, typ = 'JWT']: Shape) => issuer.sign(claims, undefined, { typ })
+
+  async function passing(shapes: Record<string, Shape>): Promise<string[]> {
+    const names = []
+    for (const [name, shape] of Object.entries(shapes)) {
+      const { status } = await send(sign(shape))
+      expect(status, name).oneOf([200, 401])
+      if (status === 200) names.push(name)
+    }
+    return names
+  }
+
+  const configurations: [plugin: string, config: JsonObject, takesIdTokens?: true][] = [
+    ['openid-connect', {}],
+    ['openid-connect', { auth_methods: ['bearer'], audience_required: ['gateway'] }],
+    ['openid-connect', { id_token_audiences: ['other'] }],
+    ['openid-connect', { id_token_audiences: ['gateway'] }, true],
+    ['oidc', { use_jwks: 'yes', bearer_only: 'yes' }],
+    ['oidc', { bearer_jwt_auth_enable: 'yes', bearer_jwt_auth_signing_algs: ['ES256'] }, true],
+  ]
+  for (const [name, config, takesIdTokens] of configurations)
+    it(`pass ${name} with ${JSON.stringify(config)} only if they are of its kinds`, async () => {
+      await start(name, config)
+      expect(await passing(otherTokens)).deep.equal([])
+      expect(await passing(accessTokens)).deep.equal(Object.keys(accessTokens))
+      expect(await passing(idTokens)).deep.equal(takesIdTokens ? Object.keys(idTokens) : [])
+    })
+
+  it('need the type at+jwt with require_at_jwt, even if the issuer calls them active', async () => {
+    await start('openid-connect', { require_at_jwt: true })
+    expect(await passing(accessTokens)).deep.equal(['Keycloak, by RFC 9068', 'at+jwt with a nonce'])
+    issuer.opaque = { good: { active: true, token_type: 'Bearer', sub: 'ann' } }
+    expect((await send('good')).status).equal(401)
+  })
+
+  it('need a subject or a client in the result of introspection, which then names the caller', async () => {
+    await start('openid-connect', {})
+    const active = { active: true, token_type: 'Bearer' }
+    issuer.opaque = { nameless: active, named: { ...active, azp: 'app' } }
+    expect((await send('nameless')).status).equal(401)
+    expect(JSON.parse((await send('named')).body).headers['x-credential-identifier']).equal('app')
+  })
+
+  it('leave the reason for their refusal in the log, with one line for many', async () => {
+    await start('openid-connect', {})
+    for (const token of ['unknown', sign([nobody]), sign([nobody]), sign([{ nbf: 3e9 }])]) await send(token)
+    clock.advance(10_000)
+    const lines = plugin.gateway.lines.filter(({ sentence }) => sentence === 'bearer tokens were refused')
+    expect(lines.map(({ fields }) => [fields.reason, fields.requests])).deep.equal([
+      ['the issuer calls it inactive', 1],
+      ['it names neither a subject nor a client', 2],
+      ['it is not valid yet', 1],
+    ])
+  })
+})
+
+describe('the warning about tokens of other applications', () => {
+  function warningOf({ schema }: typeof oidc, given: JsonObject): string {
+    const { fields = {}, warn } = schema?.fields.config ?? {}
+    const defaults = Object.entries(fields).map(([name, field]) => [name, field.default ?? null])
+    return warn?.({ ...Object.fromEntries(defaults), ...given }, 0) ?? 'none'
+  }
+
+  it('stays until openid-connect checks the audience or the client', () => {
+    const cases: [JsonObject, string][] = [
+      [{ audience_claim: ['hd'], audience_required: ['example.test'] }, 'any other application'],
+      [{ audience_required: ['gateway'] }, 'ID tokens of this client'],
+      [{ audience_required: ['gateway'], require_at_jwt: true }, 'none'],
+      [{ audience_required: ['api'] }, 'none'],
+      [{ audience_claim: ['client_id'], audience_required: ['gateway'] }, 'none'],
+      [{ auth_methods: ['authorization_code', 'session'] }, 'none'],
+    ]
+    for (const [config, text] of cases)
+      expect(warningOf(openidConnect, { client_id: ['gateway'], ...config }), JSON.stringify(config)).include(
+        text,
+      )
+  })
+
+  it('is given by oidc too', () => {
+    const open: JsonObject[] = [{ bearer_only: 'yes' }, { bearer_only: 'yes', use_jwks: 'yes' }]
+    for (const config of open) expect(warningOf(oidc, config)).include('any other application')
+    expect([warningOf(oidc, {}), warningOf(oidc, { bearer_jwt_auth_enable: 'yes' })]).deep.equal([
+      'none',
+      'none',
+    ])
+  })
+})

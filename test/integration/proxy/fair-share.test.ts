@@ -1,0 +1,394 @@
+// A worker that is nearly full, over real sockets: which requests are shed, and which connections make room.
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import net, { type Socket } from 'node:net'
+import { expect } from 'chai'
+import { explanationLines } from '../../../src/cli/explain-report.ts'
+import { definePlugin } from '../../../src/plugins/api/plugin.ts'
+import {
+  evictionSweepMs,
+  idleAfterMs,
+  patientIdleAfterMs,
+} from '../../../src/proxy/inbound/connection-limit.ts'
+import { handshakesMax } from '../../../src/proxy/inbound/handshake-queue.ts'
+import { StreamInbound } from '../../../src/proxy/inbound/stream-inbound.ts'
+import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { until } from '../../support/event-log/log.ts'
+import { certificate, certificateKey } from '../../support/network/certificate.ts'
+import { collect, TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
+import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
+import { lanes } from '../../support/proxy/lanes.ts'
+import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
+import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
+
+describe('a worker that is nearly full', () => {
+  let clock: ManualClock
+  let upstream: Upstream
+  let gateway: TestGateway
+  let sick: Subject
+  let held: ServerResponse[]
+  let cleanups: (() => unknown)[]
+
+  async function start(connectionsMax: number, options: TestGatewayOptions = {}, model: Model = route) {
+    gateway = await new TestGateway({ clock, limits: { connectionsMax }, reserve: 8, ...options }).start()
+    model.forward(gateway, { path: '/well', url: upstream.url })
+    sick = model.forward(gateway, { path: '/sick', url: upstream.url })
+  }
+
+  beforeEach(async () => {
+    clock = new ManualClock()
+    held = []
+    cleanups = []
+    upstream = await new Upstream().start()
+    upstream.answer = ({ url }, response) => void (url === '/well' ? response.end() : held.push(response))
+  })
+  afterEach(async () => {
+    for (const cleanUp of cleanups) await cleanUp()
+    await until(() => count('active') === 0 && count('open') === 0)
+    for (const subjects of Object.values(gateway.subjects))
+      expect(subjects.of('').requests).to.eql({ waiting: 0, responding: 0 })
+    await gateway.stop()
+    await upstream.stop()
+  })
+
+  const counters = () => new ProxyCounters(gateway.counters)
+  const count = (counter: Counter) => counters().get(counter)
+  const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: test\r\n\r\n`
+  const upload = 'POST /sick HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\na'
+  const becomeIdle = () => clock.advance(patientIdleAfterMs + 2 * evictionSweepMs)
+
+  function keep(socket: Socket): Socket {
+    cleanups.unshift(() => socket.destroy())
+    return socket.on('error', () => {}).resume()
+  }
+
+  /** Resolves once the gateway has accepted the connection. */
+  async function open(text = '', port = gateway.port): Promise<Socket> {
+    const before = count('accepted')
+    const socket = keep(net.connect({ host: '127.0.0.1', port, allowHalfOpen: text === upload }))
+    socket.write(text)
+    await until(() => count('accepted') > before)
+    return socket
+  }
+
+  async function fill(requests: number, text = get('/sick')): Promise<void> {
+    const before = count('requests')
+    for (let i = 0; i < requests; i++) await open(text)
+    await until(() => count('requests') === before + requests)
+  }
+
+  async function askOn(socket: Socket, text = get('/well')): Promise<string> {
+    socket.write(text)
+    return String((await once(socket, 'data'))[0])
+  }
+
+  function streamEvents(): void {
+    upstream.answer = ({ url }, response) => void (url === '/well' ? response.end() : response.write('event'))
+  }
+
+  /** Opens event streams of the sick service on one HTTP/2 connection. */
+  async function openStreams(streams: number) {
+    streamEvents()
+    const session = await connectHttp2(gateway.port, null)
+    cleanups.push(() => session.destroy())
+    for (let i = 0; i < streams; i++) {
+      const stream = session.request({ ':path': '/sick' }).on('error', () => {})
+      expect((await once(stream, 'response'))[0]).to.include({ ':status': 200 })
+    }
+    return session
+  }
+
+  async function openStreamListener(isEncrypted: boolean): Promise<number> {
+    const { connectionLimit, counters } = gateway
+    const inbound = new StreamInbound({
+      ...{ handler: gateway.gateway.handleStream, clock, logger: collect([]), counters, connectionLimit },
+      ...(isEncrypted && { tls: { pair: { certificate, key: certificateKey } } }),
+    })
+    cleanups.push(() => inbound.stop())
+    return (await inbound.start({ host: '127.0.0.1', port: 0 })).port
+  }
+
+  /** Returns the port of a listener that leads to the upstream. */
+  async function addStreamRoute(protocol: 'tcp' | 'tls'): Promise<number> {
+    const port = await openStreamListener(protocol === 'tls')
+    const service = gateway.add('services', { protocol: 'tcp', host: '127.0.0.1', port: upstream.port })
+    gateway.add('routes', { protocols: [protocol], destinations: [{ port }], service: service.id as string })
+    return port
+  }
+
+  function openWebSocket(): Promise<Socket> {
+    const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n'
+    upstream.answer = (_request, { socket }) =>
+      void socket?.write(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}\r\n`)
+    return open(`GET /sick HTTP/1.1\r\nHost: test\r\n${upgrade}\r\n`)
+  }
+
+  /** A plugin whose `access` and `preread` wait until the test ends. */
+  function hangingPlugin() {
+    const { promise, resolve } = Promise.withResolvers<undefined>()
+    const calls = { count: 0 }
+    const wait = () => {
+      calls.count++
+      return promise
+    }
+    cleanups.push(() => resolve(undefined))
+    const phases = { access: wait, preread: wait }
+    return { calls, plugin: definePlugin({ name: 'hanging', streams: 'guards', phases }) }
+  }
+
+  describe('sheds', () => {
+    for (const model of [route, api])
+      it(`the surplus of a hanging ${model.subject}, logs it, and serves other requests`, async () => {
+        await start(4, {}, model)
+        sick.addPlugin('recorder')
+        await fill(3)
+        const response = await exchange(gateway.port, get('/sick'))
+        expect(response)
+          .to.match(/^HTTP\/1.1 503 /)
+          .and.include('Connection: close')
+          .and.include('Retry-After: 1')
+        expect((await gateway.record()).response).to.include({ status: 503 })
+        expect((await ask(gateway.port, '/well')).status).to.equal(200)
+        await until(() => count('open') === 3)
+        const counts = gateway.subjects[model.isApi ? 'api' : 'service'].of('')
+        expect([count('shed'), counts.shed, counts.requests]).to.eql([1, 1, { waiting: 3, responding: 0 }])
+      })
+
+    it('before plugins run, and counts the requests that wait in one', async () => {
+      const { calls, plugin } = hangingPlugin()
+      await start(4, { plugins: [plugin] })
+      sick.addPlugin('hanging')
+      await fill(3)
+      expect((await ask(gateway.port, '/sick')).status).to.equal(503)
+      expect(calls.count).to.equal(3)
+    })
+
+    it('a service with open streams only when no place is free', async () => {
+      await start(4)
+      streamEvents()
+      for (let i = 0; i < 4; i++) expect(await askOn(await open(), get('/sick'))).to.match(/^HTTP\/1.1 200 /)
+      expect((await ask(gateway.port, '/sick')).status).to.equal(503)
+      expect((await ask(gateway.port, '/well')).status).to.equal(200)
+    })
+
+    it('a service whose HTTP/2 streams take all places, and no other service', async () => {
+      await start(4)
+      const session = await openStreams(4)
+      expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
+      expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
+    })
+
+    it('nothing while neither the connections nor the HTTP/2 streams are at the limit', async () => {
+      await start(4)
+      await openStreams(3)
+      for (let i = 0; i < 3; i++) expect(await askOn(await open(), get('/sick'))).to.match(/^HTTP\/1.1 200 /)
+    })
+
+    it('nothing because of connections that have sent no request', async () => {
+      await start(4)
+      for (let i = 0; i < 10; i++) await open()
+      await fill(1)
+      expect((await ask(gateway.port, '/well')).status).to.equal(200)
+      expect(count('shed')).to.equal(0)
+    })
+
+    it('calls that share one HTTP/2 connection, with the status of gRPC', async () => {
+      await start(4)
+      const session = await connectHttp2(gateway.port, null)
+      cleanups.push(() => session.destroy())
+      for (let i = 0; i < 3; i++) session.request({ ':path': '/sick' }).on('error', () => {})
+      await until(() => held.length === 3)
+      const call = session.request({
+        ':method': 'POST',
+        ':path': '/sick',
+        'content-type': 'application/grpc',
+      })
+      expect((await once(call.end(), 'response'))[0]).to.include({ 'grpc-status': '14' })
+      expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
+      expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
+    })
+
+    it('connections of a stream route while others are still connecting', async () => {
+      const { calls, plugin } = hangingPlugin()
+      await start(4, { plugins: [plugin] })
+      const port = await openStreamListener(false)
+      const service = gateway.add('services', { protocol: 'tcp', host: '127.0.0.1', port: upstream.port })
+      gateway.add('routes', { protocols: ['tcp'], destinations: [{ port }], service: service.id as string })
+      gateway.add('plugins', {
+        name: 'hanging',
+        protocols: ['tcp'],
+        config: {},
+        service: service.id as string,
+      })
+      for (let i = 0; i < 3; i++) await open('', port)
+      expect(await exchange(port, '')).to.equal('')
+      expect([calls.count, count('shed')]).to.eql([3, 1])
+      expect((await ask(gateway.port, '/well')).status).to.equal(200)
+    })
+
+    it('no request that is only explained, and names the service', async () => {
+      await start(4)
+      await fill(3)
+      const question = { method: 'GET', headers: {}, from: '127.0.0.1', consumers: undefined }
+      const explain = (path: string) =>
+        gateway.gateway.explain({ ...question, url: `http://test${path}`, ports: { plain: 80, tls: 443 } })
+      const told = await explain('/sick')
+      expect(told).to.include({ status: 503, crowded_by: `service ${told.service?.id}` })
+      const lines = explanationLines(told, { paint: (_style, text) => text, width: 200, admin: undefined })
+      expect(lines[1]).to.include(`It is shed: the worker is nearly full, and the ${told.crowded_by} has`)
+      expect((await explain('/well')).outcome).to.equal('served')
+      expect(count('shed')).to.equal(0)
+    })
+  })
+
+  describe('makes room', () => {
+    for (const lane of lanes) {
+      it(`by closing the longest idle connection, ${lane} lane`, async () => {
+        await start(2, { lane })
+        const [recent, longest] = [await open(), await open()] as [Socket, Socket]
+        await askOn(longest)
+        await askOn(recent)
+        clock.advance(idleAfterMs)
+        expect(await askOn(await open()))
+          .to.match(/^HTTP\/1.1 200 /)
+          .and.not.include('Connection: close')
+        clock.advance(evictionSweepMs)
+        await once(longest, 'close')
+        expect(await askOn(recent)).to.match(/^HTTP\/1.1 200 /)
+        expect(count('evicted')).to.equal(1)
+      })
+
+      it(`by closing a shed upload that lingers, ${lane} lane`, async () => {
+        await start(4, { lane })
+        await fill(6, upload)
+        await until(() => count('open') === 3)
+        clock.advance(2 * evictionSweepMs)
+        await until(() => count('active') === 4)
+        expect([count('shed'), count('evicted')]).to.eql([3, 2])
+      })
+    }
+
+    it('without closing a slow newcomer because the limit is full of requests and recent clients', async () => {
+      await start(2)
+      const slow = await open()
+      clock.advance(idleAfterMs)
+      for (let i = 0; i < 2; i++) await askOn(await open())
+      await fill(1)
+      clock.advance(2 * evictionSweepMs)
+      expect(count('evicted')).to.equal(0)
+      expect(await askOn(slow)).to.match(/^HTTP\/1.1 200 /)
+    })
+
+    it('by ending keep-alive while no connection is idle', async () => {
+      await start(1)
+      const first = await open()
+      await askOn(first)
+      expect(await exchange(gateway.port, get('/well')))
+        .to.match(/^HTTP\/1.1 200 /)
+        .and.include('Connection: close')
+      await until(() => count('active') === 1)
+      expect(await askOn(first)).to.include('Connection: keep-alive')
+    })
+
+    it('without closing a client between two requests while a flood overflows the reserve', async () => {
+      await start(2)
+      const busy = await open()
+      await askOn(busy)
+      for (let i = 0; i < 20; i++) await open()
+      expect(await askOn(busy)).to.include('Connection: keep-alive')
+      expect(counters().refusals.connections).to.equal(21 - 2 - 8)
+      expect((await ask(gateway.port, '/well')).status).to.equal(200)
+    })
+
+    it('without closing an idle connection on which the next head has begun', async () => {
+      await start(2, { lane: 'ordinary' })
+      const [sending, idle] = [await open(), await open()] as [Socket, Socket]
+      await askOn(sending)
+      sending.write('GET /well HTTP/1.1\r\n')
+      await askOn(idle)
+      becomeIdle()
+      await open()
+      clock.advance(evictionSweepMs)
+      await once(idle, 'close')
+      expect(await askOn(sending, 'Host: test\r\n\r\n')).to.match(/^HTTP\/1.1 200 /)
+    })
+
+    it('and lets a TLS client in the reserve wait until another handshake has ended @slow', async () => {
+      await start(1, { reserve: 2 * handshakesMax })
+      await fill(1)
+      keep(await connect(gateway.tlsPort))
+      const stalled: Socket[] = []
+      for (let i = 0; i < handshakesMax; i++) stalled.push(await open('\x16\x03', gateway.tlsPort))
+      const response = ask(gateway.tlsPort, '/well', { tls: {} })
+      // A round trip on the other listener gives the gateway the time to read the hello.
+      for (let i = 0; i < 3; i++) await ask(gateway.port, '/well')
+      expect(count('accepted')).to.equal(1 + handshakesMax + 3)
+      stalled[0]?.destroy()
+      expect((await response).status).to.equal(503)
+    })
+
+    const established: Record<string, () => Promise<unknown>> = {
+      'a silent connection of a stream route': async () => open('', await addStreamRoute('tcp')),
+      'a silent TLS connection of a stream route': async () =>
+        keep(await connectTls(await addStreamRoute('tls'))),
+      'an HTTP/2 connection with a silent stream': () => openStreams(1),
+      'a silent WebSocket': () => openWebSocket(),
+    }
+    for (const [kind, establish] of Object.entries(established))
+      it(`without closing ${kind}, which does not count as waiting`, async () => {
+        await start(1)
+        await establish()
+        await until(() => gateway.subjects.service.of('').requests.responding === 1)
+        const unused = await open()
+        becomeIdle()
+        await once(unused, 'close')
+        expect(gateway.subjects.service.of('').requests).to.eql({ waiting: 0, responding: 1 })
+      })
+
+    const unfinished: Record<string, () => Promise<Socket>> = {
+      'has sent nothing': () => open(),
+      'has sent part of a head': () => open('GET /well HT'),
+      'has not finished its TLS handshake': () => open('\x16\x03', gateway.tlsPort),
+      'has sent nothing after its TLS handshake': async () => {
+        const socket = keep(await connectTls(gateway.tlsPort))
+        await once(socket, 'session')
+        return socket
+      },
+      'has sent no hello to a stream listener': async () => open('', await openStreamListener(true)),
+    }
+    for (const [state, begin] of Object.entries(unfinished))
+      it(`by closing a connection that ${state}, but not at once`, async () => {
+        await start(1)
+        const socket = await begin()
+        await fill(1)
+        clock.advance(patientIdleAfterMs - evictionSweepMs)
+        expect(count('evicted')).to.equal(0)
+        becomeIdle()
+        await new Promise((resolve) => socket.once('close', resolve))
+        expect(count('evicted')).to.equal(1)
+      })
+
+    it('by closing a connection without its PROXY header', async () => {
+      await start(1, { proxyProtocol: true })
+      const socket = keep(await connect(gateway.port))
+      await fill(1, `PROXY UNKNOWN\r\n${get('/sick')}`)
+      becomeIdle()
+      await once(socket, 'close')
+      expect(count('evicted')).to.equal(1)
+    })
+
+    for (const isEncrypted of [true, false])
+      it(`by sending GOAWAY on an idle HTTP/2 connection ${isEncrypted ? 'with' : 'without'} TLS`, async () => {
+        await start(1)
+        const session = await (isEncrypted ? connectHttp2(gateway.tlsPort) : connectHttp2(gateway.port, null))
+        await askHttp2(session, { ':path': '/well' })
+        await until(() => count('waiting') === 1)
+        await fill(1)
+        becomeIdle()
+        expect((await once(session, 'goaway')).slice(0, 2)).to.eql([0, 1])
+        await until(() => count('active') === 1)
+      })
+  })
+})

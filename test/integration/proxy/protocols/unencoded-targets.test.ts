@@ -1,0 +1,74 @@
+// Paths and queries with bytes beyond ASCII. hostile/targets.ts has the ones that are refused.
+import { once } from 'node:events'
+import type { Socket } from 'node:net'
+import { expect } from 'chai'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
+import { api, route } from '../../../support/proxy/models.ts'
+import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+
+const cafe = Buffer.from('café').toString('latin1')
+const get = (target: string, more = '') => `GET ${target} HTTP/1.1\r\nHost: test\r\n${more}\r\n`
+const last = (target: string) => get(target, 'Connection: close\r\n')
+
+/** Returns the response, once the upstream's JSON has ended. */
+async function send(socket: Socket, request: string): Promise<string> {
+  socket.write(request, 'latin1')
+  let text = ''
+  while (!/\}\s*(?:0\r\n\r\n)?$/.test(text)) text += (await once(socket, 'data'))[0]
+  return text
+}
+
+inEachLaneAndModel('a target that is not percent-encoded', (lane, model) => {
+  let gateway: TestGateway
+  let upstream: Upstream
+  beforeEach(async () => {
+    upstream = await new Upstream().start()
+    gateway = await new TestGateway({ lane }).start()
+    model.forward(gateway, { path: '/', url: upstream.url })
+  })
+  afterEach(async () => {
+    await gateway.stop()
+    await upstream.stop()
+  })
+
+  async function askOverHttp2(path: string) {
+    const session = await connectHttp2(gateway.port, null)
+    return askHttp2(session, { ':path': path }).finally(() => session.destroy())
+  }
+
+  for (const scheme of ['http', 'https']) {
+    it(`arrives encoded, however often a connection is used: ${scheme}`, async () => {
+      const socket = await (scheme === 'http' ? connect(gateway.port) : connectTls(gateway.tlsPort))
+      const post = `POST /${cafe} HTTP/1.1\r\nHost: test\r\nContent-Length: 5\r\n\r\n${cafe}`
+      for (let i = 0; i < 15; i++) {
+        expect(await send(socket, get('/plain'))).include('"url":"/plain"')
+        expect(await send(socket, get(`/${cafe}?q=${cafe}`))).include('"url":"/caf%C3%A9?q=caf%C3%A9"')
+        expect(await send(socket, post))
+          .include('"url":"/caf%C3%A9"')
+          .include('"content-length":"5"')
+      }
+      socket.destroy()
+    })
+  }
+
+  it('arrives encoded over HTTP/2 as well', async () => {
+    expect(JSON.parse((await askOverHttp2(`/${cafe}?q=${cafe}`)).body).url).equal('/caf%C3%A9?q=caf%C3%A9')
+  })
+
+  it('meets the guard of its route or API', async () => {
+    route.forward(gateway, { path: '/r/café', url: upstream.url }).addPlugin('key-auth')
+    api.forward(gateway, { path: '/a', url: upstream.url }).addPlugin('key-auth', { key_names: ['apikey'] })
+    for (const path of [`/r/${cafe}`, `/a/${cafe}`]) {
+      expect(await exchange(gateway.port, last(path)), path).match(/^HTTP\/1.1 401/)
+      expect((await askOverHttp2(path)).status, path).equal(401)
+    }
+  })
+
+  it('is refused with the cause if it is sent ahead of its turn', async () => {
+    const text = await exchange(gateway.port, get('/first') + last(`/${cafe}`))
+    expect(text).match(/^HTTP\/1.1 200.*HTTP\/1.1 400.*have to be percent-encoded/s)
+  })
+})

@@ -1,0 +1,56 @@
+// A clock for what runs in the process of a test, together with its clients and servers.
+import { type Clock, systemClock, type Timer } from '../../../src/base/clock.ts'
+
+/** Interval at which an idle process notices that time passes. */
+const tickMs = 1
+/** A longer gap counts as much. So there are many turns of the event loop within each time limit. */
+const gapMaxMs = 3
+
+/**
+ * Stands still while the process does. Otherwise a busy machine would let time limits end at once for clients and servers
+ * that had no chance to send anything.
+ */
+class FairClock implements Clock {
+  readonly now = systemClock.now
+  #ms = 0
+  #readAt: number | undefined
+
+  monotonic(): number {
+    if (this.#readAt === undefined) this.#tick()
+    const now = systemClock.monotonic()
+    this.#ms += Math.min(now - (this.#readAt ?? now), gapMaxMs)
+    this.#readAt = now
+    return this.#ms
+  }
+
+  after(delayMs: number, call: () => void): Timer {
+    const endsAt = this.monotonic() + delayMs
+    let timer: Timer
+    const wait = (ms: number) => {
+      timer = systemClock.after(ms, () => {
+        const leftMs = endsAt - this.monotonic()
+        // Timers of the system may be early by less than a millisecond.
+        if (leftMs < 1) call()
+        else wait(leftMs)
+      })
+    }
+    wait(delayMs)
+    return { cancel: () => timer.cancel() }
+  }
+
+  async sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
+    const endsAt = this.monotonic() + delayMs
+    let leftMs = delayMs
+    do {
+      await systemClock.sleep(leftMs, signal)
+      leftMs = endsAt - this.monotonic()
+    } while (leftMs >= 1 && !signal?.aborted)
+  }
+
+  #tick(): void {
+    this.#readAt = systemClock.monotonic()
+    setInterval(() => this.monotonic(), tickMs).unref()
+  }
+}
+
+export const fairClock: Clock = new FairClock()

@@ -1,0 +1,16 @@
+// Request counters in this process' memory, for tests without a node.
+import { systemClock } from '../../../src/base/clock.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
+import type { Counters } from '../../../src/plugins/api/host.ts'
+
+/** Makes a worker's counters. Cluster counters are local, too, unless given. */
+export function testCounters({
+  clock = systemClock,
+  buffer = localCountersBuffer(1000),
+  logger = silentLogger,
+  ...given
+}: Partial<Counters & ConstructorParameters<typeof LocalCounters>[0]> = {}): Counters {
+  const local = new LocalCounters({ buffer, owner: 1, clock, logger })
+  return { local, cluster: local, ...given }
+}

@@ -1,0 +1,128 @@
+// The `PlaceState`s of several nodes, with a network whose every step the test chooses.
+import type { Verdict } from '../../../src/limits/concurrency/ledger.ts'
+import type { PlaceMessage } from '../../../src/limits/concurrency/message.ts'
+import { PlaceState } from '../../../src/limits/concurrency/place-state.ts'
+import { View } from '../../../src/limits/concurrency/view.ts'
+import type { PlaceAsk } from '../../../src/plugins/api/shipped.ts'
+
+export interface TestClaim extends Omit<PlaceAsk, 'waitMs'> {
+  readonly id: number
+  readonly node: string
+  status: Verdict | 'waiting' | 'released'
+  isFromShare?: boolean
+}
+
+export class PlaceNetwork {
+  readonly nodes = new Map<string, PlaceState>()
+  readonly claims: TestClaim[] = []
+  /** Called before a grant counts. */
+  onGrant: (claim: TestClaim) => void = () => {}
+  /** Messages under way, by `from>to`. */
+  readonly #wires = new Map<string, PlaceMessage[]>()
+  readonly #cut = new Set<string>()
+  #nowMs = 0
+
+  constructor(names: readonly string[]) {
+    for (const name of names) this.#start(name, names)
+  }
+
+  get names(): string[] {
+    return [...this.nodes.keys()]
+  }
+
+  get busyWires(): string[] {
+    return [...this.#wires].filter(([, messages]) => messages.length > 0).map(([wire]) => wire)
+  }
+
+  node(name: string): PlaceState {
+    return this.nodes.get(name) as PlaceState
+  }
+
+  /** The others learn of the node with `learn`. */
+  join(name: string): void {
+    this.#start(name, this.names)
+  }
+
+  kill(name: string): void {
+    this.nodes.delete(name)
+    for (const claim of this.claims) if (claim.node === name) claim.status = 'released'
+    for (const other of this.names) this.disconnect(other, name)
+  }
+
+  /** Gives the nodes the true view. */
+  learn(...names: string[]): void {
+    for (const name of names) this.node(name).setView(new View(name, this.names))
+  }
+
+  disconnect(one: string, other: string): void {
+    this.#setConnection(one, other, 'add')
+  }
+
+  /** Replaces the connection, and loses the messages of the former one. */
+  connect(one: string, other: string): void {
+    this.#setConnection(one, other, 'delete')
+  }
+
+  claim(node: string, ask: Partial<PlaceAsk> = {}): TestClaim {
+    const usual = { key: 'key', conn: 1, burst: 0, policy: 'cluster', status: 'waiting' } as const
+    const claim: TestClaim = { ...usual, ...ask, id: this.claims.length, node }
+    this.claims.push(claim)
+    this.node(node).claim(claim.id, claim)
+    return claim
+  }
+
+  release(claim: TestClaim): void {
+    claim.status = 'released'
+    this.nodes.get(claim.node)?.release(claim.id)
+  }
+
+  held(key = 'key'): TestClaim[] {
+    return this.claims.filter((claim) => claim.key === key && claim.status === 'granted')
+  }
+
+  deliverOne(wire: string): void {
+    const [from, to] = wire.split('>') as [string, string]
+    this.node(to).receive(from, this.#wires.get(wire)?.shift() as PlaceMessage)
+  }
+
+  /** @param slow  a node that reads nothing */
+  deliverAll(slow?: string): void {
+    const next = () => this.busyWires.find((wire) => !wire.endsWith(`>${slow}`))
+    for (let wire = next(); wire; wire = next()) this.deliverOne(wire)
+  }
+
+  /** Ticks at the start and at the end of the time. */
+  pass(ms: number): void {
+    for (const step of [0, ms]) {
+      this.#nowMs += step
+      for (const [name, node] of this.nodes)
+        node.tick(this.#nowMs, (other) => !this.#cut.has(`${name}>${other}`))
+    }
+  }
+
+  #setConnection(one: string, other: string, cut: 'add' | 'delete'): void {
+    for (const wire of [`${one}>${other}`, `${other}>${one}`]) {
+      this.#cut[cut](wire)
+      this.#wires.delete(wire)
+    }
+    this.nodes.get(one)?.reset(other)
+    this.nodes.get(other)?.reset(one)
+  }
+
+  #start(name: string, members: readonly string[]): void {
+    const state = new PlaceState(new View(name, members), {
+      send: (to, message) => {
+        const wire = `${name}>${to}`
+        if (this.#cut.has(wire) || !this.nodes.has(to)) return
+        this.#wires.set(wire, [...(this.#wires.get(wire) ?? []), structuredClone(message)])
+      },
+      onVerdict: (id, status, isFromShare) => {
+        const claim = this.claims[id] as TestClaim
+        if (claim.status !== 'waiting') throw new Error(`claim ${id} is ${claim.status}, and got ${status}`)
+        if (status === 'granted') this.onGrant(claim)
+        Object.assign(claim, { status, isFromShare })
+      },
+    })
+    this.nodes.set(name, state)
+  }
+}

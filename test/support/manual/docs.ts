@@ -1,0 +1,343 @@
+// Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is outdated.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { familyGroups } from '../../../src/node/metrics/metric-families.ts'
+import type { Family } from '../../../src/node/metrics/metrics-snapshot.ts'
+import { type Setting, settingsList } from '../../../src/settings/settings.ts'
+import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
+import type {
+  HostileClass,
+  HostileRequest,
+} from '../../integration/proxy/protocols/hostile/hostile-request.ts'
+import { hostileRequests } from '../../integration/proxy/protocols/hostile/hostile-requests.ts'
+import { readSources, root, type Source } from '../sources.ts'
+import { chartSchema } from './chart-schema.ts'
+import { contractLines, deviations } from './contract-lines.ts'
+import { entitiesPage } from './entity-tables.ts'
+import { fillBlock } from './generated-block.ts'
+import { kongVariablesPage } from './kong-variables.ts'
+import { luaReferencePage } from './lua-reference.ts'
+import { pluginPages, pluginsPage, priorityTable } from './plugin-tables.ts'
+
+export interface GeneratedPage {
+  readonly path: string
+  make(): string
+}
+
+export const generatedPages: readonly GeneratedPage[] = [
+  { path: 'docs/reference/configuration.md', make: configurationPage },
+  { path: 'docs/deploy/chart/values.schema.json', make: chartSchema },
+  { path: 'docs/reference/entities.md', make: entitiesPage },
+  { path: 'docs/reference/kong-0.8.md', make: kong08Page },
+  {
+    path: 'docs/reference/kong-variables.md',
+    make: () => kongVariablesPage(readFileSync(join(root, 'docs/reference/kong-variables.md'), 'utf8')),
+  },
+  { path: 'docs/reference/lua-reference.md', make: luaReferencePage },
+  { path: 'docs/reference/metrics.md', make: metricsPage },
+  ...pluginPages,
+  {
+    path: 'docs/reference/plugins.md',
+    make: () => pluginsPage(readFileSync(join(root, 'docs/reference/plugins.md'), 'utf8')),
+  },
+  { path: 'docs/reference/writing-plugins.md', make: writingPage },
+  { path: 'test/contract-coverage.md', make: contractPage },
+  { path: 'test/integration/proxy/protocols/hostile/README.md', make: hostilePage },
+]
+
+if (import.meta.main) {
+  for (const { path, make } of generatedPages) writeFileSync(join(root, path), make())
+}
+
+function configurationPage(): string {
+  const groups = Map.groupBy(settingsList, ([name]) =>
+    name.includes('.') ? (name.split('.')[0] as string) : '',
+  )
+  const ignored = settingsList.filter(([, { type }]) => type === 'ignored')
+  const sections = [...groups]
+    .map(([group, own]) =>
+      section(
+        group,
+        own.filter(([, { type }]) => type !== 'ignored'),
+      ),
+    )
+    .filter((text) => text !== '')
+  return `# Configuration
+
+<!-- Made from src/settings/settings.ts by "npm run docs". -->
+
+Every setting has a default. [The production set-up](../start/production.md#3-configure-the-nodes) has a complete \`troop.yml\`. In that file, a name with
+dots is nested: \`postgres.host\` is \`postgres: {host: db.internal}\`.
+
+\`troop check\` finds all errors, \`troop check --json\` shows the configuration in effect, and \`troop reload\` applies the settings marked
+*reload*.
+
+## Where settings come from
+
+1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`. Empty variables are ignored.
+2. **File:** the one that \`-c\` names, else \`TROOP_CONFIG\`, else \`/etc/troop/troop.yml\`.
+3. **[Kong's variables](kong-variables.md)**, with \`kong_env\`.
+4. **Defaults.**
+
+Unknown settings and \`TROOP_\` variables are errors, and so are values out of bounds. Variables that Kubernetes sets for a service named
+troop are ignored. \`TROOP_ADMIN_TOKEN\` is no setting: it holds the token that [commands send](commands.md#which-node-does-a-command-ask).
+
+| Type | Values |
+|---|---|
+| text | In quotes if it contains \`#\`, \`&\`, \`!\` or \`: \`, e.g. a password. |
+| size, time | \`256MB\`, \`8k\`; \`250ms\`, \`1s\`, \`2m\`, \`1h\`. |
+| address | \`host:port\`, or the port alone. With port 0 the system chooses one. IPv6 is written as \`[::1]:8000\`. [Listeners](listeners.md) take a list, flags and \`off\`. |
+| file | \`~/\` is the home directory; other relative paths start at the current directory. |
+| list | A YAML list, or one text with commas. |
+
+### Secrets from files
+
+Each secret setting has a second form that ends in \`_file\`, such as \`postgres.password_file\` or \`TROOP_ADMIN_API_TOKEN_FILE\`. Give one of
+the two forms. Line ends after the secret are ignored. Save the file as UTF-8, or as UTF-16 with a byte order mark.
+
+A node reads these files every second, so a rotation needs no reload. That includes a Secret that Kubernetes mounts, unless it is mounted
+with \`subPath\`. If a file is missing, empty or not valid, a node does not start; a running node keeps the former secret and logs a warning.
+Of a URL, a running node takes only a new password.
+
+Files of admin tokens and of cluster keys have one entry in each line, or several with commas between them. Empty lines are ignored, and a
+\`#\` at the start of a line or after a blank begins a comment. \`admin_api_token_file\` has a single entry, of which a comma is a part.
+
+\`\`\`
+# Team payments
+deploy:3f9c1b7e5a0d4c62b8e1
+gus@example.com: 9d04e6a1c7b35f28d0aa    # until March
+\`\`\`
+
+**A file of admin tokens never keeps a former token.** A line that is not valid, such as one with a blank in its name, admits nobody, and
+the other lines count. An empty file admits nobody, and the Admin APIs still ask for a token. The same holds if the file is deleted or
+becomes unreadable while the node runs. \`troop check\` and the log name such lines by number, and warn of tokens with fewer than 16 characters.
+
+${sections.join('\n')}
+## Settings without effect
+
+A configuration for Kong 0.8 loads. \`nginx_working_dir\` is read as \`working_dir\`, \`database: cassandra\` is an error, and these have no
+effect: ${ignored.map(([name]) => `\`${name}\``).join(', ')}. \`troop check\` says why.
+`
+}
+
+function section(group: string, own: readonly NamedSetting[]): string {
+  if (own.length === 0) return ''
+  const title = group === '' ? 'Node and listeners' : `\`${group}.*\``
+  return `## ${title}
+
+| Setting | Default; values | Meaning |
+|---|---|---|
+${own.map(settingLine).join('\n')}
+`
+}
+
+type NamedSetting = (typeof settingsList)[number]
+
+function settingLine([name, setting]: NamedSetting): string {
+  const marks = [setting.reload ? ' *reload*' : '', setting.secret ? ' *secret*' : ''].join('')
+  const values = [describeDefault(setting), describeValues(setting)].filter((text) => text !== '')
+  if (setting.defaultWord) values.push(`\`${setting.defaultWord}\` means the default`)
+  return `| \`${name}\` | ${values.join('; ')} | ${setting.help}${marks} |`
+}
+
+function describeDefault(setting: Setting): string {
+  if (!('default' in setting) || setting.default === undefined) return setting.defaultText ?? 'none'
+  if (Array.isArray(setting.default)) return ''
+  return `\`${setting.default}\`${'unit' in setting ? ` ${setting.unit}` : ''}`
+}
+
+/** Empty where the default shows them. Errors name the bounds that are missing here. */
+function describeValues(setting: Setting): string {
+  if (setting.type === 'list' || setting.type === 'paths') return 'a list'
+  if (setting.type === 'number' && setting.maximum) return `${setting.minimum} to ${setting.maximum}`
+  if (setting.type !== 'text' || !setting.choices) return ''
+  const others = setting.choices.filter((choice) => choice !== setting.default)
+  return `or ${others.map((choice) => `\`${choice}\``).join(', ')}`
+}
+
+function metricsPage(): string {
+  const groups = familyGroups.map(({ title, families }) => {
+    const rows = families.map(
+      (family) =>
+        `| ${familyName(family)}${family.type === 'histogram' ? ' (histogram)' : ''} | ${cell(family.help)} |`,
+    )
+    return `## ${title}\n\n| Metric | Meaning |\n|---|---|\n${rows.join('\n')}\n`
+  })
+  return `# Metrics
+
+<!-- Made from src/node/metrics/metric-families.ts by "npm run docs". -->
+
+\`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It needs neither Postgres nor other
+nodes. [The guide](../guides/monitoring.md) has a scrape configuration and alerts, and [Operating](operating.md#metrics) has more alerts.
+
+| Label | Values |
+|---|---|
+| \`api\`, \`route\`, \`service\` | Name or id. The oldest \`metrics.apis_max\` (200) of each kind have their own series; the others, and removed or renamed ones, are summed as \`other\`. |
+| \`level\` | \`workers\`: the caches of all workers, which are asked first. \`node\`: the cache behind them. |
+| \`reason\` | [Errors](errors.md) explains those of upstreams and refused requests. |
+| \`thread\` | \`agent\`: the main thread. \`workers\`: all workers together. |
+
+Counters end in \`_total\`. They continue when a worker is replaced, and restart with the process.
+
+${groups.join('\n')}`
+}
+
+/** Inserts the source text of the examples, since the package has no test folder to link to. */
+function writingPage(): string {
+  const paths = ['regions', 'pulse', 'badges', 'masking', 'allowances'].map(
+    (name) => `test/examples/${name}/${name}.ts`,
+  )
+  const codeOf = (path: string) => `\`\`\`ts\n${readFileSync(join(root, path), 'utf8')}\`\`\``
+  const page = readFileSync(join(root, 'docs/reference/writing-plugins.md'), 'utf8')
+  return paths.reduce((filled, path) => fillBlock(filled, path, codeOf(path)), page)
+}
+
+/** The page with the priorities of plugins for APIs. */
+function kong08Page(): string {
+  return fillBlock(
+    readFileSync(join(root, 'docs/reference/kong-0.8.md'), 'utf8'),
+    'priorities',
+    priorityTable(),
+  )
+}
+
+function familyName({ name, labels }: Family): string {
+  return `\`${name}${labels.length > 0 ? `{${labels.join(',')}}` : ''}\``
+}
+
+function contractPage(): string {
+  const covered = coverage(readSources('test'))
+  const all = contractLines.flatMap(({ from, to }) => range(from, to))
+  const known = all.filter((line) => covered.has(line) || line in deviations)
+  return `# Contract coverage
+
+<!-- Made from the names of the tests by "npm run docs". -->
+
+Kong 0.8's specs assert ${all.length} behaviours that a client can observe. Test names cite their numbers as \`[contract n]\`.
+Covered, or left out on purpose: ${known.length} of ${all.length}.
+
+${contractLines.map((group) => contractSection(group, covered)).join('\n')}`
+}
+
+function contractSection(
+  { from, to, subject }: (typeof contractLines)[number],
+  covered: ReadonlyMap<number, readonly string[]>,
+): string {
+  const lines = range(from, to)
+  const missing = lines.filter((line) => !covered.has(line) && !(line in deviations))
+  const rows = lines
+    .filter((line) => !missing.includes(line))
+    .map((line) => `| ${line} | ${covered.get(line)?.join('<br>') ?? `left out: ${deviations[line]}`} |`)
+  const table = rows.length === 0 ? '' : `| line | test |\n|---|---|\n${rows.join('\n')}\n\n`
+  const rest = missing.length === 0 ? '' : `Not yet: ${inRanges(missing)}.\n`
+  return `## ${from === to ? from : `${from}–${to}`} ${subject}\n\n${`${table}${rest}`.trimEnd()}\n`
+}
+
+function hostilePage(): string {
+  const count = hostileRequests.reduce((sum, { requests }) => sum + requests.length, 0)
+  return `# Hostile requests
+
+<!-- Made from test/integration/proxy/protocols/hostile/ by "npm run docs". -->
+
+\`test/integration/proxy/protocols/hostile-requests.test.ts\` sends each of these ${count} requests byte for byte over a connection of its own. Each is an
+attack, or a request that servers interpret differently. The upstream parses strictly by RFC 9112 and must receive what
+the table says. [Proxying](../../../docs/reference/proxying.md#which-requests-are-refused) has the rules.
+
+*Upstream* is the request line that the upstream receives: \`–\` for none, *broken off* for a request that never completes.
+*Connection* is the client's, after the response. \`Host: test\` is left out where it is the only Host.
+
+${hostileRequests.map(hostileSection).join('\n')}
+## Invalid responses
+
+\`test/integration/proxy/protocols/hostile-answers.test.ts\` has an upstream send these responses. None of the connections to it is used again.
+*cut*: the client's connection closes before the response is complete.
+
+| what | bytes | the client gets |
+|---|---|---|
+${hostileAnswers.map(({ name, bytes, status }) => `| ${cell(name)} | ${bytes === '' ? '–' : inCode(bytes)} | ${status} |`).join('\n')}
+`
+}
+
+function hostileSection({ title, requests }: HostileClass): string {
+  return `## ${title}
+
+| what | bytes | answer | upstream | connection |
+|---|---|---|---|---|
+${requests.map(hostileLine).join('\n')}
+`
+}
+
+function hostileLine({ name, bytes, statuses, passed, closes }: HostileRequest): string {
+  const arrived = passed.map(({ line, whole }) => `${inCode(line)}${whole === false ? ' broken off' : ''}`)
+  const upstream = arrived.length > 3 ? `${arrived.length} × ${arrived[0]}` : arrived.join(', ') || '–'
+  const answers = statuses.length > 3 ? `${statuses.length} × ${statuses[0]}` : statuses.join(', ')
+  return `| ${cell(name)} | ${inCode(bytes)} | ${answers} | ${upstream} | ${closes ? 'closed' : 'kept'} |`
+}
+
+/** Shortens repeated text, and escapes characters that can't be printed. */
+function inCode(bytes: string): string {
+  const one = /host/gi
+  const told = (bytes.match(one)?.length === 1 ? bytes.replace('Host: test\r\n', '') : bytes)
+    .replaceAll(/(.{1,34}?)\1{9,}/gs, (all, unit: string) => `${unit}…(${all.length})…`)
+    .replaceAll('\\', '\\\\')
+    .replaceAll('\r', '\\r')
+    .replaceAll('\n', '\\n')
+    .replaceAll('\t', '\\t')
+    .replaceAll(/[^\x20-\x7e…]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
+  const short = told.length > 120 ? `${told.slice(0, 120)}…` : told
+  return short.includes('`') ? `\`\` ${cell(short)} \`\`` : `\`${cell(short)}\``
+}
+
+function cell(text: string): string {
+  return text.replaceAll('|', '\\|')
+}
+
+/**
+ * Which tests cite which line.
+ * @throws {Error} when a citation can't be read, or cites a number that there is not
+ */
+export function coverage(tests: readonly Source[]): Map<number, string[]> {
+  const covered = new Map<number, string[]>()
+  for (const { path, text } of tests) {
+    for (const [, , name = '', cited = ''] of text.matchAll(
+      /\bit\(\s*(['"`])((?:(?!\1).)*?)\s*\[contract ([^\]]*)\]\1/g,
+    )) {
+      const test = `${path.replace(/^test\//, '')}: ${name.replaceAll('|', '\\|').replaceAll("\\'", "'")}`
+      for (const line of parseCitation(cited, path)) {
+        covered.set(line, [...(covered.get(line) ?? []), test])
+      }
+    }
+  }
+  return covered
+}
+
+function parseCitation(cited: string, path: string): number[] {
+  return cited.split(',').flatMap((part) => {
+    const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)
+    const from = Number(match?.[1])
+    const to = Number(match?.[2] ?? match?.[1])
+    if (!match || to < from || !isContractLine(from) || !isContractLine(to)) {
+      throw new Error(`${path}: expected numbers of the contract such as "7, 12-14", got "${cited}"`)
+    }
+    return range(from, to)
+  })
+}
+
+function isContractLine(line: number): boolean {
+  return contractLines.some(({ from, to }) => line >= from && line <= to)
+}
+
+function range(from: number, to: number): number[] {
+  return Array.from({ length: to - from + 1 }, (_, i) => from + i)
+}
+
+/** 1, 2, 3, 7 as `1–3, 7`. */
+function inRanges(lines: readonly number[]): string {
+  const ranges: [number, number][] = []
+  for (const line of lines) {
+    const last = ranges.at(-1)
+    if (last && last[1] === line - 1) last[1] = line
+    else ranges.push([line, line])
+  }
+  return ranges.map(([from, to]) => (from === to ? `${from}` : `${from}–${to}`)).join(', ')
+}

@@ -1,0 +1,95 @@
+// The reference of all entities, made from their declarations.
+import { isDeepStrictEqual } from 'node:util'
+import type { EntityApi } from '../../../src/admin/kong3/entity-api.ts'
+import { entityRoutes } from '../../../src/admin/kong3/entity-routes.ts'
+import { schemaRef } from '../../../src/admin/server/route.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { identity } from '../../../src/model/fields.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import type { Entity } from '../../../src/model/schema.ts'
+import { pluginTypes } from '../../../src/node/host/plugins.ts'
+import { ManualClock } from '../base/manual-clock.ts'
+import { fieldTable, inCode, leavesOf } from './field-table.ts'
+
+const { entities } = new GatewayModel({
+  plugins: pluginTypes([]),
+  clock: new ManualClock(),
+  random: systemRandom,
+})
+
+/** Only their paths are read, so no handler needs the API. */
+const routes = entityRoutes({} as EntityApi, entities)
+
+/** Most readers look for these. The others follow in alphabetical order. */
+const first = ['services', 'routes', 'consumers', 'plugins', 'upstreams', 'targets', 'certificates', 'snis']
+
+export function entitiesPage(): string {
+  const names = [...new Set([...first, ...[...entities.keys()].sort()])]
+  return `# Entities
+
+<!-- Made from the declarations of the entities by "npm run docs". -->
+
+These are the things that you configure, by the [Admin API](admin-api.md) or in a [\`kong.yml\`](kong-file.md). Both have the same fields.
+The fields in the \`config\` of a plugin are on [its own page](plugins.md#all-plugins).
+
+${names.map((name) => `[${name}](#${name})`).join(', ')}
+
+## How to read the tables
+
+- A name with dots is a member of a record: \`healthchecks.threshold\` is \`{"healthchecks": {"threshold": 50}}\` in JSON. Forms take the dots.
+- A reference is \`{"id": "…"}\` in the Admin API. In a file it can be the other entity's name, or the entity can stand inside the one that it
+  refers to, as routes do in their service.
+- GET on a path below lists the entities, and POST adds one. With an id after it, the path takes GET, PUT, PATCH and DELETE.
+
+Entities have these fields besides their own, unless their section says otherwise:
+
+${fieldTable(leavesOf(identity))}
+
+${names.map((name) => section(entities.get(name) as Entity)).join('\n')}`
+}
+
+function section(entity: Entity): string {
+  const own = leavesOf(entity.fields).filter(([name, field]) => field !== identity[name])
+  const facts = [pathsOf(entity), fileNameOf(entity), ...peculiaritiesOf(entity)]
+  return `## ${entity.name}
+
+${entity.description}
+
+${facts.map((fact) => `- ${fact}`).join('\n')}
+
+${fieldTable(own)}
+`
+}
+
+function pathsOf({ name, key, keyWithin }: Entity): string {
+  const paths = routes
+    .filter(
+      ({ method, body }) => method === 'post' && isDeepStrictEqual(body?.json, schemaRef(`${name}-body`)),
+    )
+    .map(({ path }) => path.replace(/:\w+/, '{id}'))
+  if (paths.length === 0) return 'Admin API: none.'
+  const all = `Admin API: ${inCode(paths)}.`
+  if (key) return `${all} In a path, its \`${key}\` can stand for its id.`
+  return keyWithin ? `${all} Below its owner, its \`${keyWithin}\` can stand for its id.` : all
+}
+
+function fileNameOf({ name, isIssued }: Entity): string {
+  return isIssued
+    ? '`kong.yml`: none. A plugin makes these, and files leave them alone.'
+    : `\`kong.yml\`: \`${name}\`.`
+}
+
+function peculiaritiesOf({ fields, expires, isLogged, uniqueTogether = [] }: Entity): string[] {
+  const lacking = Object.keys(identity).filter((name) => !fields[name])
+  const facts = uniqueTogether.map((names) => `No two may be equal in all of ${inCode(names)}.`)
+  if (expires && isLogged !== false)
+    facts.push('A write can give it a `ttl`, the seconds after which it expires.')
+  if (lacking.length > 0) facts.push(`It has no ${listOf(lacking, ' and no ')}.`)
+  const owners = Object.keys(fields).filter((name) => fields[name]?.on_delete === 'cascade')
+  if (owners.length > 0) facts.push(`It is deleted together with its ${listOf(owners, ' or its ')}.`)
+  return facts
+}
+
+function listOf(names: readonly string[], separator: string): string {
+  return names.map((name) => inCode([name])).join(separator)
+}

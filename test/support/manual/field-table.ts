@@ -1,0 +1,81 @@
+// The tables of fields in the manual, for entities and for plugins.
+import { isObject, type Json } from '../../../src/base/json.ts'
+import type { Field, Fields } from '../../../src/model/schema.ts'
+
+/** A field with its name. Dots stand between records, and `[]` for each element of a list. */
+export type NamedField = readonly [path: string, field: Field, optionalRecord?: string]
+
+/** Returns the fields that hold values: the members of records stand in their place. Former names are left out. */
+export function leavesOf(fields: Fields, prefix = ''): NamedField[] {
+  return Object.entries(fields).flatMap(([name, field]): NamedField[] => {
+    const path = prefix + name
+    if (field.isInternal || 'deprecation' in field) return []
+    if (field.fields) {
+      const members = leavesOf(field.fields, `${path}.`)
+      if (field.required !== false && !field.default) return members
+      return members.map(([own, member]) => [own, member, path])
+    }
+    return [
+      [path, field],
+      ...leavesOf(field.elements?.fields ?? {}, `${path}[].`),
+      ...leavesOf(field.values?.fields ?? {}, `${path}.<name>.`),
+    ]
+  })
+}
+
+/** Fields without effect get no rows, but one line below the table. */
+export function fieldTable(fields: readonly NamedField[]): string {
+  const { used = [], unused = [] } = Object.groupBy(fields, ([, { isWithoutEffect }]) =>
+    isWithoutEffect ? 'unused' : 'used',
+  )
+  const table = [
+    '| Field | Type and values | Default | Meaning |',
+    '|---|---|---|---|',
+    ...used.map(fieldRow),
+  ].join('\n')
+  if (unused.length === 0) return table
+  const byReason = Map.groupBy(unused, ([, { description = '' }]) =>
+    description.slice(noEffect.length).replace(/\.$/, ''),
+  )
+  const parts = [...byReason].map(
+    ([reason, own]) => `${inCode([...new Set(own.map(([path]) => shortPath(path, used)))])} (${reason})`,
+  )
+  return `${table}\n\nWithout effect: ${parts.join('; ')}.`
+}
+
+const noEffect = 'Has no effect: '
+
+/** Names the whole record if no field in it has an effect. */
+function shortPath(path: string, used: readonly NamedField[]): string {
+  const [record = path] = path.split('.')
+  return used.some(([other]) => other.startsWith(`${record}.`)) ? path : record
+}
+
+export function fieldRow([path, field, optionalRecord]: NamedField): string {
+  const type = `${typeOf(field)}${field.unique ? ', unique' : ''}`
+  return `| \`${path}\` | ${type} | ${defaultOf(field, optionalRecord)} | ${field.description ?? ''} |`
+}
+
+function typeOf({ type, one_of, between, gt, uuid, elements, values, reference }: Field): string {
+  if (reference) return `reference to \`${reference}\``
+  if (elements) return `list of ${typeOf(elements)}`
+  if (values) return `map to ${typeOf(values)}`
+  if (one_of) return inCode(one_of)
+  if (between) return `${type} from ${between[0]} to ${between[1]}`
+  if (gt !== undefined) return `${type} above ${gt}`
+  return uuid ? 'UUID' : type
+}
+
+function defaultOf({ default: usual, required, auto, elements }: Field, optionalRecord?: string): string {
+  if (auto) return 'generated'
+  const demand = optionalRecord ? `required if \`${optionalRecord}\` is given` : 'required'
+  if (usual === undefined || usual === null) return required ? demand : '–'
+  if (!Array.isArray(usual)) return inCode([usual])
+  if (usual.length === 0) return '–'
+  return usual.length === elements?.one_of?.length ? 'all' : inCode(usual)
+}
+
+/** Records, such as metrics, are known by their name. */
+export function inCode(values: readonly Json[]): string {
+  return values.map((value) => `\`${isObject(value) ? value.name : value}\``).join(', ')
+}

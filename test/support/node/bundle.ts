@@ -1,0 +1,28 @@
+// The program that the tests start. suite.ts builds the bundle of the package once per run. A test file that runs by
+// itself starts the sources.
+import { copyFile, symlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import { root } from '../sources.ts'
+
+const bundleVariable = 'BUNDLED_PROGRAM'
+
+/** The program of a checkout, which prints its commands as `npm run`. */
+export const sourceProgram = join(root, 'src', 'bin.ts')
+
+/** The file that `node` runs as `troop`. */
+export const troopProgram = process.env[bundleVariable] ?? sourceProgram
+
+/** The file that `node` runs as `kong`. */
+export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
+
+/**
+ * Builds the program in the empty directory `dir`, in the layout of the package.
+ * @returns  environment variables for the processes that are to use it
+ */
+export async function bundleProgram(dir: string): Promise<Record<string, string>> {
+  const { writeBundle } = await import('../../../build/bundle.ts')
+  await writeBundle(join(dir, 'dist'))
+  await copyFile(join(root, 'package.json'), join(dir, 'package.json'))
+  for (const path of ['node_modules', 'dist/page']) await symlink(join(root, path), join(dir, path))
+  return { [bundleVariable]: join(dir, 'dist', 'src', 'bin.js') }
+}

@@ -1,0 +1,21 @@
+// Builds the Go modules of test/clients/programs.
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { root } from '../sources.ts'
+
+/**
+ * Resolves with the path of the program. The first build on a machine downloads the modules and takes minutes. Later
+ * ones use Go's cache.
+ * @param go      path of the Go command
+ * @param name    of the module's folder
+ * @param folder  takes the program
+ */
+export async function buildGoProgram(go: string, name: string, folder: string): Promise<string> {
+  const program = join(folder, name)
+  await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {
+    cwd: join(root, 'test', 'clients', 'programs', name),
+    env: { ...process.env, CGO_ENABLED: '0' },
+  })
+  return program
+}

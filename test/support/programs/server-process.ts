@@ -1,0 +1,59 @@
+// Runs a third-party server on a free port.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { systemClock } from '../../../src/base/clock.ts'
+import { freePort } from '../network/free-port.ts'
+
+/** Another program may take the free port before the server listens on it. */
+const attemptsMax = 5
+
+export class ServerProcess {
+  readonly port: number
+  readonly #child: ChildProcess
+  readonly #output: () => string
+
+  private constructor(port: number, child: ChildProcess, output: () => string) {
+    this.port = port
+    this.#child = child
+    this.#output = output
+  }
+
+  /**
+   * Resolves once the server accepts connections.
+   * @param args  its arguments, made for the port on which it is to listen on 127.0.0.1
+   */
+  static async start(program: string, args: (port: number) => readonly string[]): Promise<ServerProcess> {
+    for (let attempt = 1; ; attempt++) {
+      const port = await freePort()
+      const child = spawn(program, args(port), { stdio: ['ignore', 'pipe', 'pipe'] })
+      let output = ''
+      for (const stream of [child.stdout, child.stderr]) {
+        stream.setEncoding('utf8').on('data', (text) => {
+          output += text
+        })
+      }
+      while (child.exitCode === null && !(await accepts(port))) await systemClock.sleep(20)
+      if (child.exitCode === null) return new ServerProcess(port, child, () => output)
+      if (attempt === attemptsMax) throw new Error(`${program} did not start:\n${output}`)
+    }
+  }
+
+  /** Output so far. */
+  get output(): string {
+    return this.#output()
+  }
+
+  async stop(): Promise<void> {
+    this.#child.kill('SIGKILL')
+    if (this.#child.exitCode === null && this.#child.signalCode === null) await once(this.#child, 'exit')
+  }
+}
+
+function accepts(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1')
+    socket.once('connect', () => resolve(true)).once('error', () => resolve(false))
+    socket.once('connect', () => socket.destroy())
+  })
+}

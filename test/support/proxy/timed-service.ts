@@ -1,0 +1,206 @@
+// A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of two workers, the budget for
+// retries and the attempts are the real ones.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Timer } from '../../../src/base/clock.ts'
+import type { Row } from '../../../src/base/json.ts'
+import { Balancing } from '../../../src/proxy/balancing/balancing.ts'
+import { HealthMonitor } from '../../../src/proxy/balancing/health-monitor.ts'
+import type { MonitoredUpstream } from '../../../src/proxy/balancing/monitored-upstream.ts'
+import { UpstreamFailed, type UpstreamFailureReason } from '../../../src/proxy/http/errors.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
+import type { Upstream } from '../../../src/proxy/http/upstream.ts'
+import type { Attempt, AttemptOwner, Repeatable } from '../../../src/proxy/outbound/attempt.ts'
+import { Attempts, type AttemptsContext } from '../../../src/proxy/outbound/attempts.ts'
+import type { FailureReceiver } from '../../../src/proxy/outbound/outbound.ts'
+import { RetryBudget, retryBudgetBuffer } from '../../../src/proxy/outbound/retry-budget.ts'
+import { TargetUpstreams } from '../../../src/proxy/outbound/target-upstreams.ts'
+import { defaultTimeouts } from '../../../src/proxy/outbound/timeouts.ts'
+import { serviceUpstream } from '../../../src/proxy/routing/plans/service-upstream.ts'
+import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
+import { seededRandom } from '../../simulation/chance.ts'
+import { ManualClock } from '../base/manual-clock.ts'
+import { addTo, targetRows, upstreamRow } from './balanced.ts'
+import { collect } from './gateway.ts'
+
+/** `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free one in its pool. */
+export type Server =
+  | { readonly ms: number; readonly status?: number }
+  | 'refuses'
+  | 'hangs'
+  | 'vanished'
+  | 'busy'
+
+export interface TimedServiceOptions {
+  /** Without it, the servers are the addresses of the service's host. */
+  readonly upstream?: Row
+  readonly service?: Row
+  readonly hasBudget?: boolean
+  readonly hasTrials?: boolean
+}
+
+export interface TimedRequest {
+  readonly method?: string
+  readonly clientAddress?: string
+  /** The client leaves after this time. */
+  readonly patienceMs?: number
+  readonly onEnd?: () => void
+}
+
+interface Receiver extends FailureReceiver {
+  onStatus(status: number): void
+}
+
+const workers = 2
+
+export class TimedService {
+  readonly clock = new ManualClock()
+  readonly counters = new ProxyCounters()
+  /** A test may replace them. */
+  readonly servers: Server[]
+  /** By server. */
+  readonly attempts: number[]
+  /** By what the clients got: a status, or the reason of a failure. */
+  readonly results: Record<string, number> = {}
+  readonly monitor: HealthMonitor
+  readonly #contexts: readonly AttemptsContext<Receiver>[]
+  readonly #upstream: Upstream
+  #sent = 0
+
+  constructor(servers: readonly Server[], options: TimedServiceOptions = {}) {
+    const { clock, counters } = this
+    const { upstream, service, hasBudget = true, hasTrials = true } = options
+    this.servers = [...servers]
+    this.attempts = servers.map(() => 0)
+    const resolver = { resolve: async () => [], resolveServices: async () => [] }
+    const logger = collect([])
+    this.monitor = new HealthMonitor({ resolver, workers, hasTrials, clock, logger, tlsFor: () => ({}) })
+    if (upstream) this.configure(upstream)
+    const row = { id: 's', host: 'up', port: 80, connect_timeout: 1000, read_timeout: 1000, ...service }
+    this.#upstream = serviceUpstream(row, null)
+    const budget = retryBudgetBuffer()
+    this.#contexts = Array.from({ length: workers }, (_, i) => {
+      const random = seededRandom(i)
+      const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
+      return {
+        ...{ timeouts: defaultTimeouts, counters, tlsFault: () => undefined },
+        isAskingAgain: () => false,
+        retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
+        balancing: {
+          find: ({ host }) => balancing.find(host),
+          lookUpRecords: () => undefined,
+          ...{ upstreams: new TargetUpstreams(), clock, random },
+        },
+        createAttempt: (owner) => this.#createAttempt(owner),
+      }
+    })
+  }
+
+  configure(row: Row): void {
+    const targets = targetRows(Object.fromEntries(this.servers.map((_, i) => [`10.0.0.${i}:80`, 100])))
+    this.monitor.update([{ upstream: upstreamRow('up', row), targets, certificate: null }], [])
+  }
+
+  get upstream(): MonitoredUpstream {
+    return this.monitor.find('id of up') as MonitoredUpstream
+  }
+
+  get healths(): string[] {
+    return this.upstream.targets.map(({ health }) => health)
+  }
+
+  /** The workers take turns. */
+  send({ method = 'GET', clientAddress = '', patienceMs, onEnd }: TimedRequest = {}): void {
+    let patience: Timer | undefined
+    const end = (result: string | number) => {
+      patience?.cancel()
+      this.results[result] = (this.results[result] ?? 0) + 1
+      onEnd?.()
+    }
+    const headers = new Headers()
+    const incoming = { headers, target: '/' }
+    const origin = { clientAddress, consumer: null, credential: null, incoming, headers, query: undefined }
+    const request = { method, target: '/', headers, body: null, trailers: () => [], upgrade: null, origin }
+    const attempts = new Attempts(
+      this.#contexts[this.#sent++ % workers] as AttemptsContext<Receiver>,
+      { ...request, upstream: this.#upstream },
+      { onRetry() {}, onFailure: ({ reason }) => end(reason), onStatus: end },
+    )
+    attempts.start()
+    if (patienceMs === undefined) return
+    patience = this.clock.after(patienceMs, () => {
+      attempts.abort()
+      end('left')
+    })
+  }
+
+  /** Sends requests at the same moment, and lets time pass. */
+  async burst(requests: number, ms: number, request?: TimedRequest): Promise<void> {
+    for (let i = 0; i < requests; i++) this.send(request)
+    await this.pass(ms)
+  }
+
+  /** Each client sends its next request when the last one has ended. Returns when all have. */
+  run(clients: number, requests: number, request?: TimedRequest): void {
+    let unsent = requests
+    let open = requests
+    const next = () => unsent-- > 0 && this.send({ ...request, onEnd: () => open-- && next() })
+    for (let i = 0; i < clients; i++) next()
+    while (open > 0) this.clock.advance(100)
+  }
+
+  /** Afterwards, the monitor has read the messages of the workers. */
+  async pass(ms: number): Promise<void> {
+    this.clock.advance(ms)
+    await nextTurn()
+    await nextTurn()
+  }
+
+  /** The addresses of a name take turns, and a retry takes the next one. */
+  #createAttempt(owner: AttemptOwner<Receiver>): Attempt {
+    const before = owner.failed?.at(-1)?.address
+    const turn = before === undefined ? this.#sent : serverOf(before) + 1
+    const address = owner.request.upstream.target?.address ?? `10.0.0.${turn % this.servers.length}`
+    let timer: Timer | undefined
+    return {
+      ...{ address, bodyBytes: 0, resume() {} },
+      start: () => {
+        timer = this.#serve(owner, serverOf(address))
+      },
+      abort: () => {
+        timer?.cancel()
+        owner.onRelease()
+      },
+    }
+  }
+
+  #serve(owner: AttemptOwner<Receiver>, index: number): Timer {
+    const { clock } = this
+    const server = this.servers[index] as Server
+    const { connectMs, readMs } = owner.timeouts
+    const fail = (reason: UpstreamFailureReason, repeatable: Repeatable) => {
+      owner.onRelease()
+      owner.onFailure({
+        error: new UpstreamFailed(reason, reason, new Error()),
+        repeatable,
+        isHarmless: false,
+      })
+    }
+    addTo(this.attempts, index)
+    if (server === 'refuses' || owner.isTargetOut) return clock.after(1, () => fail('refused', 'all'))
+    if (server === 'vanished') return clock.after(connectMs, () => fail('connect-timeout', 'all'))
+    if (server === 'busy') return clock.after(connectMs, () => fail('busy', undefined))
+    if (server === 'hangs') return clock.after(readMs, () => fail('read-timeout', 'idempotent'))
+    return clock.after(server.ms, () => {
+      const { status = 200 } = server
+      const isRejected = owner.rejects(status)
+      owner.onStatus(status)
+      if (isRejected) return fail('no-target', 'idempotent')
+      owner.onRelease()
+      owner.receiver.onStatus(status)
+    })
+  }
+}
+
+function serverOf(address: string): number {
+  return Number(address.split('.').at(-1))
+}

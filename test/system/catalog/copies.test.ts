@@ -1,0 +1,86 @@
+// A datastore that is restored elsewhere, while nodes of the original run and can be reached.
+import { expect } from 'chai'
+import pg from 'pg'
+import { dropDatabase } from '../../support/datastore/postgres.ts'
+import { until } from '../../support/event-log/log.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { NodeProcess } from '../../support/node/node-process.ts'
+
+describe('copy of a datastore', () => {
+  let group: NodeGroup
+  let original: NodeProcess
+  let copied: NodeProcess | undefined
+  let copy: pg.Client
+
+  /** Copies the datastore as it is, and connects to the copy. */
+  before(async () => {
+    group = await NodeGroup.make()
+    original = await group.start()
+    const { host, port, user, password, database } = group.database
+    const administrator = new pg.Client({ host, port, user, password, database: 'postgres' })
+    await administrator.connect()
+    try {
+      // Nodes that connect again at once would be in the way.
+      await administrator.query(`alter database ${database} allow_connections false`)
+      await administrator.query(
+        `select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = '${database}'`,
+      )
+      await administrator.query(`create database ${database}_copy template ${database}`)
+    } finally {
+      await administrator.query(`alter database ${database} allow_connections true`)
+      await administrator.end()
+    }
+    copy = new pg.Client({ host, port, user, password, database: `${database}_copy` })
+    await copy.connect()
+  })
+
+  afterEach(async () => {
+    await copied?.remove()
+    copied = undefined
+  })
+
+  after(async () => {
+    await copy?.end()
+    await dropDatabase(group.database, `${group.database.database}_copy`)
+    await group.remove()
+  })
+
+  const startCopied = () =>
+    NodeProcess.start({ ...group.database, database: `${group.database.database}_copy` })
+  const members = async (node: NodeProcess): Promise<string[]> =>
+    (await node.ask('GET', '/cluster')).body.data.map(({ name }: { name: string }) => name)
+  const write = (node: NodeProcess, name: string) =>
+    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
+
+  // First: the next test leaves the copy a cluster of its own.
+  it('refuses connections between a copy with the same identity and the original', async () => {
+    await copy.query(`update datastore_identity
+      set database = (select oid from pg_database where datname = current_database())`)
+    copied = await startCopied()
+    await until(async () => /"reason":"foreign-datastore"/.test(original.output))
+    expect(await members(original)).to.have.length(1)
+    expect((await write(original, 'one')).headers.get('x-troop-applied')).to.equal('1/1')
+    const [name] = await members(original)
+    expect((await copied.ask('DELETE', `/cluster?name=${name}`)).status).to.equal(200)
+    expect((await original.ask('GET', '/cluster')).body.data[0]).to.include({ name, status: 'alive' })
+  })
+
+  it('forms a separate cluster on a copy', async () => {
+    await copy.query(`update datastore_identity set database = '1'`)
+    // As of an old dump: its nodes are not waited for.
+    await copy.query(`update nodes set last_seen = last_seen - interval '1 day'`)
+    copied = await startCopied()
+    expect(copied.output).to.include('datastore may be a copy')
+    expect(await members(copied)).to.have.length(1)
+    expect((await write(copied, 'two')).headers.get('x-troop-applied')).to.equal('1/1')
+    expect(await members(original)).to.have.length(1)
+  })
+
+  it('gives running nodes the new id and secret of a copy', async () => {
+    const secret = `encode(sha256(secret::bytea), 'base64')`
+    await group.database.query(`update cluster set id = 'another', secret = ${secret}`)
+    const second = await group.start()
+    await until(async () => (await second.ask('GET', '/cluster?status=alive')).body.total === 2)
+    expect((await write(second, 'three')).headers.get('x-troop-applied')).to.equal('2/2')
+  })
+})

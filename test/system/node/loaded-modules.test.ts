@@ -1,0 +1,55 @@
+// Loading modules is most of a start's CPU time, and each thread keeps its own copy of them.
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { sourceProgram } from '../../support/node/bundle.ts'
+import { withPlainStart } from '../../support/node/plain-start.ts'
+import { root } from '../../support/sources.ts'
+
+/** Only some users need these, so they are loaded at their first use. */
+const onFirstUse = [
+  'node_modules/@prometheus-io/client/',
+  'node_modules/ioredis/',
+  'node_modules/protobufjs/',
+  'node_modules/re2js/',
+  'node_modules/yaml/',
+  'node_modules/luaparse/',
+  'src/plugins/lua/runtime/',
+  'src/plugins/lua/pdk/',
+  'src/plugins/shipped/acme/keeper.ts',
+  'src/plugins/shipped/acme/issuer.ts',
+  'src/cli/dev/dev.ts',
+  'src/testing/',
+]
+
+describe('a plain start', () => {
+  let dir: string
+  let database: TestDatabase
+
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-modules-'))
+    database = await testDatabase()
+    const args = ['--import', join(root, 'test/support/node/module-recorder.ts'), sourceProgram]
+    await withPlainStart({ args, dir, datastore: database, env: { RECORDED_MODULES: dir } }, async () => {})
+  })
+  after(async () => {
+    await database?.drop()
+    await rm(dir, { recursive: true })
+  })
+
+  it('loads nothing in the agent that only some users need', async () => {
+    const urls = await readFile(join(dir, 'agent'), 'utf8')
+    expect(urls).to.include('node_modules/kysely/')
+    expect(onFirstUse.filter((part) => urls.includes(part))).to.deep.equal([])
+  })
+
+  it('loads no package but quick-lru in the other threads, and none of the code of the agent', async () => {
+    const urls = await readFile(join(dir, 'threads'), 'utf8')
+    expect([...new Set(urls.match(/(?<=node_modules\/)[^/]+/g))]).to.deep.equal(['quick-lru'])
+    expect(
+      urls.match(/\/src\/(admin|cli|cluster|datastore\/postgres)\/(?!(declarative\/)?errors).*/g),
+    ).to.equal(null)
+  })
+})

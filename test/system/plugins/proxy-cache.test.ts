@@ -1,0 +1,55 @@
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+
+describe('proxy-cache on several nodes', () => {
+  let group: NodeGroup
+  before(async () => {
+    group = await NodeGroup.make()
+    await Promise.all([1, 2].map(() => group.start()))
+  })
+  after(() => group?.remove())
+
+  const admin = (node: number, method: string, path: string, body?: JsonObject) =>
+    fetch(`${group.nodes[node]?.gatewayAdmin}${path}`, {
+      method,
+      ...(body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
+    })
+  /** Asks each node twice, since its workers share what they store. */
+  const statuses = async (path = '/cached') => {
+    const found: (string | null)[] = []
+    for (const node of group.nodes)
+      for (let i = 0; i < 2; i++) found.push((await node.call(path)).headers.get('x-cache-status'))
+    return found
+  }
+
+  it('drops one response, or all, on every node when the request returns', async () => {
+    await admin(0, 'PUT', '/services/s', { url: group.upstream.url })
+    await admin(0, 'POST', '/services/s/routes', { name: 'r', paths: ['/cached'] })
+    const { id } = (await (
+      await admin(0, 'POST', '/routes/r/plugins', { name: 'proxy-cache', config: { strategy: 'memory' } })
+    ).json()) as JsonObject
+    const [filled, hits] = [
+      ['Miss', 'Hit', 'Miss', 'Hit'],
+      ['Hit', 'Hit', 'Hit', 'Hit'],
+    ]
+    expect(await statuses()).deep.equal(filled)
+    expect(await statuses()).deep.equal(hits)
+
+    const dropped = await admin(1, 'DELETE', '/proxy-cache')
+    expect([dropped.status, dropped.headers.get('x-troop-applied')]).deep.equal([204, '2/2'])
+    expect(await statuses()).deep.equal(filled)
+
+    const key = (await group.nodes[0]?.call('/cached'))?.headers.get('x-cache-key')
+    const paths = [`/proxy-cache/${key}`, `/proxy-cache/${id}/caches/${key}`]
+    for (const path of paths)
+      expect(await (await admin(1, 'GET', path)).json()).include({ status: 200, ttl: 300, version: 1 })
+    expect((await admin(0, 'DELETE', paths[1] as string)).status).equal(204)
+    for (const path of paths) {
+      const gone = await admin(1, 'GET', path)
+      expect([gone.status, await gone.json()]).deep.equal([404, { message: 'Not found' }])
+    }
+    expect((await admin(0, 'DELETE', paths[0] as string)).status).equal(404)
+    expect(await statuses()).deep.equal(filled)
+  })
+})

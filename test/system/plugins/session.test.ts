@@ -1,0 +1,58 @@
+// Sessions on three real nodes: one that begins at a node counts at the others at once, and so does its end.
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { until } from '../../support/event-log/log.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+
+describe('session on three nodes', () => {
+  let group: NodeGroup
+
+  before(async () => {
+    group = await NodeGroup.make()
+    for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
+    const [one] = group.nodes as [NodeProcess]
+    await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 3)
+    const write = async (path: string, body: JsonObject) => {
+      const { status, text } = await one.askGateway('POST', path, body)
+      expect(status, text).equal(201)
+    }
+    await write('/services', { name: 'app', url: group.upstream.url })
+    await write('/services/app/routes', { name: 'app', paths: ['/app'] })
+    for (const username of ['bob', 'anonymous']) await write('/consumers', { username })
+    await write('/consumers/bob/key-auth', { key: 'secret' })
+    await write('/routes/app/plugins', { name: 'session', config: { storage: 'kong' } })
+    await write('/routes/app/plugins', { name: 'key-auth', config: { anonymous: 'anonymous' } })
+    await write('/consumers/anonymous/plugins', { name: 'request-termination', config: { status_code: 401 } })
+  })
+  after(() => group?.remove())
+
+  const call = (node: NodeProcess, headers: Record<string, string>, path = '/app', method = 'GET') =>
+    node.call(path, { method, headers: { ...headers, connection: 'close' } })
+
+  it('begins and ends for all nodes when a response returns', async () => {
+    const nodes = group.nodes as [NodeProcess, NodeProcess, NodeProcess]
+    for (let round = 0; round < 3; round++) {
+      const login = await call(nodes[round % 3] as NodeProcess, { apikey: 'secret' })
+      const cookie = login.headers.get('set-cookie')?.split(';')[0] as string
+      const everywhere = () =>
+        Promise.all([...nodes, ...nodes].map(async (node) => (await call(node, { cookie })).status))
+      expect(await everywhere()).deep.equal([200, 200, 200, 200, 200, 200])
+      const last = nodes[(round + 1) % 3] as NodeProcess
+      expect((await call(last, { cookie }, '/app?session_logout=1', 'POST')).status).equal(200)
+      expect(await everywhere()).deep.equal([401, 401, 401, 401, 401, 401])
+    }
+  })
+
+  it('ends for all nodes when the deletion of its key returns', async () => {
+    const [one] = group.nodes as [NodeProcess]
+    await one.askGateway('POST', '/consumers/bob/key-auth', { key: 'lost' })
+    const login = await call(one, { apikey: 'lost' })
+    const cookie = login.headers.get('set-cookie')?.split(';')[0] as string
+    const everywhere = () =>
+      Promise.all(group.nodes.map(async (node) => (await call(node, { cookie })).status))
+    expect(await everywhere()).deep.equal([200, 200, 200])
+    await one.askGateway('DELETE', '/consumers/bob/key-auth/lost')
+    expect(await everywhere()).deep.equal([401, 401, 401])
+  })
+})

@@ -1,0 +1,102 @@
+// Puts requests to nodes whose responses by a real Kong were recorded. The program that recorded them sends them.
+import { join } from 'node:path'
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { isSame, playRecordings } from '../../support/admin/admin-recordings.ts'
+import { requireContract } from '../../support/contract-folder.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { runProgram } from '../../support/programs/run-program.ts'
+
+/** The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells users of them. */
+const differences: Readonly<Record<string, readonly string[]>> = {
+  'The spelling of a host does not choose the route': [
+    'match: host in upper case',
+    'match: host with a dot at the end',
+    'host: preserve_host, upper case',
+  ],
+  'Servers could read the request in different ways, so it is refused': [
+    'path as sent: /a#b',
+    'raw: header without colon',
+    'raw: line feeds alone',
+    'raw: unknown Expect',
+    'raw: HTTP/1.2',
+  ],
+  "A client's Forwarded is dropped": ['up: forged X-Forwarded'],
+  'All lines of X-Forwarded-For pass': ['up: two X-Forwarded-For lines'],
+  'Headers may be larger': [
+    'down: header of 4100 bytes',
+    'down: header of 9000 bytes',
+    'raw: long header',
+    'raw: long header, html',
+  ],
+  'A 103 is not taken for the last response': ['down: early hints first'],
+  'An invalid status line becomes 502': [
+    'down: no status line',
+    'down: status 99',
+    'down: status of four digits',
+  ],
+  'Kong misspells SameSite': ['hash: no cookie yet'],
+  'An upgrade needs the header Connection (RFC 9110, 7.8)': ['websocket: without Connection'],
+  'The host in the request target counts (RFC 9112, 3.2.2)': ['raw: whole URL, other Host'],
+  'Bytes outside ASCII are percent-encoded': ['raw: path outside ASCII'],
+  "The status is the one that gRPC's mapping gives": ['grpc: no route', 'grpc: upstream down'],
+}
+
+/** Settings by the program's list of requests, whose file has the responses. */
+const lists: Readonly<Record<string, readonly [file: string, settings: JsonObject]>> = {
+  proxy: ['proxy.jsonl', {}],
+  trusted: ['proxy-trusted.jsonl', { trusted_ips: ['127.0.0.1'] }],
+}
+
+describe("requests to a node, compared with Kong's recorded responses", () => {
+  let group: NodeGroup
+
+  before(async () => {
+    group = await NodeGroup.make()
+  })
+  after(() => group?.remove())
+
+  it('give the same responses, except for the listed differences', async function () {
+    // Some services have a read time-out of 300 ms, which a busy machine can exceed.
+    this.retries(1)
+    const folder = requireContract(this, 'v3/recordings')
+    const different: string[] = []
+    for (const [list, [file, settings]] of Object.entries(lists)) {
+      const node = await group.start(settings)
+      const files = [join(folder, file), await recordOurs(node, folder, list)]
+      const names = await runProgram(process.execPath, join(folder, 'diff.mjs'), ...files, 'short')
+      // The last line has the counts.
+      different.push(...names.trim().split('\n').slice(0, -1))
+      await node.remove()
+    }
+    expect(different).to.have.members(Object.values(differences).flat())
+  })
+
+  it('give the same health of targets', async function () {
+    const node = await group.start()
+    const comparisons = await playRecordings(requireContract(this, 'v3'), node.gatewayAdmin)
+    const different = comparisons.filter((comparison) => !isSame(comparison))
+    expect(comparisons).to.have.length(16)
+    expect(different).to.deep.equal([])
+  })
+})
+
+/** Returns the path of the file with the node's responses. */
+async function recordOurs(node: NodeProcess, folder: string, list: string): Promise<string> {
+  const [admin, proxy] = [node.gatewayAdmin, node.proxy].map((origin) => new URL(origin).port) as [
+    string,
+    string,
+  ]
+  const ours = join(node.dir, 'ours.jsonl')
+  await runProgram(
+    process.execPath,
+    join(folder, 'record.mjs'),
+    admin,
+    proxy,
+    ours,
+    list,
+    String(node.tlsPort),
+  )
+  return ours
+}
