@@ -1,6 +1,6 @@
 // What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program does.
 import { Flags } from '@oclif/core'
-import { agreementOf } from '../src/cli/cluster/agreement.ts'
+import { agreementOf } from '../src/cli/cluster/convergence.ts'
 import { pairLines } from '../src/cli/table.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf, wrapped } from '../src/cli/wrap.ts'

@@ -1,13 +1,13 @@
 import { Args, Flags } from '@oclif/core'
 import { systemClock } from '../src/base/clock.ts'
 import type { AdminAccess } from '../src/cli/admin-client.ts'
-import { agreementTo, agreementToOpenings } from '../src/cli/config/agreement.ts'
 import {
   ApplyingCommand,
   type ApplyOptions,
   applyFlags,
   askReport,
 } from '../src/cli/config/applying-command.ts'
+import { agreementTo, agreementToOpenings } from '../src/cli/config/confirmation.ts'
 import { momentFlag } from '../src/cli/config/moment.ts'
 import {
   matchedLines,

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { findName } from '../../src/cli/cluster/agreement.ts'
+import { findName } from '../../src/cli/cluster/convergence.ts'
 import { NodeUnknown } from '../../src/cli/errors.ts'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 

@@ -5,7 +5,7 @@ import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
-import { agreementOf, shortNames } from './cluster/agreement.ts'
+import { agreementOf, shortNames } from './cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
 import { pairLines } from './table.ts'
 

@@ -100,7 +100,7 @@ function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
       values[name] = defaultValue(setting, bases)
       places.delete(name)
     } else if ('reason' in outcome) {
-      faults.push(faultOf(given, outcome))
+      faults.push(toConfigIssue(given, outcome))
     } else if (setting.type === 'ignored') {
       notices.push({ property: name, place, reason: setting.noEffectReason })
     } else if (outcome.value !== undefined) {
@@ -111,7 +111,7 @@ function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
   return { values: values as Values, places, faults, notices }
 }
 
-function faultOf(
+function toConfigIssue(
   { name, raw, place, isSecret }: RawSetting,
   outcome: ParseResult & { reason: string },
 ): ConfigIssue {

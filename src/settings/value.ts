@@ -7,7 +7,7 @@ import { parseDuration } from '../base/duration.ts'
 import { isUrl, parseOrigin } from '../base/http/url.ts'
 import { splitList } from '../base/list.ts'
 import { type Address, canonicalHost, parseAddress, parseHost, unbracketed } from '../base/net/address.ts'
-import { faultOfRange } from '../base/net/address-list.ts'
+import { validateRange } from '../base/net/address-list.ts'
 import { type Listener, parseFlag } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import type { Form, Setting } from './settings.ts'
@@ -230,7 +230,7 @@ const forms: Readonly<
   >
 > = {
   'ip-or-cidr': {
-    parse: (text) => (faultOfRange(text) === undefined ? text : undefined),
+    parse: (text) => (validateRange(text) === undefined ? text : undefined),
     reason: (text) => `${text} is not a valid IP address or CIDR range`,
   },
   host: {
@@ -252,7 +252,7 @@ const forms: Readonly<
       'must be a URL such as http://proxy.internal:3128, with special characters of a password percent-encoded',
   },
   'domain-or-range': {
-    parse: (text) => (faultOfRange(text) === undefined ? text : parseDomain(text)),
+    parse: (text) => (validateRange(text) === undefined ? text : parseDomain(text)),
     reason: (text) => `${text} is not a domain, an IP address or a CIDR range, without scheme and port`,
   },
   key: {
@@ -351,7 +351,7 @@ function namesCiphers(ciphers: string): boolean {
 
 /** @param check  throws a SyntaxError with the reason */
 function urlForm(check: (text: string) => unknown): (typeof forms)[Form] {
-  const faultOf = (text: string) => {
+  const validateText = (text: string) => {
     try {
       check(text.trim())
       return undefined
@@ -359,7 +359,10 @@ function urlForm(check: (text: string) => unknown): (typeof forms)[Form] {
       return (error as SyntaxError).message
     }
   }
-  return { parse: (text) => (faultOf(text) ? undefined : text), reason: (text) => faultOf(text) as string }
+  return {
+    parse: (text) => (validateText(text) ? undefined : text),
+    reason: (text) => validateText(text) as string,
+  }
 }
 
 function requirePrimaryUrl(text: string): void {

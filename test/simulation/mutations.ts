@@ -112,13 +112,13 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'a request is served that read from two positions',
-    'src/proxy/pipeline/attempt.ts',
+    'src/proxy/pipeline/match-attempt.ts',
     'if (!view.holds()) return false',
     '',
   ),
   one(
     'a lookup does not check the view',
-    'src/proxy/pipeline/attempt.ts',
+    'src/proxy/pipeline/match-attempt.ts',
     'deps.catalog.view(() => this.#check())',
     'deps.catalog.view()',
   ),
@@ -143,7 +143,7 @@ export const mutations: readonly Mutation[] = [
         to: 'if (this.#deps === undefined) throw new NotFresh()',
       },
       {
-        file: 'src/proxy/pipeline/attempt.ts',
+        file: 'src/proxy/pipeline/match-attempt.ts',
         from: ' || !this.#deps.readConsistency.isFresh()',
         to: '',
       },

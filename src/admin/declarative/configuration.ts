@@ -41,7 +41,7 @@ import { touchedRoutes } from './planning/touched-routes.ts'
 import type { Snapshot, UndoPlanning } from './planning/undo-plan.ts'
 import { insertOtherRows, type OtherRows } from './reading/other-rows.ts'
 import { importLimits } from './reading/values.ts'
-import { placeOf } from './yaml/places.ts'
+import { placeOf } from './yaml/source-locations.ts'
 
 export interface ConfigurationOptions extends ModelContext {
   readonly store: Store

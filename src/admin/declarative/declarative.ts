@@ -21,7 +21,7 @@ import { type OtherRows, readOtherRows } from './reading/other-rows.ts'
 import { type Environment, Placeholders } from './reading/placeholders.ts'
 import { Report } from './reading/report.ts'
 import { type FileLimits, type InputFile, nodeLimits, readValues } from './reading/values.ts'
-import { type Member, membersOf, merge } from './yaml/places.ts'
+import { type Member, membersOf, merge } from './yaml/source-locations.ts'
 
 /** Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays responsive. */
 const entriesAtOnce = 200

@@ -3,7 +3,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { Header } from './reading/header.ts'
-import type { Member } from './yaml/places.ts'
+import type { Member } from './yaml/source-locations.ts'
 
 export interface Entry {
   readonly entity: Entity

@@ -7,7 +7,7 @@ import { FileInvalid } from './errors.ts'
 import { Placeholders } from './reading/placeholders.ts'
 import { Report } from './reading/report.ts'
 import { readValues } from './reading/values.ts'
-import { membersOf, placeOf } from './yaml/places.ts'
+import { membersOf, placeOf } from './yaml/source-locations.ts'
 
 type Path = readonly (string | number)[]
 type Fields = { [name: string | number]: Fields | string | null }

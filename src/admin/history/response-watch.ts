@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ResponseList } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
-import { type Judgement, judge } from './judgement.ts'
+import { type Judgement, judge } from './regression-check.ts'
 import { ResponseTally, sumNodes } from './response-tally.ts'
 
 export interface WatchOptions {

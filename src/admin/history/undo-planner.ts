@@ -14,12 +14,12 @@ import { nameOfRange, type UndoRange } from '../../reports/undo.ts'
 import { fileActor } from '../declarative/applied-file.ts'
 import { errorOf } from '../declarative/configuration.ts'
 import type { Snapshot, UndoPlan, UndoPlanning } from '../declarative/planning/undo-plan.ts'
+import { findOpenings, needsHistory } from './access-widening.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { noGuardHistory, readGuardHistory } from './former-guards.ts'
 import { type Inverse, invert } from './inverse.ts'
 import { withoutIssuing } from './issued-changes.ts'
 import { describeObstacles } from './obstacles.ts'
-import { findOpenings, needsHistory } from './openings.ts'
 
 export interface UndoPlannerOptions {
   readonly changeLog: ChangeLog

@@ -7,6 +7,7 @@ import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import type { ServiceOptions } from '../declarative/configuration-service.ts'
 import type { ChangeLog } from '../history/change-log.ts'
 import { rewindBy } from '../history/past.ts'
+import type { AdminOperation } from '../server/admin-operation.ts'
 import {
   type AdminServerOptions,
   createAdminServer,
@@ -22,7 +23,6 @@ import { needsToken } from '../server/guard.ts'
 import { withSpecification } from '../server/openapi.ts'
 import { servePage } from '../server/page.ts'
 import type { Redaction } from '../server/redaction.ts'
-import type { Route } from '../server/route.ts'
 import { activityRoutes } from '../server/routes/activity.ts'
 import { cacheRoutes, type NodeCache } from '../server/routes/cache.ts'
 import { type ClusterView, clusterRoutes } from '../server/routes/cluster.ts'
@@ -84,7 +84,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
   return app
 }
 
-function createRoutes(options: GatewayAdminOptions): readonly Route[] {
+function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
   const { store, version, changeLog, endRequests } = options
   const model = new GatewayModel(options)
   const { entities } = model

@@ -18,7 +18,7 @@ import { actorOf } from '../server/request.ts'
 import { isReader } from '../server/rights.ts'
 import type { ActivityView } from '../server/routes/activity.ts'
 import { sendWarnings } from '../server/warning-header.ts'
-import { EntityReader, keyField, type Place } from './entity-reader.ts'
+import { EntityReader, type EntityScope, keyField } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
 import { readInput } from './input.ts'
 import { pageBody, parseOffset, parseSize, parseTags, queryOf } from './listing.ts'
@@ -39,13 +39,13 @@ const keysAtOnce = 200
 const largeDeletion = { isBulk: true, timeoutMs: 60_000 }
 
 /** Finds the place that a path names. @throws {AdminError} 404 if a row in the path does not exist */
-export type Locate<Found = Place> = (
+export type Locate<Found = EntityScope> = (
   reader: EntityReader,
   params: Readonly<Record<string, string>>,
 ) => Promise<Found>
 
 export interface Item {
-  readonly place: Place
+  readonly place: EntityScope
   readonly key: string
 }
 
@@ -218,7 +218,7 @@ function filterOf(ctx: RouterContext, entity: string): Filter {
 }
 
 /** Kong has three forms of this. */
-function notFound(place: Place, key: string, isRead = false): ErrorResponse {
+function notFound(place: EntityScope, key: string, isRead = false): ErrorResponse {
   if (isServerName(place, key)) return { status: 404, body: { message: 'SNI not found' } }
   const { entity, parent } = place
   const isShort = parent || entity.name === 'plugins' || (isRead && entity.name !== 'certificates')
@@ -226,6 +226,6 @@ function notFound(place: Place, key: string, isRead = false): ErrorResponse {
   return missing(isUuid(key.toLowerCase()) ? 'id' : (keyField(place) as string), key)
 }
 
-function isServerName({ entity }: Place, key: string): boolean {
+function isServerName({ entity }: EntityScope, key: string): boolean {
   return entity.name === 'certificates' && !isUuid(key.toLowerCase())
 }

@@ -11,7 +11,7 @@ import { isUuid } from '../../model/tables/uuid.ts'
 import { refuse } from './refusal.ts'
 
 /** The rows that a path leads to. */
-export interface Place {
+export interface EntityScope {
   readonly entity: Entity
   /** The row in the path that they belong to. */
   readonly parent?: { readonly field: string; readonly id: string }
@@ -33,7 +33,7 @@ export class EntityReader implements References {
   }
 
   /** Returns a row as replies show it. */
-  async find(place: Place, key: string): Promise<Row | null> {
+  async find(place: EntityScope, key: string): Promise<Row | null> {
     const where = await this.whereKey(place, key)
     const found = where && (await this.#rows.read(this.table(place.entity), where))
     if (!found || this.isExpired(found)) return null
@@ -82,13 +82,13 @@ export class EntityReader implements References {
    * @returns    null for a server name that no certificate has
    * @throws {AdminError} 400 for a key that no row can have
    */
-  protected async whereKey(place: Place, key: string): Promise<Filter | null> {
+  protected async whereKey(place: EntityScope, key: string): Promise<Filter | null> {
     if (await this.isId(place, key)) return { ...scopeOf(place), id: key.toLowerCase() }
     return this.whereName(place, key)
   }
 
   /** Identity providers name their users by UUIDs, so a UUID is a name if a row has this name and none has this id. */
-  protected async isId(place: Place, key: string): Promise<boolean> {
+  protected async isId(place: EntityScope, key: string): Promise<boolean> {
     const id = key.toLowerCase()
     if (!isUuid(id)) return false
     const table = this.table(place.entity)
@@ -98,7 +98,7 @@ export class EntityReader implements References {
   }
 
   /** Like `whereKey`, for a key that is no id. */
-  protected async whereName(place: Place, name: string): Promise<Filter | null> {
+  protected async whereName(place: EntityScope, name: string): Promise<Filter | null> {
     const { entity } = place
     if (entity.name === 'certificates') {
       const sni = await this.#rows.read(gatewayTables.snis, { name })
@@ -139,11 +139,11 @@ export class EntityReader implements References {
 }
 
 /** The field that addresses a row besides its id. */
-export function keyField({ entity, parent }: Place): string | undefined {
+export function keyField({ entity, parent }: EntityScope): string | undefined {
   return parent ? (entity.keyWithin ?? entity.key) : entity.key
 }
 
-export function scopeOf({ parent }: Place): Filter {
+export function scopeOf({ parent }: EntityScope): Filter {
   return parent ? { [parent.field]: parent.id } : {}
 }
 

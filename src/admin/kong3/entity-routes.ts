@@ -3,6 +3,7 @@
 
 import type { Entity } from '../../model/schema.ts'
 import {
+  type AdminOperation,
   type Body,
   count,
   jsonResponse,
@@ -10,20 +11,22 @@ import {
   pathParameter,
   queryParameter,
   type ResponseHeader,
-  type Route,
   type RouteResponse,
   schemaRef,
   text,
-} from '../server/route.ts'
+} from '../server/admin-operation.ts'
 import type { EntityApi, Item, Locate } from './entity-api.ts'
-import { idOf, type Place } from './entity-reader.ts'
+import { type EntityScope, idOf } from './entity-reader.ts'
 import { nothingFound, otherMethod, refuse } from './refusal.ts'
 import { searchParameters } from './search.ts'
 
 /** Kong does not have it. */
 const missingPath = 'snis.certificate'
 
-export function entityRoutes(api: EntityApi, entities: ReadonlyMap<string, Entity>): readonly Route[] {
+export function entityRoutes(
+  api: EntityApi,
+  entities: ReadonlyMap<string, Entity>,
+): readonly AdminOperation[] {
   return [...entities.values()].flatMap((entity) => {
     if (entity.isLogged === false) return []
     const references = Object.entries(entity.fields).flatMap(([field, { reference = '' }]): Reference[] => {
@@ -55,9 +58,9 @@ function itemOf({ name }: Entity, locate: Locate): Locate<Item> {
 }
 
 /** The rows that refer to the row in the path. */
-function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): readonly Route[] {
+function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): readonly AdminOperation[] {
   const path = `/${other.paths?.all ?? other.name}/:${other.name}/${entity.paths?.owned ?? entity.name}`
-  const locate: Locate = async (reader, params): Promise<Place> => {
+  const locate: Locate = async (reader, params): Promise<EntityScope> => {
     const parent = await reader.find({ entity: other }, params[other.name] as string)
     return parent ? { entity, parent: { field, id: parent.id as string } } : refuse(nothingFound)
   }
@@ -69,7 +72,7 @@ function ownedRoutes(api: EntityApi, { entity, field, other }: Reference): reado
     ...lists,
     // Kong's other list leaves out older rows of the same address, which cannot exist here.
     ...lists.filter(({ method }) => method === 'get').map((route) => ({ ...route, path: `${path}/all` })),
-    ...items.map((route): Route => {
+    ...items.map((route): AdminOperation => {
       if (route.method !== 'put') return route
       return {
         ...route,
@@ -85,16 +88,16 @@ function referenceRoutes(
   api: EntityApi,
   base: string,
   { entity, field, other }: Reference,
-): readonly Route[] {
+): readonly AdminOperation[] {
   if (`${entity.name}.${field}` === missingPath) return []
   const path = `${base}/${field}`
   const locate: Locate<Item> = async (reader, params) => {
     const row = await reader.find({ entity }, params[entity.name] as string)
     return { place: { entity: other }, key: idOf(row?.[field]) ?? refuse(nothingFound) }
   }
-  return itemRoutes(api, path, other, locate).map((route): Route => {
+  return itemRoutes(api, path, other, locate).map((route): AdminOperation => {
     if (route.method === 'delete') {
-      const handle: Route['handle'] = (ctx) =>
+      const handle: AdminOperation['handle'] = (ctx) =>
         api.write(ctx, 204, other, async (writer, params) => {
           await locate(writer, params)
           return refuse(otherMethod)
@@ -102,7 +105,7 @@ function referenceRoutes(
       return { ...route, summary: 'Is refused', handle }
     }
     if (route.method !== 'put') return route
-    const handle: Route['handle'] = (ctx) =>
+    const handle: AdminOperation['handle'] = (ctx) =>
       api.write(ctx, 200, other, async (writer, params, body) => {
         const key = params[entity.name] as string
         const row = (await writer.find({ entity }, key)) ?? refuse(nothingFound)
@@ -117,7 +120,7 @@ function referenceRoutes(
   })
 }
 
-function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate): readonly Route[] {
+function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate): readonly AdminOperation[] {
   const { name } = entity
   const parameters = parentParameters(path)
   return [
@@ -142,7 +145,12 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
   ]
 }
 
-function itemRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate<Item>): readonly Route[] {
+function itemRoutes(
+  api: EntityApi,
+  path: string,
+  entity: Entity,
+  locate: Locate<Item>,
+): readonly AdminOperation[] {
   const { name } = entity
   const common = { path, parameters: parentParameters(path) }
   const found = { 200: rowResponse(name, 'The row as it is now'), ...refusals }

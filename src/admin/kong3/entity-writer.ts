@@ -11,7 +11,7 @@ import type { Hashes } from '../../model/secrets/secret-hasher.ts'
 import { toStored } from '../../model/stored.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import { AdminError } from '../server/errors.ts'
-import { EntityReader, idOf, keyField, type Place, scopeOf } from './entity-reader.ts'
+import { EntityReader, type EntityScope, idOf, keyField, scopeOf } from './entity-reader.ts'
 import { refuse, requireValid, violation } from './refusal.ts'
 
 /** The body of a request. */
@@ -40,7 +40,7 @@ export class EntityWriter extends EntityReader {
     this.#precondition = precondition
   }
 
-  async insert(place: Place, given: Input): Promise<Row> {
+  async insert(place: EntityScope, given: Input): Promise<Row> {
     const { entity } = place
     const row = await this.#hide(entity, await this.#prepare(place, given), undefined, given)
     const table = this.table(entity)
@@ -51,12 +51,12 @@ export class EntityWriter extends EntityReader {
   }
 
   /** @returns  null if there is no such row */
-  async change(place: Place, key: string, given: Input): Promise<Row | null> {
+  async change(place: EntityScope, key: string, given: Input): Promise<Row | null> {
     return this.#update(place, await this.whereKey(place, key), given, true)
   }
 
   /** Replaces the row with this key, or makes it. The key in the path wins over the body. */
-  async replace(place: Place, key: string, body: Input): Promise<Row> {
+  async replace(place: EntityScope, key: string, body: Input): Promise<Row> {
     const { where, input } = await this.#address(place, key, body.input)
     const given = { ...body, input }
     const replaced = await this.#update(place, where, given, false)
@@ -66,7 +66,7 @@ export class EntityWriter extends EntityReader {
   }
 
   /** @returns  false if there is no such row */
-  async remove(place: Place, key: string): Promise<boolean> {
+  async remove(place: EntityScope, key: string): Promise<boolean> {
     const { entity } = place
     const where = await this.whereKey(place, key)
     const agree = async (current: Row) =>
@@ -79,14 +79,19 @@ export class EntityWriter extends EntityReader {
    * Returns which row a PUT means, and its input with the key. decK renames a consumer by putting its credentials under
    * a new one, so an id finds its row under any parent if the body confirms the move. A wrong path alone moves nothing.
    */
-  async #address(place: Place, key: string, input: JsonObject) {
+  async #address(place: EntityScope, key: string, input: JsonObject) {
     const id = key.toLowerCase()
     const isId = hasOwnKey(place, key, input) ? isUuid(id) : await this.isId(place, key)
     if (!isId) return { where: await this.whereName(place, key), input: withName(place, key, input) }
     return { where: namesParent(place, input) ? { id } : { ...scopeOf(place), id }, input: { ...input, id } }
   }
 
-  async #update(place: Place, where: Filter | null, given: Input, isPatch: boolean): Promise<Row | null> {
+  async #update(
+    place: EntityScope,
+    where: Filter | null,
+    given: Input,
+    isPatch: boolean,
+  ): Promise<Row | null> {
     const { entity } = place
     if (!where) return null
     await this.#removeExpired(entity, where)
@@ -117,7 +122,7 @@ export class EntityWriter extends EntityReader {
   }
 
   async #prepare(
-    { entity, parent }: Place,
+    { entity, parent }: EntityScope,
     { input, isForm }: Input,
     before: Pick<Write, 'old' | 'replaced'> = {},
   ): Promise<Row> {
@@ -177,18 +182,18 @@ async function explained<T>(entity: Entity, written: Promise<T>): Promise<T> {
   }
 }
 
-function namesParent({ parent }: Place, input: JsonObject): boolean {
+function namesParent({ parent }: EntityScope, input: JsonObject): boolean {
   return parent !== undefined && idOf(input[parent.field]) === parent.id
 }
 
 /** Whether a body has `key` as its id, or no id and another name. It then does not mean a row whose name is `key`. */
-function hasOwnKey(place: Place, key: string, input: JsonObject): boolean {
+function hasOwnKey(place: EntityScope, key: string, input: JsonObject): boolean {
   if (typeof input.id === 'string') return input.id.toLowerCase() === key.toLowerCase()
   return (input[keyField(place) ?? 'id'] ?? key) !== key
 }
 
 /** The name in the path wins over the body. A name of a certificate joins those that are given. */
-function withName(place: Place, key: string, input: JsonObject): JsonObject {
+function withName(place: EntityScope, key: string, input: JsonObject): JsonObject {
   if (place.entity.name !== 'certificates') return { ...input, [keyField(place) as string]: key }
   return Array.isArray(input.snis) ? { ...input, snis: [...new Set([...input.snis, key])] } : input
 }

@@ -5,7 +5,7 @@ import type { Entity } from '../../model/schema.ts'
 import { isHiddenField, maskRow } from '../../model/secrets/masked-row.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import { notBySecret } from '../server/rights.ts'
-import { EntityReader, keyField, type Place, scopeOf } from './entity-reader.ts'
+import { EntityReader, type EntityScope, keyField, scopeOf } from './entity-reader.ts'
 
 export class MaskingReader extends EntityReader {
   /** Masks first, so that the former names of a field repeat the mask. */
@@ -14,7 +14,7 @@ export class MaskingReader extends EntityReader {
   }
 
   /** A secret can be a UUID, so such a key counts as an id alone. */
-  protected override async whereKey(place: Place, key: string): Promise<Filter | null> {
+  protected override async whereKey(place: EntityScope, key: string): Promise<Filter | null> {
     const field = keyField(place)
     if (field === undefined || !isHiddenField(place.entity, field)) return super.whereKey(place, key)
     const id = key.toLowerCase()

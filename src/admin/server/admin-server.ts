@@ -3,12 +3,12 @@
 import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
 import type { Random } from '../../base/random.ts'
+import type { AdminOperation } from './admin-operation.ts'
 import { checkContentLength } from './body.ts'
 import { badRequest, NodeStarts, notFound, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
 import { send } from './reply.ts'
 import { isReader, notForReaders } from './rights.ts'
-import type { Route } from './route.ts'
 
 export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'> {
   /** Troop's version, e.g. `0.1.0`. */
@@ -43,7 +43,7 @@ export function createOpenServer(options: OpenServerOptions): Koa {
   return app
 }
 
-export function routerOf(routes: readonly Route[], requireWritable?: () => Promise<void>): Router {
+export function routerOf(routes: readonly AdminOperation[], requireWritable?: () => Promise<void>): Router {
   const router = new Router({ sensitive: true })
   for (const route of routes) router[route.method](route.path, checkingRights(route, requireWritable))
   return router
@@ -51,9 +51,9 @@ export function routerOf(routes: readonly Route[], requireWritable?: () => Promi
 
 /** A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an oversight. */
 function checkingRights(
-  { method, handle, isForReaders }: Route,
+  { method, handle, isForReaders }: AdminOperation,
   requireWritable?: () => Promise<void>,
-): Route['handle'] {
+): AdminOperation['handle'] {
   return async (ctx) => {
     if (isReader(ctx) && !isForReaders) throw notForReaders()
     if (method !== 'get' && !isForReaders) await requireWritable?.()
@@ -131,7 +131,7 @@ export type OtherMethod = (ctx: Koa.Context, allowed: readonly string[]) => void
 export function dispatch(
   router: Router,
   onOtherMethod: OtherMethod,
-  largeRoutes: readonly Route[] = [],
+  largeRoutes: readonly AdminOperation[] = [],
 ): Middleware {
   const routes = router.routes() as unknown as Middleware
   return (ctx, next) => {

@@ -4,8 +4,8 @@ import type { RouterContext } from '@koa/router'
 import { codeOf } from '../../base/errors.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { RowSearch, Store } from '../../datastore/rows/store.ts'
+import type { AdminOperation } from './admin-operation.ts'
 import { toErrorResponse, unexpected } from './errors.ts'
-import type { Route } from './route.ts'
 
 export const copyHeader = 'X-Troop-Copy-Position'
 
@@ -23,7 +23,7 @@ export interface CopyReadOptions {
   readonly copy?: CopyView | undefined
 }
 
-type Handle = Route['handle']
+type Handle = AdminOperation['handle']
 
 /**
  * Returns `routesOf(options)`, in which each read falls back on the same route over the copy.
@@ -31,11 +31,11 @@ type Handle = Route['handle']
  */
 export function withCopyReads<Options extends CopyReadOptions & { readonly store: Store }>(
   options: Options,
-  routesOf: (options: Options) => readonly Route[],
-): readonly Route[] {
+  routesOf: (options: Options) => readonly AdminOperation[],
+): readonly AdminOperation[] {
   const { copy } = options
   if (!copy) return routesOf(options)
-  let overCopy: readonly Route[] | undefined
+  let overCopy: readonly AdminOperation[] | undefined
   return routesOf(options).map((route, index) => {
     if (route.method !== 'get' && !route.storesNothing) return route
     const fromCopy: Handle = (ctx) => {

@@ -1,7 +1,7 @@
 // Generates the OpenAPI document from the routes and the field tables of entities and plugins.
 import type { JsonObject } from '../../base/json.ts'
-import { send } from './reply.ts'
 import {
+  type AdminOperation,
   type Body,
   count,
   headerParameter,
@@ -9,12 +9,12 @@ import {
   jsonType,
   type Parameter,
   type ResponseHeader,
-  type Route,
   type RouteResponse,
   type Schema,
   schemaRef,
   text,
-} from './route.ts'
+} from './admin-operation.ts'
+import { send } from './reply.ts'
 
 export interface ApiDescription {
   /** Troop's version. */
@@ -27,9 +27,12 @@ export interface ApiDescription {
 }
 
 /** Adds `/openapi.json`, which describes all routes, itself included. */
-export function withSpecification(routes: readonly Route[], described: ApiDescription): readonly Route[] {
+export function withSpecification(
+  routes: readonly AdminOperation[],
+  described: ApiDescription,
+): readonly AdminOperation[] {
   let document: JsonObject | undefined
-  const ownRoute: Route = {
+  const ownRoute: AdminOperation = {
     method: 'get',
     path: '/openapi.json',
     summary: 'This specification',
@@ -44,7 +47,7 @@ export function withSpecification(routes: readonly Route[], described: ApiDescri
   return all
 }
 
-function specification(routes: readonly Route[], described: ApiDescription): JsonObject {
+function specification(routes: readonly AdminOperation[], described: ApiDescription): JsonObject {
   const paths = Map.groupBy(routes, ({ path }) => path.replaceAll(/:(\w+)/g, '{$1}'))
   return {
     openapi: '3.1.0',
@@ -117,7 +120,7 @@ const commonErrors: Readonly<Record<number, string>> = {
   500: 'A failure of the node; its log has it',
 }
 
-function operation(route: Route, { isGuarded }: ApiDescription): JsonObject {
+function operation(route: AdminOperation, { isGuarded }: ApiDescription): JsonObject {
   const { method, path, summary, parameters = [], body, responses, isOpen = false } = route
   const own = Object.entries(responses).map(([status, response]) => [status, responseObject(response)])
   const writes = method !== 'get' && Object.values(responses).some(isWriteResponse)

@@ -4,7 +4,7 @@ import { App } from './app.tsx'
 import { followClock } from './state/clock.ts'
 import { followCluster } from './state/cluster.ts'
 import { followKeys } from './state/keyboard.ts'
-import { followPlace } from './state/place.ts'
+import { followPlace } from './state/page-location.ts'
 import './style.css'
 
 followClock()

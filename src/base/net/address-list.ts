@@ -10,7 +10,7 @@ interface Range {
 }
 
 /** Returns undefined for a valid address or range, else the reason. */
-export function faultOfRange(text: string): string | undefined {
+export function validateRange(text: string): string | undefined {
   const range = parseRange(text)
   return typeof range === 'string' ? range : undefined
 }

@@ -10,9 +10,14 @@ import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import type { Entry } from './entry.ts'
 import { entryBytes } from './entry-size.ts'
 import { type Floor, Floors } from './floor.ts'
-import { type Attempt, type FlightResult, SingleFlight, type SingleFlightOptions } from './single-flight.ts'
+import {
+  type FlightResult,
+  type LoadAttempt,
+  SingleFlight,
+  type SingleFlightOptions,
+} from './single-flight.ts'
 
-export type { Attempt, Entry, FlightResult, SingleFlight }
+export type { Entry, FlightResult, LoadAttempt, SingleFlight }
 
 export interface CacheOptions {
   /** Bounds the estimated size of all entries. More means fewer reads of the datastore and a larger heap. */

@@ -23,7 +23,7 @@ export interface SingleFlightOptions<T, Q> {
   /** Returns the position that this thread has applied. */
   readonly position: () => Position
   /** Starts a load, which has to end with `attempt.resolve` or `attempt.reject`. */
-  readonly send: (attempt: Attempt<T, Q>) => void
+  readonly send: (attempt: LoadAttempt<T, Q>) => void
   /** Bounds the loads that run at once. More fill a cold cache faster and leave the datastore less time for writes. */
   readonly flightsMax: number
   /** Bounds the callers that wait, for all keys together. */
@@ -36,7 +36,7 @@ export interface FlightResult<T> extends Entry<T> {
   readonly isStale: boolean
 }
 
-export interface Attempt<T, Q> {
+export interface LoadAttempt<T, Q> {
   readonly key: string
   readonly query: Q
   /** The first load of a flight has round 0. */
@@ -58,7 +58,7 @@ interface Flight<T, Q> {
   floor: Floor
   round: number
   /** This is undefined while the flight queues. */
-  attempt: Attempt<T, Q> | undefined
+  attempt: LoadAttempt<T, Q> | undefined
 }
 
 /** Only an event for the key during a load causes another. So many in a row mean that the source is far behind. */
@@ -134,7 +134,7 @@ export class SingleFlight<T, Q> {
 
   #send(flight: Flight<T, Q>): void {
     const { key, query, round } = flight
-    const attempt: Attempt<T, Q> = {
+    const attempt: LoadAttempt<T, Q> = {
       key,
       query,
       round,

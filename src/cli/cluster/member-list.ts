@@ -6,7 +6,7 @@ import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'
 import { wrapped } from '../wrap.ts'
-import { agreementOf, shortNames } from './agreement.ts'
+import { agreementOf, shortNames } from './convergence.ts'
 
 const columns: readonly Column<MemberPosition>[] = [
   { title: 'name', cell: ({ name }) => name },

@@ -1,6 +1,6 @@
 // `config apply --watch`: compares the responses before and after a change, and undoes it if they have got worse.
 import { Errors, Flags } from '@oclif/core'
-import type { Rise } from '../../admin/history/judgement.ts'
+import type { Rise } from '../../admin/history/regression-check.ts'
 import {
   readIntervalMs,
   type Watched,

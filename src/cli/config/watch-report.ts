@@ -1,5 +1,5 @@
 // The outcome of `config apply --watch`, for programs and in words.
-import { type Rise, requestsMin, type Share } from '../../admin/history/judgement.ts'
+import { type Rise, requestsMin, type Share } from '../../admin/history/regression-check.ts'
 import type { ResponseCounts, Variants } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
 import type { UndoReport } from '../../reports/undo.ts'

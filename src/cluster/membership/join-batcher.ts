@@ -4,10 +4,10 @@
 // The invariant: each join is followed by a revalidation or a full reload that begins after it. No promise depends on
 // how soon, since changes reach the cache through the log.
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Place } from './member.ts'
+import type { MemberRank } from './member.ts'
 
 export interface JoinBatcherDeps {
-  readonly place: () => Place
+  readonly place: () => MemberRank
   readonly revalidate: () => void
   readonly clock: Clock
 }

@@ -68,7 +68,7 @@ function rank(state: MemberState): number {
 }
 
 /** A node's place among the members that run. Nodes take turns by it, without a message. */
-export interface Place {
+export interface MemberRank {
   /** With this node. */
   readonly members: number
   /** From 0, by name. */
@@ -76,7 +76,7 @@ export interface Place {
 }
 
 /** @param members  sorted by name */
-export function placeOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): Place {
+export function placeOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): MemberRank {
   const names = members.flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }

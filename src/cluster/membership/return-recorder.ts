@@ -4,14 +4,14 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isReturn, type NodeChange } from './joins.ts'
-import type { Member, Place } from './member.ts'
+import type { Member, MemberRank } from './member.ts'
 import type { Registry } from './registry.ts'
 
 export interface ReturnRecorderDeps {
   readonly registry: Pick<Registry, 'rejoin'>
   /** Returns the name of this node. */
   readonly self: () => string
-  readonly place: () => Place
+  readonly place: () => MemberRank
   readonly clock: Clock
   readonly logger: Logger
 }

@@ -10,7 +10,7 @@ import { ListeningClient } from './listening-client.ts'
 import { LoginMonitor } from './login-monitor.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
-import { Session, type SessionConfig } from './session.ts'
+import { PostgresSession, type SessionConfig } from './session.ts'
 import { type PoolUse, type Purpose, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
 
 export type { PoolUse }
@@ -61,7 +61,7 @@ export class ConnectionPool implements PostgresPool {
     this.#config = config
     this.logins = new LoginMonitor(() => this.#tryLogin(), logger)
     this.#pool = new SessionPool({
-      create: () => new Session({ ...config, link: servers.link() }),
+      create: () => new PostgresSession({ ...config, link: servers.link() }),
       max: config.max,
       waitMs: config.connectionTimeoutMillis ?? 3000,
       fullWaitMs: config.query_timeout ?? 0,
@@ -125,7 +125,7 @@ export class ConnectionPool implements PostgresPool {
     })
   }
 
-  async #takeWhenRoom(purpose: Purpose): Promise<Session> {
+  async #takeWhenRoom(purpose: Purpose): Promise<PostgresSession> {
     const deadline = systemClock.monotonic() + this.#roomWaitMs
     for (;;) {
       try {
@@ -138,7 +138,7 @@ export class ConnectionPool implements PostgresPool {
     }
   }
 
-  async #take(purpose: Purpose): Promise<Session> {
+  async #take(purpose: Purpose): Promise<PostgresSession> {
     if (!this.servers.current) await this.servers.find()
     if (this.#ended.signal.aborted) throw new DatastoreError('the connection pool is closed')
     const { waiting } = this.#pool.use
@@ -156,7 +156,7 @@ export class ConnectionPool implements PostgresPool {
     }
   }
 
-  #connectionOf(session: Session): Connection {
+  #connectionOf(session: PostgresSession): Connection {
     const giveBack = (isBroken: boolean) => {
       // A listening session would pass its test on a former primary, and hear nothing there.
       if (isReadOnly(connection.failure)) this.#pool.retireAll()
@@ -174,7 +174,7 @@ export class ConnectionPool implements PostgresPool {
 
   async #tryLogin(): Promise<void> {
     await this.servers.find()
-    const session = new Session({ ...this.#config, settings: {}, link: this.servers.link() })
+    const session = new PostgresSession({ ...this.#config, settings: {}, link: this.servers.link() })
     using _onEnd = addAbortListener(this.#ended.signal, () => session.connection.stream.destroy())
     await session.connect()
     await session.close()

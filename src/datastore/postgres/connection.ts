@@ -2,7 +2,7 @@ import type { PostgresCursor, PostgresPoolClient, PostgresQueryResult } from 'ky
 import { endsConnection, toDatastoreError } from './failure.ts'
 import { repeatWhileLocked } from './lock-wait.ts'
 import type { Placement } from './placement.ts'
-import type { Session } from './session.ts'
+import type { PostgresSession } from './session.ts'
 import { opening } from './session-settings.ts'
 
 /**
@@ -10,7 +10,7 @@ import { opening } from './session-settings.ts'
  * is closed on release if an error left its state uncertain.
  */
 export class Connection implements PostgresPoolClient {
-  readonly #client: Session
+  readonly #client: PostgresSession
   readonly #onAnswer: () => void
   readonly #giveBack: (isBroken: boolean) => void
   #failure: unknown
@@ -23,7 +23,7 @@ export class Connection implements PostgresPoolClient {
   #guard: string | undefined
 
   constructor(
-    client: Session,
+    client: PostgresSession,
     lockWaitMs: number,
     onAnswer: () => void,
     giveBack: (isBroken: boolean) => void,

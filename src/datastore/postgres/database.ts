@@ -8,6 +8,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
+import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown } from './errors.ts'
@@ -19,9 +20,8 @@ import type { ListeningClient } from './listening-client.ts'
 import { lockAttemptMs } from './lock-wait.ts'
 import type { LoginMonitor } from './login-monitor.ts'
 import type { Placement } from './placement.ts'
-import { clientConfig } from './route.ts'
 import { ServerFinder } from './server-finder.ts'
-import { defaultPassword, hideVariables, Session, type SessionConfig } from './session.ts'
+import { defaultPassword, hideVariables, PostgresSession, type SessionConfig } from './session.ts'
 import { probeSharing } from './shared-sessions.ts'
 import { createKysely, type Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
@@ -154,7 +154,7 @@ export class Database {
     connection.release()
     if (!connection.isPooled) return false
     return probeSharing(
-      this.connectApart('probe', (config) => new Session(config)),
+      this.connectApart('probe', (config) => new PostgresSession(config)),
       this.ungated,
     )
   }

@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions } from 'node:tls'
 import { formatAddress } from '../../base/net/address.ts'
 import { type PostgresUrl, parsePostgresUrl, parseReplicaUrl } from '../../base/net/postgres-url.ts'
+import type { ConnectionTarget, Role } from './connection-target.ts'
 import type { DatabaseOptions } from './database-options.ts'
-import type { Role, Route } from './route.ts'
 
 /** The options of a pool, in which the parts of its URL have replaced the separate settings. */
 export interface Destination extends Omit<DatabaseOptions, 'url'> {
@@ -14,7 +14,7 @@ export interface Destination extends Omit<DatabaseOptions, 'url'> {
 }
 
 /** A server with the ways to log in to it, in the order in which they are tried. */
-export type Candidate = readonly [Route, ...Route[]]
+export type Candidate = readonly [ConnectionTarget, ...ConnectionTarget[]]
 
 export function primaryOf(options: DatabaseOptions): Destination {
   const url = options.url === undefined ? plainUrl : withTlsDefault(parsePostgresUrl(options.url), options)
@@ -81,13 +81,16 @@ export async function listCandidates(destination: Destination): Promise<Candidat
       const server = { ...address, ...login, role, name: formatAddress(address) }
       const ways = isLocal ? ([false] as const) : encryptions
       const isTlsDirect = url.sslnegotiation === 'direct'
-      return ways.map((ssl): Route => ({ ...server, ssl, isTlsDirect })) as [Route, ...Route[]]
+      return ways.map((ssl): ConnectionTarget => ({ ...server, ssl, isTlsDirect })) as [
+        ConnectionTarget,
+        ...ConnectionTarget[],
+      ]
     }),
   )
 }
 
 /** @see https://www.postgresql.org/docs/current/libpq-ssl.html#LIBPQ-SSL-PROTECTION */
-async function encryptionsOf(destination: Destination): Promise<Route['ssl'][]> {
+async function encryptionsOf(destination: Destination): Promise<ConnectionTarget['ssl'][]> {
   const { url, ssl = false } = destination
   if (url.sslmode === 'disable' || (url.sslmode === undefined && !ssl)) return [false]
   const files = await readTlsFiles(destination)

@@ -4,13 +4,13 @@
 import { EventEmitter } from 'node:events'
 import type pg from 'pg'
 import type { Connection } from './connection.ts'
-import type { Session } from './session.ts'
+import type { PostgresSession } from './session.ts'
 import type { SessionListener, SessionPool } from './session-pool.ts'
 
 export interface ListeningClientDeps {
   readonly pool: SessionPool
   /** Wraps a session that was taken from the pool. */
-  readonly connectionOf: (session: Session) => Connection
+  readonly connectionOf: (session: PostgresSession) => Connection
   /** Looks for a failover in the background. */
   readonly doubtServer: () => void
 }
@@ -36,7 +36,7 @@ export class ListeningClient extends EventEmitter<Events> {
   #isSubscribed = false
 
   /** @param session  taken from the pool; `share` gives it back */
-  constructor(session: Session, deps: ListeningClientDeps) {
+  constructor(session: PostgresSession, deps: ListeningClientDeps) {
     super()
     this.#deps = deps
     this.#held = deps.connectionOf(session)

@@ -9,7 +9,7 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Database } from './database.ts'
 import { toDatastoreError } from './failure.ts'
 import { type AnyDatabase, buildMark, one, tryExclusively } from './migration-session.ts'
-import { Session } from './session.ts'
+import { PostgresSession } from './session.ts'
 
 /** `busy`: another session builds an index or migrates, or a restore has not got far enough. */
 export type BuildOutcome = 'complete' | 'busy'
@@ -67,7 +67,7 @@ async function findMissing(db: AnyDatabase): Promise<MissingIndex | undefined> {
 async function takeStep(database: Database, { clock, onBuilding, signal }: BuildOptions): Promise<boolean> {
   const session = database.connectApart(
     'index',
-    (config) => new Session({ ...config, query_timeout: 0, settings: unlimited }),
+    (config) => new PostgresSession({ ...config, query_timeout: 0, settings: unlimited }),
   )
   const close = () => void session.close()
   signal?.addEventListener('abort', close)

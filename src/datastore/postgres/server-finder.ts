@@ -7,11 +7,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import type { ConnectionTarget } from './connection-target.ts'
 import type { Candidate } from './destination.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
 import { isUnavailable, toDatastoreError } from './failure.ts'
-import type { Route } from './route.ts'
-import { type Link, Session } from './session.ts'
+import { type Link, PostgresSession } from './session.ts'
 
 export interface ServerFinderOptions {
   /** Called for each search, so that it has the newest password and certificates. */
@@ -32,15 +32,15 @@ export class ServerFinder {
   /** To the current server. */
   readonly #sockets = new Set<Socket>()
   readonly #stopping = new AbortController()
-  #route: Route | undefined
-  #search: Promise<Route> | undefined
+  #route: ConnectionTarget | undefined
+  #search: Promise<ConnectionTarget> | undefined
 
   constructor(options: ServerFinderOptions) {
     this.#options = options
   }
 
   /** Undefined until a search has succeeded. */
-  get current(): Route | undefined {
+  get current(): ConnectionTarget | undefined {
     return this.#route
   }
 
@@ -49,7 +49,7 @@ export class ServerFinder {
     const socket = new Socket()
     this.#sockets.add(socket)
     socket.once('close', () => this.#sockets.delete(socket))
-    return { route: this.#route as Route, socket }
+    return { route: this.#route as ConnectionTarget, socket }
   }
 
   /** Searches in the background, e.g. after a connection broke. The current server stays unless another is found. */
@@ -61,7 +61,7 @@ export class ServerFinder {
    * Returns true if another route is worth trying after a connection by `failed` could not be opened.
    * @throws {DatastoreAway} {DatastoreError} if the search finds no server
    */
-  async replaces(failed: Route | undefined, error: unknown): Promise<boolean> {
+  async replaces(failed: ConnectionTarget | undefined, error: unknown): Promise<boolean> {
     // After a timeout, the caller has waited long enough.
     if (isTimeout(error)) this.doubt()
     else if (isDeepStrictEqual(failed, this.#route)) await this.find()
@@ -74,7 +74,7 @@ export class ServerFinder {
   }
 
   /** Searches, or joins the search that runs. @throws {DatastoreAway} {DatastoreError} */
-  find(): Promise<Route> {
+  find(): Promise<ConnectionTarget> {
     this.#search ??= this.#choose()
       .then((route) => this.#adopt(route), rethrowAsConnecting)
       .finally(() => {
@@ -83,7 +83,7 @@ export class ServerFinder {
     return this.#search
   }
 
-  async #choose(): Promise<Route> {
+  async #choose(): Promise<ConnectionTarget> {
     const candidates = await this.#options.candidates()
     const [routes] = candidates as [Candidate]
     // With one host, the connection of the pool is the first attempt.
@@ -92,7 +92,7 @@ export class ServerFinder {
     return this.#race(candidates.toSorted((a, b) => Number(isCurrent(b)) - Number(isCurrent(a))))
   }
 
-  async #race(candidates: readonly Candidate[]): Promise<Route> {
+  async #race(candidates: readonly Candidate[]): Promise<ConnectionTarget> {
     const over = new AbortController()
     const signal = AbortSignal.any([over.signal, this.#stopping.signal])
     let turn: Promise<unknown> = Promise.resolve()
@@ -111,7 +111,7 @@ export class ServerFinder {
     }
   }
 
-  #adopt(route: Route): Route {
+  #adopt(route: ConnectionTarget): ConnectionTarget {
     const former = this.#route?.name ?? route.name
     this.#route = route
     if (former !== route.name) {
@@ -132,7 +132,11 @@ function rethrowAsConnecting(error: unknown): never {
 }
 
 /** Returns the first route to a server that works. */
-async function tryRoutes(routes: Candidate, timeoutMs: number, signal: AbortSignal): Promise<Route> {
+async function tryRoutes(
+  routes: Candidate,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<ConnectionTarget> {
   const errors: unknown[] = []
   for (const route of routes) {
     try {
@@ -148,9 +152,9 @@ async function tryRoutes(routes: Candidate, timeoutMs: number, signal: AbortSign
   throw errors.find((error) => !/does not support SSL/.test(describeError(error))) ?? errors[0]
 }
 
-async function probe(route: Route, timeoutMs: number, signal: AbortSignal): Promise<void> {
+async function probe(route: ConnectionTarget, timeoutMs: number, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
-  const session = new Session({
+  const session = new PostgresSession({
     link: { route, socket: new Socket({ signal }) },
     application_name: 'troop search',
     connectionTimeoutMillis: timeoutMs,

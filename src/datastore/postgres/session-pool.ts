@@ -9,10 +9,10 @@
 import { systemClock, type Timer } from '../../base/clock.ts'
 import { nextTurn } from '../../base/event-loop.ts'
 import { isServerFull } from './failure.ts'
-import type { Session } from './session.ts'
+import type { PostgresSession } from './session.ts'
 
 export interface SessionPoolOptions {
-  readonly create: () => Session
+  readonly create: () => PostgresSession
   readonly max: number
   /** Time that a caller waits for a session. */
   readonly waitMs: number
@@ -45,7 +45,7 @@ export interface Thrift {
 
 /** Receives notifications on a session, which the pool keeps open and still lends to others. */
 export interface SessionListener {
-  readonly session: Session
+  readonly session: PostgresSession
   /** Called each `busyMs` while one caller holds the session. Postgres delivers no notification meanwhile. */
   onBusy(times: number): void
   /** @param error  undefined if the pool has closed the session, e.g. after a statement that failed */
@@ -67,7 +67,7 @@ export class WaitTimeout extends Error {
 
 interface Waiter {
   readonly purpose: Purpose
-  readonly resolve: (session: Session) => void
+  readonly resolve: (session: PostgresSession) => void
   readonly reject: (error: unknown) => void
   timer: Timer
 }
@@ -77,21 +77,21 @@ export class SessionPool {
   thrift: Thrift | undefined
   readonly #options: SessionPoolOptions
   /** Includes sessions that are opening. */
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Set<PostgresSession>()
   /** Each with the caller that gets the error if it fails; undefined if it is to stay warm. */
-  readonly #opening = new Map<Session, Waiter | undefined>()
+  readonly #opening = new Map<PostgresSession, Waiter | undefined>()
   /** The last one is lent first, so that surplus sessions stay unused and are closed. */
-  readonly #idle: { readonly session: Session; readonly timer: Timer }[] = []
+  readonly #idle: { readonly session: PostgresSession; readonly timer: Timer }[] = []
   readonly #waiters = new Set<Waiter>()
   /** The waiters that are served first. */
   readonly #urgent = new Set<Waiter>()
   /** The sessions that are lent to writes. */
-  readonly #writing = new Set<Session>()
+  readonly #writing = new Set<PostgresSession>()
   readonly #listeners = new Set<SessionListener>()
   /** For each listening session that is lent. */
-  readonly #busyTimers = new Map<Session, Timer>()
+  readonly #busyTimers = new Map<PostgresSession, Timer>()
   /** Sessions that are closed when they come back. */
-  readonly #retired = new WeakSet<Session>()
+  readonly #retired = new WeakSet<PostgresSession>()
   /** Runs while a thrifty pool has a queue. */
   #patience: Timer | undefined
   #pausedUntilMs = Number.NEGATIVE_INFINITY
@@ -115,13 +115,13 @@ export class SessionPool {
   }
 
   /** @throws {WaitTimeout} or the error of pg if the session that was opened for this caller fails */
-  async take(purpose: Purpose = 'read'): Promise<Session> {
+  async take(purpose: Purpose = 'read'): Promise<PostgresSession> {
     const session = this.#idle.at(-1)?.session
     return session && this.#mayLend(session, purpose) ? this.#lend(session, purpose) : this.#wait(purpose)
   }
 
   /** Takes a certain session. Returns false if it is not idle. */
-  takeIfIdle(session: Session): boolean {
+  takeIfIdle(session: PostgresSession): boolean {
     const isIdle = this.#isIdle(session)
     if (isIdle) this.#lend(session)
     return isIdle
@@ -131,7 +131,7 @@ export class SessionPool {
    * @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a timeout.
    *                  A listening session is tested instead, since a full server would not replace it.
    */
-  giveBack(session: Session, isBroken: boolean): void {
+  giveBack(session: PostgresSession, isBroken: boolean): void {
     this.#writing.delete(session)
     if (isBroken) this.#discard(session)
     else this.#offer(session)
@@ -169,8 +169,8 @@ export class SessionPool {
     return this.#ended.promise
   }
 
-  #wait(purpose: Purpose): Promise<Session> {
-    const { promise, resolve, reject } = Promise.withResolvers<Session>()
+  #wait(purpose: Purpose): Promise<PostgresSession> {
+    const { promise, resolve, reject } = Promise.withResolvers<PostgresSession>()
     const { waitMs, fullWaitMs = 0 } = this.#options
     const giveUp = () => {
       this.#dismiss(waiter)
@@ -269,25 +269,25 @@ export class SessionPool {
     }
   }
 
-  #discard(session: Session): void {
+  #discard(session: PostgresSession): void {
     const idle = this.#idle.map((one) => one.session)
     for (const listening of idle.filter((one) => this.#listens(one))) void this.#test(listening)
     this.#close(session, ...idle.filter((one) => !this.#listens(one)))
   }
 
-  #retire(session: Session): void {
+  #retire(session: PostgresSession): void {
     this.#retired.add(session)
     if (this.#isIdle(session)) this.#close(session)
   }
 
-  #lose(session: Session, error: unknown): void {
+  #lose(session: PostgresSession, error: unknown): void {
     if (this.#isIdle(session)) this.#options.onIdleLost(error)
     this.#endListening(session, error)
     this.#close(session)
   }
 
   /** A pooler shares its few sessions among all nodes, so there writes get at most half of this pool. */
-  #mayLend(session: Session, purpose: Purpose): boolean {
+  #mayLend(session: PostgresSession, purpose: Purpose): boolean {
     if (purpose !== 'write' || this.#writing.size === 0) return true
     const writes = this.#writing.size + 1
     if (session.settings.isPooled && writes > this.#options.max / 2) return false
@@ -295,7 +295,7 @@ export class SessionPool {
   }
 
   /** Lends a free session to the first caller that may have it. Returns false if there is no such caller. */
-  #handOver(session: Session): boolean {
+  #handOver(session: PostgresSession): boolean {
     const waiters = this.#urgent.size > 0 ? this.#urgent : this.#waiters
     const waiter = waiters.values().find(({ purpose }) => this.#mayLend(session, purpose))
     if (!waiter) return false
@@ -304,14 +304,14 @@ export class SessionPool {
     return true
   }
 
-  #lend(session: Session, purpose: Purpose = 'read'): Session {
+  #lend(session: PostgresSession, purpose: Purpose = 'read'): PostgresSession {
     if (purpose === 'write') this.#writing.add(session)
     this.#leaveIdle(session)
     if (this.#listens(session)) this.#watchBusy(session, 1)
     return session
   }
 
-  #watchBusy(session: Session, times: number): void {
+  #watchBusy(session: PostgresSession, times: number): void {
     const timer = systemClock.after(busyMs, () => {
       this.#watchBusy(session, times + 1)
       for (const listener of this.#listenersOf(session)) listener.onBusy(times)
@@ -319,12 +319,12 @@ export class SessionPool {
     this.#busyTimers.set(session, timer)
   }
 
-  #unwatchBusy(session: Session): void {
+  #unwatchBusy(session: PostgresSession): void {
     this.#busyTimers.get(session)?.cancel()
     this.#busyTimers.delete(session)
   }
 
-  #offer(session: Session): void {
+  #offer(session: PostgresSession): void {
     if (!this.#sessions.has(session)) return
     this.#unwatchBusy(session)
     if (this.#retired.has(session) || (this.#ended && this.#waiters.size === 0)) this.#close(session)
@@ -332,22 +332,22 @@ export class SessionPool {
   }
 
   /** A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last. */
-  #enterIdle(session: Session): void {
+  #enterIdle(session: PostgresSession): void {
     const isSurplus = this.size > 1 && !this.#listens(session)
     const idleMs = this.thrift && isSurplus ? this.thrift.surplusMs : this.#options.idleMs
     this.#idle.push({ session, timer: systemClock.after(idleMs, () => this.#review(session)) })
-    const rank = (one: Session) => Number(this.#listens(one)) * (this.thrift ? 1 : -1)
+    const rank = (one: PostgresSession) => Number(this.#listens(one)) * (this.thrift ? 1 : -1)
     this.#idle.sort((a, b) => rank(a.session) - rank(b.session))
   }
 
   /** Sessions that are opening do not count: a full pooler lets them wait, and would give this one's place to another client. */
-  #review(session: Session): void {
+  #review(session: PostgresSession): void {
     if (this.size - this.#opening.size > this.#warm && !this.#listens(session)) this.#close(session)
     else void this.#test(session)
   }
 
   /** A firewall or a failover can end a session without a word. A test finds that out before a request does. */
-  async #test(session: Session): Promise<void> {
+  async #test(session: PostgresSession): Promise<void> {
     try {
       await this.#lend(session).query('select')
       this.#offer(session)
@@ -357,15 +357,15 @@ export class SessionPool {
     }
   }
 
-  #listenersOf(session: Session): SessionListener[] {
+  #listenersOf(session: PostgresSession): SessionListener[] {
     return [...this.#listeners].filter((listener) => listener.session === session)
   }
 
-  #listens(session: Session): boolean {
+  #listens(session: PostgresSession): boolean {
     return this.#listeners.values().some((listener) => listener.session === session)
   }
 
-  #endListening(session: Session, error?: unknown): void {
+  #endListening(session: PostgresSession, error?: unknown): void {
     this.#unwatchBusy(session)
     for (const listener of this.#listenersOf(session)) {
       this.#listeners.delete(listener)
@@ -373,16 +373,16 @@ export class SessionPool {
     }
   }
 
-  #isIdle(session: Session): boolean {
+  #isIdle(session: PostgresSession): boolean {
     return this.#idle.some((idle) => idle.session === session)
   }
 
-  #leaveIdle(session: Session): void {
+  #leaveIdle(session: PostgresSession): void {
     const index = this.#idle.findIndex((idle) => idle.session === session)
     if (index >= 0) this.#idle.splice(index, 1)[0]?.timer.cancel()
   }
 
-  #close(...sessions: readonly Session[]): void {
+  #close(...sessions: readonly PostgresSession[]): void {
     for (const session of sessions) {
       this.#leaveIdle(session)
       this.#endListening(session)

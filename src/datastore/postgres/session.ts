@@ -4,14 +4,14 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import { systemClock, waitAtMost } from '../../base/clock.ts'
+import { type ConnectionTarget, clientConfig, requireRole } from './connection-target.ts'
 import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
-import { clientConfig, type Route, requireRole } from './route.ts'
 import { SessionSettings, type Settings } from './session-settings.ts'
 
 /** The way to a server, and a socket that is not connected yet. */
 export interface Link {
-  readonly route: Route
+  readonly route: ConnectionTarget
   readonly socket: Socket
 }
 
@@ -24,7 +24,7 @@ export interface SessionConfig extends pg.ClientConfig {
   readonly schema?: string | undefined
 }
 
-type Connected = (error: Error | null, client?: Session) => void
+type Connected = (error: Error | null, client?: PostgresSession) => void
 
 /** Time for an orderly close. A server on another continent answers within it. */
 const closeLimitMs = 500
@@ -33,9 +33,9 @@ const closeLimitMs = 500
  * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores libpq's
  * variables, which pg would use for missing options, except for those of `defaultPassword`.
  */
-export class Session extends pg.Client {
+export class PostgresSession extends pg.Client {
   readonly settings: SessionSettings
-  readonly #route: Route | undefined
+  readonly #route: ConnectionTarget | undefined
 
   constructor(config: SessionConfig = {}) {
     using _hidden = hideVariables()
@@ -48,9 +48,9 @@ export class Session extends pg.Client {
     this.on('error', () => {})
   }
 
-  override connect(): Promise<Session>
+  override connect(): Promise<PostgresSession>
   override connect(callback: Connected): void
-  override connect(callback?: Connected): Promise<Session> | undefined {
+  override connect(callback?: Connected): Promise<PostgresSession> | undefined {
     const connected = this.#connect()
     if (!callback) return connected
     connected.then((client) => callback(null, client), callback)
@@ -63,7 +63,7 @@ export class Session extends pg.Client {
     this.connection.stream.destroy()
   }
 
-  async #connect(): Promise<Session> {
+  async #connect(): Promise<PostgresSession> {
     try {
       await super.connect()
       await this.settings.apply()

@@ -1,6 +1,6 @@
 // Tells a pooler in transaction mode from one in session mode.
 import { type Kysely, sql } from 'kysely'
-import type { Session } from './session.ts'
+import type { PostgresSession } from './session.ts'
 import type { Tables } from './tables.ts'
 
 /**
@@ -16,7 +16,7 @@ const rounds = 10
  * @param probe  a new connection, which is opened and closed here
  * @param other  uses other connections to the same pooler
  */
-export async function probeSharing(probe: Session, other: Kysely<Tables>): Promise<boolean> {
+export async function probeSharing(probe: PostgresSession, other: Kysely<Tables>): Promise<boolean> {
   const query = 'select pg_backend_pid() as pid'
   const ownPid = async () => (await probe.query(query)).rows[0]?.pid
   const otherPid = async () => (await sql.raw<{ pid: number }>(query).execute(other)).rows[0]?.pid

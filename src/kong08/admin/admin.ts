@@ -3,6 +3,7 @@
 
 import type Router from '@koa/router'
 import type Koa from 'koa'
+import type { AdminOperation } from '../../admin/server/admin-operation.ts'
 import {
   type AdminServerOptions,
   createAdminServer,
@@ -19,7 +20,6 @@ import { needsToken } from '../../admin/server/guard.ts'
 import { withSpecification } from '../../admin/server/openapi.ts'
 import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
-import type { Route } from '../../admin/server/route.ts'
 import { activityRoutes } from '../../admin/server/routes/activity.ts'
 import { cacheRoutes } from '../../admin/server/routes/cache.ts'
 import { type ClusterView, clusterRoutes } from '../../admin/server/routes/cluster.ts'
@@ -90,7 +90,7 @@ const description = [
   'What is null, or blank text, counts as not given. docs/reference/kong-0.8.md tells more.',
 ].join('\n')
 
-function createRoutes(options: Kong08AdminOptions): readonly Route[] {
+function createRoutes(options: Kong08AdminOptions): readonly AdminOperation[] {
   const { plugins, version } = options
   const shapes = new PluginShapes(plugins)
   const pluginTables = plugins.flatMap(({ entities }) => entities)
@@ -101,7 +101,7 @@ function createRoutes(options: Kong08AdminOptions): readonly Route[] {
     shapes,
     ...(options.otherConfigurations ?? []),
   )
-  const readingStore = (routesOf: (tools: RouteTools) => readonly Route[]) =>
+  const readingStore = (routesOf: (tools: RouteTools) => readonly AdminOperation[]) =>
     withCopyReads(options, (source) => routesOf({ store: source.store, crud: createCrud(source, redaction) }))
   const routes = [
     ...readingStore((tools) => informationRoutes(tools, options, plugins, entities)),

@@ -1,7 +1,14 @@
 // OpenAPI schemas of the entities, by the names that routes refer to. For `apis`: `apis`, `apis-list`, `apis-new`,
 // `apis-change`, `apis-new-form` and `apis-change-form`.
 
-import { type Body, count, objectOf, type Schema, schemaRef, text } from '../../admin/server/route.ts'
+import {
+  type Body,
+  count,
+  objectOf,
+  type Schema,
+  schemaRef,
+  text,
+} from '../../admin/server/admin-operation.ts'
 import type { Table, TableFields } from '../../model/tables/define.ts'
 import type { Shape } from '../../model/tables/validate.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'

@@ -1,6 +1,6 @@
 // Converts field tables to JSON Schema, for rows in responses and for request bodies.
 
-import type { Schema } from '../../admin/server/route.ts'
+import type { Schema } from '../../admin/server/admin-operation.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldType, TableField, TableFields } from '../../model/tables/define.ts'
 import { uuidPattern } from '../../model/tables/uuid.ts'

@@ -2,7 +2,7 @@
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
-import { faultOfPreparation } from '../../plugins/kit/preparation.ts'
+import { validatePreparation } from '../../plugins/kit/preparation.ts'
 import { agentRule, checkAgent, isKnownBot } from '../../plugins/shipped/bot-detection/agents.ts'
 import { compileAgentPattern } from './agent-pattern.ts'
 
@@ -23,7 +23,7 @@ export const botDetection = defineShippedPlugin({
       help: 'patterns of `User-Agent` values that are refused in addition to known bots',
     },
   },
-  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
+  checkStored: (config) => validatePreparation(() => mayPass(config)),
   phases: {
     access: (request, config) => checkAgent(request, mayPass(config)),
   },

@@ -4,7 +4,7 @@ import { memoize } from '../../base/memoize.ts'
 import type { FieldVerdict, TableField, TableFields } from '../../model/tables/define.ts'
 import { maskValues } from '../../model/tables/masks.ts'
 import { headerValue } from '../../plugins/kit/auth/identity.ts'
-import { type Edits, editsOf, faultOfHeader, mapValues, pairOf } from '../../plugins/kit/editing/edits.ts'
+import { type Edits, editsOf, mapValues, pairOf, validateHeader } from '../../plugins/kit/editing/edits.ts'
 
 /** @param kinds  subjects of the edits, such as `headers`, by name */
 export function editFields(kinds: Readonly<Record<string, string>>): TableFields {
@@ -29,16 +29,16 @@ export function editFields(kinds: Readonly<Record<string, string>>): TableFields
 
 function checkPairs(kind: string): (value: Json) => FieldVerdict {
   return (list) => {
-    const faults = (list as readonly string[]).map((text) => faultOfPair(kind, text))
+    const faults = (list as readonly string[]).map((text) => validatePair(kind, text))
     const error = faults.find((fault) => fault !== undefined)
     return error === undefined ? undefined : { error }
   }
 }
 
-function faultOfPair(kind: string, text: string): string | undefined {
+function validatePair(kind: string, text: string): string | undefined {
   const [name] = pairOf(text)
   if (name === '' || !text.includes(':')) return `${kind}: expected name:value, got '${text}'`
-  const fault = kind === 'headers' ? faultOfHeader(text) : undefined
+  const fault = kind === 'headers' ? validateHeader(text) : undefined
   return fault && `headers: ${fault}`
 }
 

@@ -1,7 +1,7 @@
 // file-log for APIs.
 import type { Json } from '../../base/json.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
-import { faultOfPath } from '../../plugins/shipped/file-log/file-log.ts'
+import { validatePath } from '../../plugins/shipped/file-log/file-log.ts'
 import { writeRecords } from '../../plugins/shipped/file-log/record-lines.ts'
 
 export const fileLog = defineShippedPlugin({
@@ -20,5 +20,5 @@ export const fileLog = defineShippedPlugin({
 })
 
 function warnOfPath(path: Json): string | undefined {
-  return faultOfPath(String(path))
+  return validatePath(String(path))
 }

@@ -1,11 +1,11 @@
 // ip-restriction as in Kong 0.8: with one list, and its own refusal.
 
 import type { Json, JsonObject } from '../../base/json.ts'
-import { faultOfRange } from '../../base/net/address-list.ts'
+import { validateRange } from '../../base/net/address-list.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
-import { faultOfPreparation } from '../../plugins/kit/preparation.ts'
+import { validatePreparation } from '../../plugins/kit/preparation.ts'
 import { addressRule } from '../../plugins/shipped/ip-restriction/ip-restriction.ts'
 
 export const ipRestriction = defineShippedPlugin({
@@ -31,7 +31,7 @@ export const ipRestriction = defineShippedPlugin({
     if (white && black) return 'you cannot set both a whitelist and a blacklist'
     return white || black ? undefined : 'you must set at least a whitelist or blacklist'
   },
-  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
+  checkStored: (config) => validatePreparation(() => mayPass(config)),
   phases: {
     access({ clientAddress }, config) {
       if (!mayPass(config)(clientAddress)) throw new Refusal(403, 'Your IP address is not allowed')
@@ -48,7 +48,7 @@ const mayPass = addressRule(({ whitelist, blacklist }: JsonObject) => {
 
 function checkRanges(value: Json): FieldVerdict {
   for (const text of rangesOf(value)) {
-    const fault = faultOfRange(text)
+    const fault = validateRange(text)
     if (fault !== undefined) return { error: `cannot parse '${text}': ${fault}` }
   }
   return undefined

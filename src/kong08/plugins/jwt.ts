@@ -9,7 +9,7 @@ import { bearerTokens } from '../../plugins/kit/auth/bearer.ts'
 import { identifyOwner } from '../../plugins/kit/auth/identity.ts'
 import { BadToken, type Token } from '../../plugins/kit/auth/token.ts'
 import { TokenCache } from '../../plugins/kit/auth/token-cache.ts'
-import { faultsOfTimes } from '../../plugins/kit/auth/token-times.ts'
+import { validateTimeClaims } from '../../plugins/kit/auth/token-times.ts'
 import { queryValues } from '../../plugins/kit/query.ts'
 import { verifierOf } from '../../plugins/shipped/jwt/verifiers.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
@@ -106,6 +106,10 @@ function readToken(text: string, tokens: TokenCache): ReturnType<TokenCache['rea
 
 /** @throws {Refusal} 403 with the error of each claim */
 function checkTimes({ claims }: Token, { claims_to_verify }: JsonObject, clock: Clock): void {
-  const faults = faultsOfTimes(claims, (claims_to_verify ?? []) as readonly ('exp' | 'nbf')[], clock.now())
+  const faults = validateTimeClaims(
+    claims,
+    (claims_to_verify ?? []) as readonly ('exp' | 'nbf')[],
+    clock.now(),
+  )
   if (faults) throw new Refusal(403, faults)
 }

@@ -12,7 +12,7 @@ export const limitFields: TableFields = Object.fromEntries(
 )
 
 /** Returns the error for missing limits, limits below one, and limits that a shorter period's limit exceeds. */
-export function faultOfLimits(config: JsonObject): string | undefined {
+export function validateLimits(config: JsonObject): string | undefined {
   const set = Object.entries(limitsOf(config))
   if (set.length === 0) return `You need to set at least one limit: ${periods.join(', ')}`
   const nothing = set.find(([, limit]) => limit <= 0)

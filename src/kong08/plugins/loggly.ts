@@ -5,7 +5,7 @@ import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
 import { syslogMessages } from '../../plugins/kit/logging/syslog-message.ts'
 import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'
-import { faultOfKey, structuredData } from '../../plugins/shipped/loggly/loggly.ts'
+import { structuredData, validateKey } from '../../plugins/shipped/loggly/loggly.ts'
 import { hostField, portField, severityFields, timeoutField } from './receiver-fields.ts'
 
 export const loggly = defineShippedPlugin({
@@ -37,6 +37,6 @@ export const loggly = defineShippedPlugin({
 
 function checkKey(value: Json): FieldVerdict {
   const key = String(value).trim()
-  const error = faultOfKey(key)
+  const error = validateKey(key)
   return error === undefined ? { value: key } : { error }
 }

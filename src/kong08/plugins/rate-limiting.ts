@@ -5,7 +5,7 @@ import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { limitsOf } from '../../plugins/kit/limits/limits.ts'
 import { limitHeaders, limitRequests } from '../../plugins/shipped/rate-limiting/limiter.ts'
 import { metrics } from '../../plugins/shipped/rate-limiting/metrics.ts'
-import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
+import { identifierOf, limitFields, limitKeyFields, policyOf, validateLimits } from './limit-fields.ts'
 
 export const rateLimiting = defineShippedPlugin({
   name: 'rate-limiting',
@@ -25,7 +25,7 @@ export const rateLimiting = defineShippedPlugin({
     },
     ...limitKeyFields,
   },
-  checkConfig: faultOfLimits,
+  checkConfig: validateLimits,
   example: { minute: 60 },
   entities: [metrics.entity],
   migrations: { '0001_metrics': metrics.migration },

@@ -4,7 +4,7 @@ import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { isFieldName } from '../../plugins/kit/header-field.ts'
 import { metrics } from '../../plugins/shipped/response-ratelimiting/metrics.ts'
 import { limitUsage, setLimitHeaders } from '../../plugins/shipped/response-ratelimiting/usage-limiter.ts'
-import { faultOfLimits, identifierOf, limitFields, limitKeyFields, policyOf } from './limit-fields.ts'
+import { identifierOf, limitFields, limitKeyFields, policyOf, validateLimits } from './limit-fields.ts'
 import { checkHeaderName } from './shared-fields.ts'
 
 export const responseRatelimiting = defineShippedPlugin({
@@ -39,7 +39,7 @@ export const responseRatelimiting = defineShippedPlugin({
   checkConfig({ limits }) {
     const all = Object.values(tableOf(limits))
     if (all.length === 0) return 'You need to set at least one limit name'
-    return all.map((each) => faultOfLimits(tableOf(each))).find((fault) => fault !== undefined)
+    return all.map((each) => validateLimits(tableOf(each))).find((fault) => fault !== undefined)
   },
   entities: [metrics.entity],
   migrations: { '0001_metrics': metrics.migration },

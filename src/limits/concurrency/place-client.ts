@@ -1,5 +1,5 @@
 // The places of limit-conn as a worker asks the agent for them.
-import type { Place, PlaceAsk, PlaceOutcome, Places } from '../../plugins/api/shipped.ts'
+import type { PlaceAsk, PlaceOutcome, Places, RequestPermit } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
 
 /** Without `ask`, it releases the claim. The id is the worker's own. */
@@ -22,7 +22,7 @@ export class PlaceClient implements Places {
     this.#order = batcher(send)
   }
 
-  claim(ask: PlaceAsk): Place {
+  claim(ask: PlaceAsk): RequestPermit {
     const id = ++this.#lastId
     const outcome = new Promise<PlaceOutcome>((resolve) => this.#waiting.set(id, resolve))
     this.#order({ id, ask })

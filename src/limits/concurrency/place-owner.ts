@@ -5,7 +5,7 @@ import type { ToHolder, ToOwner } from './message.ts'
 import { Separation } from './separation.ts'
 import type { View } from './view.ts'
 
-interface Session {
+interface HolderSession {
   readonly id: number
   readonly holder: string
   /** They enter the ledger when the report is complete. */
@@ -15,14 +15,14 @@ interface Session {
 }
 
 interface SessionClaim extends Claim {
-  readonly session: Session
+  readonly session: HolderSession
 }
 
 export class PlaceOwner {
   readonly #send: (to: string, message: ToHolder) => void
   /** By holder. Empty until a holder has said hello; from then on, every member has one. */
-  readonly #sessions = new Map<string, Session>()
-  readonly #unreported = new Set<Session>()
+  readonly #sessions = new Map<string, HolderSession>()
+  readonly #unreported = new Set<HolderSession>()
   readonly #ledger = new Ledger<SessionClaim>({
     limitsOf: (claim) => this.#limitsOf(claim),
     onVerdict: ({ session, id }, verdict) => {
@@ -76,7 +76,7 @@ export class PlaceOwner {
     if (!this.#sessions.has(from)) this.#send(from, { kind: 'ask', session: 0, view: this.#view.id })
   }
 
-  #handle(session: Session, message: Exclude<ToOwner, { kind: 'hello' }>): void {
+  #handle(session: HolderSession, message: Exclude<ToOwner, { kind: 'hello' }>): void {
     switch (message.kind) {
       case 'differs':
         session.hasOtherView = true

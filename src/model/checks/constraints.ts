@@ -1,7 +1,7 @@
 // The attributes of a field besides its type, in the order in which Kong looks at them: the first broken one is told.
 import { isObject, type Json } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
-import { faultOfRegex } from '../regex/regex.ts'
+import { validateRegex } from '../regex/regex.ts'
 import type { Constraints } from '../schema.ts'
 
 /** @param value  not null, and of the type that the constraints are for */
@@ -33,7 +33,7 @@ function checkNumber({ gt, timestamp, between }: Constraints, value: number): Fa
 function checkText(limits: Constraints, value: string): Fault | undefined {
   const { uuid, is_regex, starts_with, format } = limits
   if (uuid && !isUuid(value)) return new Fault('uuid')
-  if (is_regex && faultOfRegex(value) !== undefined) return new Fault('regex', value)
+  if (is_regex && validateRegex(value) !== undefined) return new Fault('regex', value)
   const fault = checkLength(limits, Buffer.byteLength(value), 1)
   if (fault) return fault
   if (starts_with !== undefined && !value.startsWith(starts_with))

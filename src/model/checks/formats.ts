@@ -3,10 +3,10 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/errors.ts'
 import type { Json } from '../../base/json.ts'
-import { faultOfRange } from '../../base/net/address-list.ts'
+import { validateRange } from '../../base/net/address-list.ts'
 import { Fault } from '../fault.ts'
 import { PathRegex } from '../regex/path-regex.ts'
-import { faultOfLinearRegex } from '../regex/regex.ts'
+import { validateLinearRegex } from '../regex/regex.ts'
 import type { Format } from '../schema.ts'
 import { mask } from '../tables/masks.ts'
 import { isMeantAsReference } from '../tables/reference-text.ts'
@@ -20,9 +20,9 @@ export const name: Format = (value) =>
 export const tag: Format = (value) =>
   /^[ -+.0-~\x80-\u{10ffff}-]+$/u.test(value) ? undefined : new Fault('tag', value)
 
-export const host: Format = (value) => faultOfHost(parseHost(value), value)
+export const host: Format = (value) => validateHost(parseHost(value), value)
 
-function faultOfHost(parsed: Host | Fault, value: string): Fault | undefined {
+function validateHost(parsed: Host | Fault, value: string): Fault | undefined {
   if (parsed instanceof Fault && parsed.rule !== 'port-number') return new Fault('host', value)
   return parsed instanceof Fault || parsed.port !== undefined ? new Fault('host-with-port') : undefined
 }
@@ -43,7 +43,7 @@ export const serverName: Format = (value) => {
   if (wildcard > 0 && wildcard < value.length - 1) return new Fault('sni-wildcard-place')
   const parsed = parseHost(value.replace('*', 'wildcard'))
   const isAddress = !(parsed instanceof Fault) && parsed.kind !== 'name'
-  return isAddress ? new Fault('host-is-ip') : faultOfHost(parsed, value)
+  return isAddress ? new Fault('host-is-ip') : validateHost(parsed, value)
 }
 
 export const upstreamName: Format = (value) => {
@@ -57,7 +57,7 @@ export const target: Format = (value) =>
   parseHost(value) instanceof Fault ? new Fault('target', value) : undefined
 
 export const ipRange: Format = (value) =>
-  faultOfRange(value) === undefined ? undefined : new Fault('ip-range', value)
+  validateRange(value) === undefined ? undefined : new Fault('ip-range', value)
 
 /** Of a request to an upstream, percent-encoded (RFC 3986, 3.3). */
 export const path: Format = (value) => {
@@ -71,7 +71,7 @@ export const routePath: Format = (value) => {
   if (value.startsWith(PathRegex.mark)) {
     const regex = value.slice(PathRegex.mark.length)
     // Kong reports look-around and back-references for the route as a whole, and so does entities/routes.ts.
-    const reason = faultOfLinearRegex(regex) === undefined ? new PathRegex(value).fault : undefined
+    const reason = validateLinearRegex(regex) === undefined ? new PathRegex(value).fault : undefined
     return reason === undefined ? undefined : new Fault('route-regex', regex, reason)
   }
   const normal = normalizePath(value)

@@ -14,7 +14,7 @@ export function parseHost(text: string): Host | Fault {
   if (text.split(':').length > 2) return parseIPv6(text)
   const [, host = '', digits] = /^(.*?)(?::(\d*))?$/s.exec(text) ?? []
   const isAddress = /^[\d.]+$/.test(host)
-  const fault = isAddress ? faultOfIPv4(host) : faultOfName(host)
+  const fault = isAddress ? validateIPv4(host) : validateName(host)
   if (fault) return fault
   return withPort(isAddress ? 'ipv4' : 'name', host, digits)
 }
@@ -33,14 +33,14 @@ function withPort(kind: Host['kind'], host: string, digits: string | undefined):
   return { kind, host, port }
 }
 
-function faultOfIPv4(host: string): Fault | undefined {
+function validateIPv4(host: string): Fault | undefined {
   const parts = host.split('.')
   const valid = parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256)
   return valid ? undefined : new Fault('ipv4', host)
 }
 
 /** Labels may begin with a dash, but not end with one. */
-function faultOfName(host: string): Fault | undefined {
+function validateName(host: string): Fault | undefined {
   const labels = host.replace(/\.$/, '').split('.')
   const valid = labels.every((label) => /^[\w-]*\w$/.test(label))
   return valid ? undefined : new Fault('hostname', host)

@@ -24,13 +24,13 @@ export const caCertificates: Entity = {
   entity_checks: [
     {
       custom_entity_check: { field_sources: ['cert'] },
-      check: ({ cert }, nowMs) => faultOfAuthority(cert as string, nowMs),
+      check: ({ cert }, nowMs) => validateAuthority(cert as string, nowMs),
     },
   ],
   normalize: (row) => ({ ...row, cert_digest: digestOf(row.cert as string) }),
 }
 
-function faultOfAuthority(pem: string, nowMs: number): Fault | undefined {
+function validateAuthority(pem: string, nowMs: number): Fault | undefined {
   if (pem.split('-----BEGIN').length > 2) return new Fault('several-certificates')
   const { validToDate, ca } = new X509Certificate(pem)
   if (validToDate.getTime() < nowMs) return new Fault('certificate-expired')

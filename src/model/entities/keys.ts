@@ -26,7 +26,7 @@ export const keys: Entity = {
       'The identifier of the key within its set. With `jwk`, it must equal the `kid` there.',
     ),
     jwk: described(
-      text({ referenceable: true, encrypted: true, format: faultOfJwk }),
+      text({ referenceable: true, encrypted: true, format: validateJwk }),
       'The key as the text of a JSON Web Key. A key needs either this or `pem`.',
     ),
     pem: record(
@@ -40,7 +40,7 @@ export const keys: Entity = {
       {
         ...optional,
         entity_checks: [{ at_least_one_of: ['private_key', 'public_key'] }],
-        check: faultOfPair,
+        check: validatePair,
       },
     ),
   },
@@ -57,7 +57,7 @@ export const keys: Entity = {
   ],
 }
 
-function faultOfJwk(text: string): Fault | undefined {
+function validateJwk(text: string): Fault | undefined {
   const jwk = parseJwk(text)
   const key = jwk && keyOr(() => createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' }))
   return key ? undefined : new Fault('jwk')
@@ -72,7 +72,7 @@ function parseJwk(text: string): Row | undefined {
   }
 }
 
-function faultOfPair({ public_key, private_key }: Row): Fault | undefined {
+function validatePair({ public_key, private_key }: Row): Fault | undefined {
   if (isVaultReference(public_key ?? null) || isVaultReference(private_key ?? null)) return undefined
   const load = (pem: Json | undefined, create: (pem: string) => KeyObject) =>
     typeof pem === 'string' ? keyOr(() => create(pem)) : null

@@ -1,6 +1,6 @@
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { headerName, ipRange, name, routePath, wildcardHost } from '../checks/formats.ts'
-import { faultOfExpression, warnOfExpression } from '../expression/checks.ts'
+import { validateExpression, warnOfExpression } from '../expression/checks.ts'
 import { Fault } from '../fault.ts'
 import {
   described,
@@ -20,7 +20,7 @@ import {
   withoutEffect,
 } from '../fields.ts'
 import { LuaPattern } from '../regex/lua-pattern.ts'
-import { faultOfLinearRegex } from '../regex/regex.ts'
+import { validateLinearRegex } from '../regex/regex.ts'
 import { findPatternFault, warnOfPath } from '../regex/route-patterns.ts'
 import type { Constraints, Entity, EntityCheck, Field, Fields, Shape } from '../schema.ts'
 
@@ -283,7 +283,7 @@ function matcher(
 }
 
 function checkExpression(expression: string): Fault | undefined {
-  const reason = faultOfExpression(expression)
+  const reason = validateExpression(expression)
   return reason === undefined ? undefined : new Fault('route-expression', reason)
 }
 
@@ -304,5 +304,5 @@ function checkMatching(route: Row): Fault | undefined {
   const values = isObject(headers) ? Object.values(headers).map((list) => list as readonly string[]) : []
   if (values.some((list) => list.length === 0)) return new Fault('route-expression', 'expected term')
   const fault = findPatternFault(route)
-  return fault && new Fault('route-expression', faultOfLinearRegex(fault.pattern) ?? fault.reason)
+  return fault && new Fault('route-expression', validateLinearRegex(fault.pattern) ?? fault.reason)
 }

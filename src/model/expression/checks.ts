@@ -1,16 +1,17 @@
 // The errors and warnings that a write reports for an expression.
 import { warnOfEscapes } from '../regex/path-escapes.ts'
-import { faultOfLinearRegex } from '../regex/regex.ts'
+import { validateLinearRegex } from '../regex/regex.ts'
 import { comparisonsOf, type Expression } from './expression.ts'
 import { parseExpression } from './parser.ts'
 
 /** Says why the router can't run the expression. */
-export function faultOfExpression(text: string): string | undefined {
+export function validateExpression(text: string): string | undefined {
   const expression = parseExpression(text)
   if (expression instanceof SyntaxError) return expression.message
   for (const { operator, operand, source } of comparisonsOf(expression)) {
     const fault = operator === '~' && operand.fault
-    if (fault) return `the regular expression of ${source} cannot run: ${faultOfLinearRegex(source) ?? fault}`
+    if (fault)
+      return `the regular expression of ${source} cannot run: ${validateLinearRegex(source) ?? fault}`
   }
   return undefined
 }

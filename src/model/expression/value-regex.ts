@@ -2,7 +2,7 @@
 import { capturesOf, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
 import { withRe2Spelling } from '../regex/regex-dialect.ts'
 import { hasTexts, literalsOf } from '../regex/regex-literals.ts'
-import { faultOfProgram, regexProgram } from '../regex/regex-programs.ts'
+import { regexProgram, validateProgram } from '../regex/regex-programs.ts'
 
 export interface ValueRegex {
   /** All values that match begin with this text. */
@@ -35,7 +35,7 @@ class SearchingRegex implements ValueRegex {
   }
 
   get fault(): string | undefined {
-    return faultOfProgram(this.#regex)
+    return validateProgram(this.#regex)
   }
 
   matches(value: string): boolean {

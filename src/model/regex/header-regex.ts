@@ -1,7 +1,7 @@
 // A regular expression for the value of a header. It matches anywhere in the value, and ignores case.
 import { withRe2Spelling } from './regex-dialect.ts'
 import { hasTexts, literalsOf } from './regex-literals.ts'
-import { faultOfProgram, regexProgram } from './regex-programs.ts'
+import { regexProgram, validateProgram } from './regex-programs.ts'
 
 export class HeaderRegex {
   /** Marks the values of `headers` that are regular expressions. */
@@ -25,7 +25,7 @@ export class HeaderRegex {
 
   /** Why the expression can't run. */
   get fault(): string | undefined {
-    return faultOfProgram(this.#regex)
+    return validateProgram(this.#regex)
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { Matcher } from 're2js'
 import { withRe2Spelling } from './regex-dialect.ts'
 import { hasTexts, literalsOf } from './regex-literals.ts'
-import { faultOfProgram, regexProgram } from './regex-programs.ts'
+import { regexProgram, validateProgram } from './regex-programs.ts'
 
 /** By number from 0, which is the whole match, and by name. Groups that took no part are absent. */
 export type Captures = Readonly<Record<string, string>>
@@ -49,7 +49,9 @@ export class PathRegex {
     if (this.#regex === undefined) return undefined
     // The group of the anchor would pair up the parentheses of `a)(b`.
     const unanchored = this.#regex.slice(anchor.length, -1)
-    return (unanchored.includes(')') ? faultOfProgram(unanchored) : undefined) ?? faultOfProgram(this.#regex)
+    return (
+      (unanchored.includes(')') ? validateProgram(unanchored) : undefined) ?? validateProgram(this.#regex)
+    )
   }
 
   /**

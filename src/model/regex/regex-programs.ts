@@ -25,7 +25,7 @@ const usualLength = 512
 const lengthMax = 65_535
 
 /** Says why the router can't run `regex`. */
-export function faultOfProgram(regex: string): string | undefined {
+export function validateProgram(regex: string): string | undefined {
   const compiled = usualProgram(regex)
   return typeof compiled === 'string' ? compiled : undefined
 }

@@ -1,7 +1,7 @@
 // Regular expressions in what people configure: whether they compile, and whether they can run in linear time.
 
 /** Why `regex` does not compile; undefined when it does. */
-export function faultOfRegex(regex: string): string | undefined {
+export function validateRegex(regex: string): string | undefined {
   try {
     // Named groups and flags as PCRE and Rust write them.
     new RegExp(regex.replaceAll('(?P<', '(?<').replace(/\(\?[imsUx-]+\)/g, ''))
@@ -17,11 +17,11 @@ export function faultOfRegex(regex: string): string | undefined {
  */
 export function isMalformed(regex: string, reason: string): boolean {
   const ofSyntax = /^(missing|unexpected|trailing|duplicate|invalid (repeat count|character class range))/
-  return ofSyntax.test(reason) && faultOfRegex(regex) !== undefined
+  return ofSyntax.test(reason) && validateRegex(regex) !== undefined
 }
 
 /** What `regex` uses that linear time rules out. */
-export function faultOfLinearRegex(regex: string): string | undefined {
+export function validateLinearRegex(regex: string): string | undefined {
   const escaped = regex.replace(/\\[^1-9k]/gs, '')
   if (/\(\?<?[=!]/.test(escaped))
     return 'error: look-around, including look-ahead and look-behind, is not supported'

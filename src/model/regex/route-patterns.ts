@@ -1,7 +1,7 @@
 // Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its requests to other
 // routes, which may lack the plugins of this one.
 import type { Row } from '../../base/json.ts'
-import { faultOfExpression } from '../expression/checks.ts'
+import { validateExpression } from '../expression/checks.ts'
 import { HeaderRegex } from './header-regex.ts'
 import { warnOfEscapes } from './path-escapes.ts'
 import { PathRegex } from './path-regex.ts'
@@ -16,7 +16,7 @@ export interface PatternFault {
 /** Returns the expression, or the first regular expression, of the route that the router can't run. */
 export function findPatternFault({ paths, headers, expression }: Row): PatternFault | undefined {
   if (typeof expression === 'string') {
-    const reason = faultOfExpression(expression)
+    const reason = validateExpression(expression)
     if (reason) return { field: 'expression', pattern: expression, reason }
   }
   for (const path of (paths ?? []) as readonly string[]) {

@@ -97,7 +97,7 @@ export async function certificateFaults(config: Config): Promise<ConfigIssue[]> 
     loadNamedPair('admin_api_ssl', config),
     loadUpstreamAuthorities(config),
   ])
-  return results.flatMap((result) => (result.status === 'rejected' ? [faultOf(result.reason)] : []))
+  return results.flatMap((result) => (result.status === 'rejected' ? [toConfigIssue(result.reason)] : []))
 }
 
 /** Warns of the certificates that `config` names and that have ended, or end soon. They are served all the same. */
@@ -113,7 +113,7 @@ export async function certificateWarnings(config: Config, nowMs: number): Promis
   return warnings
 }
 
-function faultOf(error: unknown): ConfigIssue {
+function toConfigIssue(error: unknown): ConfigIssue {
   if (!(error instanceof CertificateUnusable)) throw error
   const { file, why, hint } = error
   return {

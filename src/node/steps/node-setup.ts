@@ -27,21 +27,21 @@ export interface ListenerSetup {
   adminPair: KeyPair | undefined
 }
 
-interface Place {
+interface SetupContext {
   readonly options: { readonly configPath: string | undefined }
   readonly dir: WorkingDir
   readonly services: SystemServices
 }
 
 /** Reads the files that the settings name. @throws {CertificateUnusable} */
-export async function readListenerSetup(config: Config, place: Place): Promise<ListenerSetup> {
+export async function readListenerSetup(config: Config, place: SetupContext): Promise<ListenerSetup> {
   const proxy = await readProxySetup(config, place)
   const hasHttps = [...adminListeners(config), ...(config.status_listen ?? [])].some(({ ssl }) => ssl)
   const adminPair = hasHttps ? await loadPair('admin_api_ssl', config, place.dir, place.services) : undefined
   return { config, proxy, adminPair }
 }
 
-async function readProxySetup(config: Config, { options, dir, services }: Place): Promise<ProxySetup> {
+async function readProxySetup(config: Config, { options, dir, services }: SetupContext): Promise<ProxySetup> {
   return {
     config: withoutSecrets(config),
     expectsRoutes: config.kong_env || appliedNames(config).length > 0,

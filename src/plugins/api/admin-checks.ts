@@ -7,19 +7,19 @@ const methods: readonly unknown[] = ['get', 'post', 'put', 'patch', 'delete']
 const pathPattern = /^\/[\w-]+(\/([\w-]+|:[a-zA-Z]\w*))*$/
 
 /** Returns the first error in the members `adminRoutes` and `answers` of a plugin. */
-export function faultOfAdminParts(routes: readonly unknown[], answers: unknown = {}): string | undefined {
+export function validateAdminParts(routes: readonly unknown[], answers: unknown = {}): string | undefined {
   // Only the handlers of routes ask questions.
   if (routes.length === 0) return undefined
   if (!isObject(answers) || Object.values(answers).some((answer) => typeof answer !== 'function'))
     return 'its answers must be a table of functions'
   for (const [i, route] of routes.entries()) {
-    const fault = isObject(route) ? faultOfRoute(route) : 'it must be an object'
+    const fault = isObject(route) ? validateRoute(route) : 'it must be an object'
     if (fault) return `adminRoutes[${i}]: ${fault}`
   }
   return undefined
 }
 
-function faultOfRoute({ method, path, summary, handle }: Record<string, unknown>): string | undefined {
+function validateRoute({ method, path, summary, handle }: Record<string, unknown>): string | undefined {
   if (!methods.includes(method))
     return `the method must be one of ${methods.join(', ')}, got ${JSON.stringify(method)}`
   if (typeof path !== 'string' || !pathPattern.test(path))

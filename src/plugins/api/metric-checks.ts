@@ -9,18 +9,18 @@ const namePattern = /^[a-zA-Z]\w*$/
 const reservedPattern = /^(troop|kong)_/
 
 /** Returns the first error in the member `metrics` of a plugin. @param others  the plugins that are loaded already */
-export function faultOfMetrics(metrics: readonly unknown[], others: readonly Plugin[]): string | undefined {
+export function validateMetrics(metrics: readonly unknown[], others: readonly Plugin[]): string | undefined {
   const taken = others.flatMap(declaredMetrics).map(({ name }) => name)
   for (const metric of metrics) {
     if (!isObject(metric) || !isName(metric.name)) return 'each metric needs a name of letters, digits and _'
-    const fault = taken.includes(metric.name) ? 'exists already' : faultOfMetric(metric.name, metric)
+    const fault = taken.includes(metric.name) ? 'exists already' : validateMetric(metric.name, metric)
     if (fault) return `the metric ${metric.name} ${fault}`
     taken.push(metric.name)
   }
   return undefined
 }
 
-function faultOfMetric(name: string, { help, labels, bounds }: Record<string, unknown>): string | undefined {
+function validateMetric(name: string, { help, labels, bounds }: Record<string, unknown>): string | undefined {
   if (reservedPattern.test(name)) return "must not begin with troop_ or kong_, as Troop's own do"
   if (typeof help !== 'string') return 'needs a help text'
   if (!Array.isArray(labels) || !labels.every(isName) || labels.includes('le'))

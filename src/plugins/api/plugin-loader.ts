@@ -9,10 +9,10 @@ import { isObject } from '../../base/json.ts'
 import { isGroupEntity } from '../../model/entities/consumer-groups.ts'
 import { coercions } from '../../model/tables/coerce.ts'
 import { isForRoutes, type Table } from '../../model/tables/define.ts'
-import { faultOfAdminParts } from './admin-checks.ts'
+import { validateAdminParts } from './admin-checks.ts'
 import { declaredMetrics, declaredRoutes } from './declared-parts.ts'
 import { fingerprintOf, foldersOf } from './fingerprint.ts'
-import { faultOfMetrics } from './metric-checks.ts'
+import { validateMetrics } from './metric-checks.ts'
 import { clearRequireCache, registerTroopModules, versionedUrl } from './module-hooks.ts'
 import type { Plugin } from './plugin.ts'
 import { loadInScope } from './plugin-scope.ts'
@@ -98,7 +98,7 @@ function isTaken(table: Table, { tables }: Shipped): boolean {
 export function joinPlugins(shipped: Shipped, custom: readonly NamedPlugin[]): readonly Plugin[] {
   const plugins = new Map(shipped.plugins.map((plugin) => [plugin.name, plugin]))
   for (const { name, plugin: given } of custom) {
-    const fault = faultOf(given)
+    const fault = validatePlugin(given)
     if (fault) throw broken(name, fault)
     const plugin = given as Plugin
     const other = plugins.get(plugin.name)
@@ -108,8 +108,8 @@ export function joinPlugins(shipped: Shipped, custom: readonly NamedPlugin[]): r
     const twin = plugin.entities.find((own) => isTaken(own, shipped) || known.includes(own.name))
     if (twin) throw broken(name, `there is an entity ${twin.name} already`)
     const wrongPart =
-      faultOfAdminParts(declaredRoutes(plugin), plugin.answers) ??
-      faultOfMetrics(declaredMetrics(plugin), [...plugins.values()])
+      validateAdminParts(declaredRoutes(plugin), plugin.answers) ??
+      validateMetrics(declaredMetrics(plugin), [...plugins.values()])
     if (wrongPart) throw broken(name, wrongPart)
     plugins.set(plugin.name, plugin)
   }
@@ -185,7 +185,7 @@ function placeOf(error: unknown): string {
 }
 
 /** Returns the reason why `value` is not a plugin. */
-function faultOf(value: unknown): string | undefined {
+function validatePlugin(value: unknown): string | undefined {
   if (typeof value !== 'object' || value === null) return 'it exports no plugin as default or as `plugin`'
   const { name, priority, perConsumer, config, entities, migrations, open, isLua } = value as Record<
     string,
@@ -197,7 +197,7 @@ function faultOf(value: unknown): string | undefined {
   if (typeof priority !== 'number' || !Number.isFinite(priority)) return 'its priority must be a number'
   if (typeof perConsumer !== 'boolean') return 'perConsumer must be true or false'
   if (!isObject(config)) return 'its config must be a table of fields'
-  const wrongField = faultOfFields(config as Record<string, unknown>, 'config')
+  const wrongField = validateFields(config as Record<string, unknown>, 'config')
   if (wrongField) return wrongField
   if (!Array.isArray(entities)) return 'its entities must be a list'
   if (!isObject(migrations)) return 'its migrations must be a table'
@@ -210,14 +210,14 @@ function faultOf(value: unknown): string | undefined {
     ) {
       return 'its entities must be made by defineEntity'
     }
-    const wrong = faultOfFields(entity.fields, entity.name)
+    const wrong = validateFields(entity.fields, entity.name)
     if (wrong) return wrong
   }
   return typeof open === 'function' ? undefined : 'open must be a function; definePlugin makes one of phases'
 }
 
 /** Returns the first error of a field table; `path` locates it. */
-function faultOfFields(fields: Record<string, unknown>, path: string): string | undefined {
+function validateFields(fields: Record<string, unknown>, path: string): string | undefined {
   for (const [name, field] of Object.entries(fields)) {
     const at = `${path}.${name}`
     if (!isObject(field)) return `${at} must be a field, with a type`
@@ -233,7 +233,7 @@ function faultOfFields(fields: Record<string, unknown>, path: string): string | 
     if (check !== undefined && typeof check !== 'function') return `${at}: check must be a function`
     for (const inner of [fields, each]) {
       if (inner === undefined) continue
-      const wrong = isObject(inner) ? faultOfFields(inner, at) : `${at} must hold a table of fields`
+      const wrong = isObject(inner) ? validateFields(inner, at) : `${at} must hold a table of fields`
       if (wrong) return wrong
     }
   }

@@ -11,7 +11,7 @@ import { validate } from '../../model/tables/validate.ts'
 import { declaredAbout } from './declared-parts.ts'
 import type { ShippedPlugin } from './shipped.ts'
 import { entitiesOfTables } from './table-entities.ts'
-import { faultsOf, fieldsOf } from './table-fields.ts'
+import { fieldsOf, toRecordFaults } from './table-fields.ts'
 
 export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
   const { name, priority, streams, schema, checkFiles, gatewayEntities = [] } = plugin
@@ -67,6 +67,6 @@ function convert(
     return validate(shape, { config }, { mode: 'create' }, systemRandom).config as JsonObject
   } catch (error) {
     if (!(error instanceof ValidationError)) throw error
-    return faultsOf(error, 'config')
+    return toRecordFaults(error, 'config')
   }
 }

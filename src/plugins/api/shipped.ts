@@ -127,7 +127,7 @@ export interface LocalWindowCounting extends WindowCounting {
 
 /** Bounds the requests that are open at once, for each key. */
 export interface Places {
-  claim(ask: PlaceAsk): Place
+  claim(ask: PlaceAsk): RequestPermit
 }
 
 export interface PlaceLimits {
@@ -148,7 +148,7 @@ export interface PlaceAsk extends PlaceLimits {
 /** `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released before its verdict. */
 export type PlaceOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
 
-export interface Place {
+export interface RequestPermit {
   /** Never rejects. */
   readonly outcome: Promise<PlaceOutcome>
   /** Gives the place back, or leaves the queue. Further calls change nothing. */

@@ -8,7 +8,7 @@ import type { Entity, Field, HashedField } from '../../model/schema.ts'
 import { isForRoutes, type Table, type TableField } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { validate, type WriteMode } from '../../model/tables/validate.ts'
-import { faultsOf, fieldOf } from './table-fields.ts'
+import { fieldOf, toRecordFaults } from './table-fields.ts'
 
 /** @param tables  all of one plugin, in the order that references need */
 export function entitiesOfTables(tables: readonly Table[]): readonly Entity[] {
@@ -83,7 +83,7 @@ function convert(shape: Table, row: JsonObject, task: WriteMode): Row | RecordFa
     return validate(shape, flatten(shape, row), task, systemRandom)
   } catch (error) {
     if (!(error instanceof ValidationError)) throw error
-    return faultsOf(error, 'message')
+    return toRecordFaults(error, 'message')
   }
 }
 

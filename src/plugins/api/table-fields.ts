@@ -6,7 +6,7 @@ import type { TableField, TableFields } from '../../model/tables/define.ts'
 import type { ValidationError } from '../../model/tables/errors.ts'
 
 /** @param whole  the path of errors that concern no single field, and with a dot the start of other paths */
-export function faultsOf({ errors }: ValidationError, whole: string): RecordFaults {
+export function toRecordFaults({ errors }: ValidationError, whole: string): RecordFaults {
   const faults = new RecordFaults()
   for (const [path, texts] of Object.entries(errors)) {
     const fault = new Fault('plugin', [texts].flat().join('; '))

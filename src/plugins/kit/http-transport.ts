@@ -83,7 +83,7 @@ export class HttpTransport {
     const { timeout, isRepeatable, signal, keepsAlive = this.#idleMs > 0 } = exchange
     if (signal?.aborted) throw new ClientLeft()
     const timesClosed = this.#timesClosed
-    let attempt = new Attempt(exchange, this.#agentFor(exchange, keepsAlive), this.#clock)
+    let attempt = new HttpAttempt(exchange, this.#agentFor(exchange, keepsAlive), this.#clock)
     const timer =
       'totalMs' in timeout
         ? this.#clock.after(timeout.totalMs, () => attempt.fail(new ServerLate(timeout.totalMs)))
@@ -95,7 +95,7 @@ export class HttpTransport {
     } catch (error) {
       if (!isRepeatable || !attempt.hasMetClosedConnection || this.#timesClosed > timesClosed) throw error
       if (signal?.aborted) throw new ClientLeft()
-      attempt = new Attempt(exchange, this.#agentFor(exchange, false), this.#clock)
+      attempt = new HttpAttempt(exchange, this.#agentFor(exchange, false), this.#clock)
       return await attempt.reply
     } finally {
       timer?.cancel()
@@ -121,7 +121,7 @@ export class HttpTransport {
 }
 
 /** One request on one connection. */
-class Attempt {
+class HttpAttempt {
   /** True if the attempt has failed because the server closed a reused connection without a response. */
   hasMetClosedConnection = false
   readonly #outcome = Promise.withResolvers<Reply>()

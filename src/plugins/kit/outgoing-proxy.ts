@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream'
 import { describeError } from '../../base/errors.ts'
 import { http } from '../../base/http/http.ts'
 import { formatAddress, unbracketed } from '../../base/net/address.ts'
-import { AddressList, faultOfRange } from '../../base/net/address-list.ts'
+import { AddressList, validateRange } from '../../base/net/address-list.ts'
 import type { OutgoingProxyOptions } from '../api/host.ts'
 
 export class OutgoingProxy {
@@ -17,7 +17,7 @@ export class OutgoingProxy {
   readonly #exceptDomains: readonly string[]
 
   constructor({ url, exceptions }: OutgoingProxyOptions) {
-    const isRange = (text: string) => faultOfRange(text) === undefined
+    const isRange = (text: string) => validateRange(text) === undefined
     this.#url = new URL(url)
     const { username, password } = this.#url
     const login = Buffer.from(percentDecoded(`${username}:${password}`)).toString('base64')

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts'
 
 /** Returns why a stored configuration cannot be prepared, for `checkStored`: the code that runs it decides. */
-export function faultOfPreparation(prepare: () => unknown): string | undefined {
+export function validatePreparation(prepare: () => unknown): string | undefined {
   try {
     prepare()
     return undefined

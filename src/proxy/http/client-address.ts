@@ -1,7 +1,7 @@
 // The client's address behind trusted proxies.
 import { isIP } from 'node:net'
 import { TroopError } from '../../base/errors.ts'
-import { AddressList, faultOfRange } from '../../base/net/address-list.ts'
+import { AddressList, validateRange } from '../../base/net/address-list.ts'
 import type { Headers } from './headers.ts'
 import type { IncomingRequest } from './request.ts'
 
@@ -59,7 +59,7 @@ export function peerTrustRule(trusted: readonly string[]): PeerTrust {
  * @throws {TroopError} as `clientAddressRule`
  */
 export function trustRule(trusted: readonly string[]): (address: string) => boolean {
-  const wrong = trusted.find((text) => faultOfRange(text) !== undefined)
+  const wrong = trusted.find((text) => validateRange(text) !== undefined)
   if (wrong !== undefined) {
     throw new TroopError('trusted-ips', `trusted_ips: expected an address or a range, got "${wrong}"`, {
       hint: 'write 10.1.2.3, 10.0.0.0/8 or fd00::/8',

@@ -6,10 +6,10 @@ import type { RefusalReason } from '../http/errors.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Counter } from '../stats/proxy-counters.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
+import { type ConnectionSlot, type Occupant, SocketOccupant } from './connection-slot.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { Reply } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
-import { type Occupant, type Place, SocketOccupant } from './place.ts'
 
 export interface ClientReply extends Reply {
   /** When the response was complete while the client still sent its body, on the monotonic clock; else Infinity. */
@@ -29,7 +29,7 @@ export interface ClientReply extends Reply {
 const idleExtraMs = 1000
 
 export class ClientConnection extends SocketOccupant {
-  readonly place: Place
+  readonly place: ConnectionSlot
   state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
   /** The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2). */
   reply: ClientReply | undefined

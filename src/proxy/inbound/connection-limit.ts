@@ -5,8 +5,8 @@ import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
+import { ConnectionSlot, type Occupant, PlaceQueue, type Places } from './connection-slot.ts'
 import { connectionsRemedy } from './limits.ts'
-import { type Occupant, Place, PlaceQueue, type Places } from './place.ts'
 
 export interface ConnectionLimitOptions {
   readonly connectionsMax: number
@@ -55,9 +55,9 @@ export class ConnectionLimit {
   }
 
   /** Returns the place of a connection that has sent no request yet. If the reserve is used up, that connection may be closed. */
-  admit(occupant: Occupant): Place {
+  admit(occupant: Occupant): ConnectionSlot {
     const { connectionsMax, reserve = 0, clock } = this.#options
-    const place = new Place(this.#places, occupant)
+    const place = new ConnectionSlot(this.#places, occupant)
     while (this.#places.taken > connectionsMax + reserve)
       if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
     this.#scheduleSweep()
@@ -126,13 +126,13 @@ export class ConnectionLimit {
       this.#evict(idle)
       return
     }
-    const place = opening.oldest as Place
+    const place = opening.oldest as ConnectionSlot
     this.#logRefusal(place.occupant.peer)
     place.evict()
   }
 
   #evict(queue: PlaceQueue): void {
-    const place = queue.oldest as Place
+    const place = queue.oldest as ConnectionSlot
     const activity = queue === this.#places.idle ? place.occupant.activity : undefined
     if (activity === 'sends-head') place.markOpening()
     // The end of the response is lost if the connection closes. Its timeouts bound it from now on.

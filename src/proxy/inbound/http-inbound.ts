@@ -27,6 +27,7 @@ import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { ClientConnection, type ClientReply } from './client-connection.ts'
 import { parentOf } from './client-hello.ts'
 import { ConnectionLimit } from './connection-limit.ts'
+import { type ConnectionSlot, SocketOccupant } from './connection-slot.ts'
 import { DateLine } from './date-line.ts'
 import { FastRequestParser } from './fast-head.ts'
 import { FastLane, type FastLaneDeps } from './fast-lane.ts'
@@ -38,7 +39,6 @@ import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
 import { NodeHttpLane } from './node-http-lane.ts'
-import { type Place, SocketOccupant } from './place.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
@@ -94,7 +94,7 @@ export class HttpInbound implements Inbound {
   /** All TCP connections. */
   readonly #sockets = new Set<Socket>()
   /** The places of TCP connections during their TLS handshake. */
-  readonly #handshakes = new WeakMap<Socket, Place>()
+  readonly #handshakes = new WeakMap<Socket, ConnectionSlot>()
   readonly #handshakeQueue: HandshakeQueue
   readonly #connectionLimit: ConnectionLimit
   readonly #logThrottle: LogThrottle

@@ -3,16 +3,16 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
+import type { ConnectionSlot } from './connection-slot.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
 import type { Reply } from './inbound.ts'
-import type { Place } from './place.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
 export class HttpReply extends SocketReply implements Reply {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
-  readonly #place: Place
+  readonly #place: ConnectionSlot
   readonly #writtenBefore: number
   /** The headers as sent. */
   #headers = new Headers()
@@ -24,7 +24,12 @@ export class HttpReply extends SocketReply implements Reply {
   #isHalfClosed = false
   #isClosed = false
 
-  constructor(request: IncomingMessage, response: ServerResponse, context: ReplyContext, place: Place) {
+  constructor(
+    request: IncomingMessage,
+    response: ServerResponse,
+    context: ReplyContext,
+    place: ConnectionSlot,
+  ) {
     super(request.socket, context)
     this.#request = request
     this.#response = response

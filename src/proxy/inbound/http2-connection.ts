@@ -20,13 +20,13 @@ import type { Stream } from '../http2/stream.ts'
 import type { Counter, ProxyCounters } from '../stats/proxy-counters.ts'
 import { acceptedBytes } from './accepted-bytes.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
+import type { ConnectionSlot, Occupant } from './connection-slot.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { DateLine } from './date-line.ts'
 import { type Http2Head, readHead } from './http2-head.ts'
 import { Http2Reply, type Http2ReplyContext, type Http2Request } from './http2-reply.ts'
 import type { RequestHandler } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
-import type { Occupant, Place } from './place.ts'
 import { SharedBufferSocket } from './shared-buffer-socket.ts'
 
 /** Shared by all connections of an inbound. */
@@ -65,7 +65,7 @@ export class Http2Connection implements SessionOwner, Occupant {
   readonly #socket: Socket
   readonly #io: SessionSocket
   readonly #session: Session
-  readonly #place: Place
+  readonly #place: ConnectionSlot
   readonly #replyContext: Http2ReplyContext
   readonly #download = new DataRateMonitor()
   /** Requests begin after the read that brought them, which may also have their body or their reset. */

@@ -6,7 +6,7 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
-import { SocketOccupant } from './place.ts'
+import { SocketOccupant } from './connection-slot.ts'
 import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 
 export interface ProxyProtocolOptions {

@@ -14,10 +14,10 @@ import { ListenFailed } from '../http/errors.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { parentOf, readServerName } from './client-hello.ts'
 import { ConnectionLimit } from './connection-limit.ts'
+import { type ConnectionSlot, SocketOccupant } from './connection-slot.ts'
 import type { HttpInboundOptions } from './http-inbound.ts'
 import type { Inbound } from './inbound.ts'
 import { backlog, defaultLimits } from './limits.ts'
-import { type Place, SocketOccupant } from './place.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { createStreamTlsServer, defaultHandshakeTimeoutMs, setCertificate } from './tls-server.ts'
 
@@ -139,7 +139,7 @@ export class StreamInbound implements Inbound {
       )
   }
 
-  #count(socket: Socket, place: Place): void {
+  #count(socket: Socket, place: ConnectionSlot): void {
     this.#sockets.add(socket)
     for (const counter of ['accepted', 'handled', 'active', 'writing'] as const)
       this.#counters.add(counter, 1)
@@ -151,7 +151,7 @@ export class StreamInbound implements Inbound {
     })
   }
 
-  #serve(socket: Socket, place: Place, serverName: string | undefined): void {
+  #serve(socket: Socket, place: ConnectionSlot, serverName: string | undefined): void {
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
     // A connection that its client has reset has no address any more.
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
@@ -167,7 +167,7 @@ export class StreamInbound implements Inbound {
     })
   }
 
-  #decrypt(socket: Socket, place: Place): Promise<TLSSocket | undefined> {
+  #decrypt(socket: Socket, place: ConnectionSlot): Promise<TLSSocket | undefined> {
     return new Promise((resolve) => {
       if (socket.destroyed) return resolve(undefined)
       place.markOpening()

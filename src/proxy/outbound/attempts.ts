@@ -6,13 +6,18 @@ import type { Deadline } from '../../base/threads/deadline.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Attempt, type AttemptFailure, type AttemptOwner, isIdempotent } from './attempt.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
 import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import { RequestBody } from './request-body.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { addressGoneCode } from './stalled-connections.ts'
 import type { Timeouts } from './timeouts.ts'
+import {
+  type AttemptFailure,
+  type AttemptOwner,
+  isIdempotent,
+  type UpstreamAttempt,
+} from './upstream-attempt.ts'
 
 /** Shared by all requests of an outbound. */
 export interface AttemptsContext<Receiver = ResponseReceiver> {
@@ -24,7 +29,7 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget?: RetryBudget | undefined
   readonly counters: ProxyCounters
-  createAttempt(owner: AttemptOwner<Receiver>): Attempt
+  createAttempt(owner: AttemptOwner<Receiver>): UpstreamAttempt
   /** True if a failed connection has just caused a lookup of the upstream's name. */
   isAskingAgain(upstream: Upstream): boolean
   /** Returns why the client certificate of a service cannot be presented. */
@@ -65,7 +70,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   readonly body: RequestBody | undefined
   failed: AttemptRecord[] | undefined = undefined
   readonly #context: AttemptsContext<Receiver>
-  #attempt: Attempt | undefined
+  #attempt: UpstreamAttempt | undefined
   #hasFailed = false
   #harmless = 0
   #retries = 0

@@ -9,9 +9,9 @@ import type { Failure } from '../balancing/health.ts'
 import type { TargetAddress } from '../balancing/target-address.ts'
 import type { UpstreamFailed, UpstreamFailureReason } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
-import { isIdempotent } from './attempt.ts'
 import type { OutboundRequest } from './outbound.ts'
 import type { TargetUpstreams } from './target-upstreams.ts'
+import { isIdempotent } from './upstream-attempt.ts'
 
 /** Shared by all requests of an outbound. */
 export interface BalancingContext {

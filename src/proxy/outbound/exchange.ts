@@ -6,7 +6,6 @@ import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Attempt, type AttemptOwner, isIdempotent, type Repeatable, targetsUnknown } from './attempt.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
@@ -16,6 +15,13 @@ import { requestHead, trailerText } from './request-head.ts'
 import type { MalformedResponse } from './response-parser.ts'
 import { Tunnel } from './tunnel.ts'
 import { UnsizedBody } from './unsized-body.ts'
+import {
+  type AttemptOwner,
+  isIdempotent,
+  type Repeatable,
+  targetsUnknown,
+  type UpstreamAttempt,
+} from './upstream-attempt.ts'
 import type { ConnectionUser, UpstreamConnection } from './upstream-connection.ts'
 
 /** Shared by all exchanges of an outbound. */
@@ -49,7 +55,7 @@ const unknownVersionMs = 500
 /** Informational heads of a response. Each restarts the read timeout, so their number is limited. */
 const informationalMax = 100
 
-export class HttpExchange implements Attempt, ConnectionUser, ConnectionWaiter, BodySink, Flushable {
+export class HttpExchange implements UpstreamAttempt, ConnectionUser, ConnectionWaiter, BodySink, Flushable {
   readonly #context: ExchangeContext
   readonly #pool: Pool
   readonly #owner: AttemptOwner

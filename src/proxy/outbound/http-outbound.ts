@@ -15,7 +15,6 @@ import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { AddressRotation } from './address-rotation.ts'
-import type { Attempt, AttemptOwner } from './attempt.ts'
 import { Attempts, type AttemptsContext } from './attempts.ts'
 import { canConnect } from './can-connect.ts'
 import { avoidAddresses, type Endpoint, siteOf } from './endpoint.ts'
@@ -38,6 +37,7 @@ import type { RetryBudget } from './retry-budget.ts'
 import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
+import type { AttemptOwner, UpstreamAttempt } from './upstream-attempt.ts'
 import { UpstreamTlsContext } from './upstream-tls-context.ts'
 import { UpstreamTraits } from './upstream-traits.ts'
 
@@ -206,7 +206,7 @@ export class HttpOutbound implements Outbound {
     for (const { pool } of this.#pools.values()) pool.closeIdle()
   }
 
-  #createExchange(owner: AttemptOwner): Attempt {
+  #createExchange(owner: AttemptOwner): UpstreamAttempt {
     const { http, http2 } = this.#context
     const pool = this.#choosePool(owner.request)
     return pool instanceof Http2Pool
@@ -214,7 +214,10 @@ export class HttpOutbound implements Outbound {
       : new HttpExchange(http, pool, owner)
   }
 
-  #createStreamAttempt(owner: AttemptOwner<StreamReceiver>, proxyHeader: string | undefined): Attempt {
+  #createStreamAttempt(
+    owner: AttemptOwner<StreamReceiver>,
+    proxyHeader: string | undefined,
+  ): UpstreamAttempt {
     const { upstream } = owner.request
     const tlsContext = upstream.encrypted ? this.#tlsContext.forService(upstream.service) : this.#tlsContext
     const endpoint = this.#endpointOf(upstream, siteOf(owner.request), tlsContext)

@@ -7,11 +7,16 @@ import { Headers } from '../http/headers.ts'
 import { StreamError } from '../http2/errors.ts'
 import { isOfConnection, makePseudoField, makeTrailerFields } from '../http2/field.ts'
 import type { Stream, StreamObserver, StreamReader } from '../http2/stream.ts'
-import { type Attempt, type AttemptOwner, type Repeatable, targetsUnknown } from './attempt.ts'
 import { failureReason } from './failure-reason.ts'
 import type { Http2UpstreamConnection } from './http2-upstream-connection.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { BodySink, RequestBody } from './request-body.ts'
+import {
+  type AttemptOwner,
+  type Repeatable,
+  targetsUnknown,
+  type UpstreamAttempt,
+} from './upstream-attempt.ts'
 
 /** The pool of an exchange. */
 export interface Http2ConnectionSource {
@@ -41,7 +46,7 @@ const cancelled = new StreamError('cancel', 'the request was cancelled')
 
 const takesTrailers = makeHeaderField('te', 'trailers')
 
-export class Http2Exchange implements Attempt, BodySink, StreamObserver, StreamReader {
+export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver, StreamReader {
   readonly #context: Http2ExchangeContext
   readonly #connections: Http2ConnectionSource
   readonly #owner: AttemptOwner

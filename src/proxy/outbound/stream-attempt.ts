@@ -5,17 +5,22 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Attempt, type AttemptOwner, type Repeatable, targetsUnknown } from './attempt.ts'
 import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { StreamReceiver } from './outbound.ts'
+import {
+  type AttemptOwner,
+  type Repeatable,
+  targetsUnknown,
+  type UpstreamAttempt,
+} from './upstream-attempt.ts'
 
 export interface StreamAttemptContext {
   readonly clock: Clock
   readonly counters: ProxyCounters
 }
 
-export class StreamAttempt implements Attempt {
+export class StreamAttempt implements UpstreamAttempt {
   /** Connections have no body. */
   readonly bodyBytes = 0
   address: string | undefined

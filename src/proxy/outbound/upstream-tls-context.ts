@@ -50,7 +50,7 @@ export class UpstreamTlsContext {
     this.#verify = verify
     this.#service = service
     this.key = key
-    this.fault = service?.clientCertificate && faultOf(service.clientCertificate)
+    this.fault = service?.clientCertificate && validateClientCertificate(service.clientCertificate)
   }
 
   /** Returns this context, unless the service has options of its own. */
@@ -109,7 +109,7 @@ export class UpstreamTlsContext {
   }
 }
 
-function faultOf(client: ClientCertificate): UpstreamFailed | undefined {
+function validateClientCertificate(client: ClientCertificate): UpstreamFailed | undefined {
   const { certificate, key } = client
   const name = `the client certificate ${certificateName(client)}`
   // node:tls would ignore an empty text.

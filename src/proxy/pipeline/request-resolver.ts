@@ -1,5 +1,5 @@
 // Resolves a request: its match and the results of its plugins, all as of one position of the log. If a
-// lookup finds that the configuration has changed, the request starts over; attempt.ts has the rule.
+// lookup finds that the configuration has changed, the request starts over; match-attempt.ts has the rule.
 
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
@@ -23,9 +23,9 @@ import type { Headers } from '../http/headers.ts'
 import type { Client, GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { parseTarget, type Target } from '../http/url.ts'
 import { AccessPhase } from './access-phase.ts'
-import { Attempt, type AttemptDeps } from './attempt.ts'
 import type { Admission } from './fair-share.ts'
 import type { Match, OpenOptions, RoutedRequest } from './match.ts'
+import { type AttemptDeps, MatchAttempt } from './match-attempt.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 import { WatchedHeaders } from './watched-headers.ts'
@@ -106,7 +106,7 @@ export class RequestResolver {
   }
 
   #attempt(input: ResolverInput, count: number): Resolution | Promise<Resolution> {
-    const attempt = new Attempt(this.#deps, input.minPosition)
+    const attempt = new MatchAttempt(this.#deps, input.minPosition)
     const match = attempt.match(input)
     if (!match) return unrouted(this.#deps.routing.dialect.notFound(input))
 
@@ -126,7 +126,7 @@ export class RequestResolver {
   #rewriteAndRoute(
     input: ResolverInput,
     provisional: Match,
-    attempt: Attempt,
+    attempt: MatchAttempt,
   ): Resolution | Promise<Resolution> {
     const { view } = attempt
     const request = this.#open(input, provisional)

@@ -9,7 +9,7 @@ import { codeOf, describeError, type TroopError } from '../../../src/base/errors
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { LoginRefused } from '../../../src/datastore/postgres/errors.ts'
 import { requirePostgres15 } from '../../../src/datastore/postgres/migrate.ts'
-import { Session } from '../../../src/datastore/postgres/session.ts'
+import { PostgresSession } from '../../../src/datastore/postgres/session.ts'
 import { SessionPool } from '../../../src/datastore/postgres/session-pool.ts'
 import { postgresSubscription } from '../../../src/event-log/postgres-subscription.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -245,9 +245,9 @@ describe('Postgres database', () => {
   })
 
   it('tests unused connections that stay warm, and closes silent and surplus ones', async () => {
-    const sessions: Session[] = []
+    const sessions: PostgresSession[] = []
     const create = () => {
-      const session = new Session({ ...test, port: proxy.port })
+      const session = new PostgresSession({ ...test, port: proxy.port })
       sessions.push(session)
       return session
     }
@@ -270,7 +270,7 @@ describe('Postgres database', () => {
 
   it('closes the sockets to a silent server, which would keep the process alive', async () => {
     const { user, password, database } = test
-    const session = new Session({ host: '127.0.0.1', port: proxy.port, user, password, database })
+    const session = new PostgresSession({ host: '127.0.0.1', port: proxy.port, user, password, database })
     const pool = new SessionPool({
       create: () => session,
       max: 1,

@@ -13,7 +13,7 @@ import {
   requirePostgres15,
   resetDatabase,
 } from '../../../src/datastore/postgres/migrate.ts'
-import { Session } from '../../../src/datastore/postgres/session.ts'
+import { PostgresSession } from '../../../src/datastore/postgres/session.ts'
 import { dropDatabase, type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 
 const ranks: MigrationModule = {
@@ -382,7 +382,15 @@ describe('database migrations', () => {
     await owned.query(`create function public.current_setting(text) returns text language sql return '90504'`)
     const connect = async (options: string) => {
       const { host, port, user, password, database } = owned
-      const session = new Session({ host, port, user, password, database, options, settings: { newer: 1 } })
+      const session = new PostgresSession({
+        host,
+        port,
+        user,
+        password,
+        database,
+        options,
+        settings: { newer: 1 },
+      })
       await (await session.connect()).close()
     }
     await connect('-c search_path=public,pg_catalog')

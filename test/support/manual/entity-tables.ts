@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { EntityApi } from '../../../src/admin/kong3/entity-api.ts'
 import { entityRoutes } from '../../../src/admin/kong3/entity-routes.ts'
-import { schemaRef } from '../../../src/admin/server/route.ts'
+import { schemaRef } from '../../../src/admin/server/admin-operation.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { identity } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'

@@ -9,12 +9,16 @@ import type { MonitoredUpstream } from '../../../src/proxy/balancing/monitored-u
 import { UpstreamFailed, type UpstreamFailureReason } from '../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import type { Upstream } from '../../../src/proxy/http/upstream.ts'
-import type { Attempt, AttemptOwner, Repeatable } from '../../../src/proxy/outbound/attempt.ts'
 import { Attempts, type AttemptsContext } from '../../../src/proxy/outbound/attempts.ts'
 import type { FailureReceiver } from '../../../src/proxy/outbound/outbound.ts'
 import { RetryBudget, retryBudgetBuffer } from '../../../src/proxy/outbound/retry-budget.ts'
 import { TargetUpstreams } from '../../../src/proxy/outbound/target-upstreams.ts'
 import { defaultTimeouts } from '../../../src/proxy/outbound/timeouts.ts'
+import type {
+  AttemptOwner,
+  Repeatable,
+  UpstreamAttempt,
+} from '../../../src/proxy/outbound/upstream-attempt.ts'
 import { serviceUpstream } from '../../../src/proxy/routing/plans/service-upstream.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { seededRandom } from '../../simulation/chance.ts'
@@ -156,7 +160,7 @@ export class TimedService {
   }
 
   /** The addresses of a name take turns, and a retry takes the next one. */
-  #createAttempt(owner: AttemptOwner<Receiver>): Attempt {
+  #createAttempt(owner: AttemptOwner<Receiver>): UpstreamAttempt {
     const before = owner.failed?.at(-1)?.address
     const turn = before === undefined ? this.#sent : serverOf(before) + 1
     const address = owner.request.upstream.target?.address ?? `10.0.0.${turn % this.servers.length}`

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { faultOfLimits } from '../../../src/kong08/plugins/limit-fields.ts'
+import { validateLimits } from '../../../src/kong08/plugins/limit-fields.ts'
 import { limitsOf } from '../../../src/plugins/kit/limits/limits.ts'
 
-describe('faultOfLimits and limitsOf', () => {
+describe('validateLimits and limitsOf', () => {
   it('accept one limit, and longer periods that allow as much or more [contract 366]', () => {
     for (const config of [
       { second: 10 },
@@ -11,12 +11,12 @@ describe('faultOfLimits and limitsOf', () => {
       { minute: 5, day: 5 },
       { second: 1, minute: 2, hour: 3, day: 4, month: 5, year: 6 },
     ]) {
-      expect(faultOfLimits(config), JSON.stringify(config)).equal(undefined)
+      expect(validateLimits(config), JSON.stringify(config)).equal(undefined)
     }
   })
 
   it('report a period that allows less than a shorter one [contract 366]', () => {
-    const fault = (config: Parameters<typeof faultOfLimits>[0]) => faultOfLimits(config)
+    const fault = (config: Parameters<typeof validateLimits>[0]) => validateLimits(config)
     expect(fault({ second: 20, hour: 10 })).equal(
       'The limit for hour cannot be lower than the limit for second',
     )
@@ -30,8 +30,8 @@ describe('faultOfLimits and limitsOf', () => {
 
   it('report missing limits, also if all are null [contract 365]', () => {
     const text = 'You need to set at least one limit: second, minute, hour, day, month, year'
-    expect(faultOfLimits({ async: true })).equal(text)
-    expect(faultOfLimits({ second: null })).equal(text)
+    expect(validateLimits({ async: true })).equal(text)
+    expect(validateLimits({ second: null })).equal(text)
   })
 
   it('round up fractions that a released version stored', () => {
@@ -39,8 +39,8 @@ describe('faultOfLimits and limitsOf', () => {
   })
 
   it('report a limit of zero before the order of limits', () => {
-    expect(faultOfLimits({ second: 20, minute: 0 })).equal('Value for minute must be greater than zero')
-    expect(faultOfLimits({ year: -1 })).equal('Value for year must be greater than zero')
+    expect(validateLimits({ second: 20, minute: 0 })).equal('Value for minute must be greater than zero')
+    expect(validateLimits({ year: -1 })).equal('Value for year must be greater than zero')
   })
 
   it('ignore limits that are not numbers', () => {

@@ -3,7 +3,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { routes } from '../../../src/model/entities/routes.ts'
-import { faultOfExpression, warnOfExpression } from '../../../src/model/expression/checks.ts'
+import { validateExpression, warnOfExpression } from '../../../src/model/expression/checks.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 
 describe('the expression of a route', () => {
@@ -35,7 +35,7 @@ describe('the expression of a route', () => {
   }
   for (const [expression, fault] of Object.entries(faults))
     it(`is refused as \`${expression.slice(0, 50)}\``, () =>
-      expect(faultOfExpression(expression)).to.equal(fault))
+      expect(validateExpression(expression)).to.equal(fault))
 
   it('gets a warning where || stands beside && without parentheses', () => {
     const [a, b, c] = ['http.method == "GET"', 'http.path == "/b"', 'http.path == "/c"']

@@ -6,7 +6,7 @@ import { findStreamFault, isStreamRoute } from '../../../model/stream-plugins.ts
 import { describeOutside, type Entry, labelOf, type Outside } from '../entry.ts'
 import { ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
-import { placeOf } from '../yaml/places.ts'
+import { placeOf } from '../yaml/source-locations.ts'
 
 export function checkClosedStreams(entries: readonly Entry[], model: GatewayModel, report: Report): void {
   const routes = entries.filter(({ entity, fields }) => entity.name === 'routes' && isStreamRoute(fields))

@@ -4,7 +4,7 @@ import { type Entry, labelOf } from '../entry.ts'
 import { FileInvalid } from '../errors.ts'
 import { keyOf, uniqueKeys } from '../planning/matching.ts'
 import type { Report } from '../reading/report.ts'
-import { placeOf } from '../yaml/places.ts'
+import { placeOf } from '../yaml/source-locations.ts'
 
 export function findDuplicates(entries: readonly Entry[], report: Report): void {
   const numbers = new Map<Entry, number>(entries.map((entry, number) => [entry, number]))

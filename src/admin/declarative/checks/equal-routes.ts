@@ -3,7 +3,7 @@ import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
-import { placeOf } from '../yaml/places.ts'
+import { placeOf } from '../yaml/source-locations.ts'
 
 const conditions = ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression']
 

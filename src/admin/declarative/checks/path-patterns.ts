@@ -3,7 +3,7 @@
 import { type Entry, labelOf } from '../entry.ts'
 import { PathLiteral } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
-import { findMember, placeOf } from '../yaml/places.ts'
+import { findMember, placeOf } from '../yaml/source-locations.ts'
 
 const pattern = /[*\\^|]|\[.*\]|\$$/
 

@@ -9,7 +9,7 @@ import { admits, isPlaceholder, looksLikePlaceholder } from '../../../model/secr
 import { type Entry, labelOf } from '../entry.ts'
 import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
-import { type Member, membersOf, placeOf } from '../yaml/places.ts'
+import { type Member, membersOf, placeOf } from '../yaml/source-locations.ts'
 import { isUnknownTag } from '../yaml/syntax.ts'
 
 /** A value inside an entry, with its path. */

@@ -3,7 +3,7 @@ import { nearest } from '../../../base/text.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { HostSuspicious } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
-import { membersOf, placeOf } from '../yaml/places.ts'
+import { membersOf, placeOf } from '../yaml/source-locations.ts'
 
 /** Comparing this many pairs of names takes about 20 ms. With more pairs, the check is skipped. */
 const pairsMax = 10_000

@@ -4,7 +4,7 @@ import { isObject, type Json, type JsonObject, type Row } from '../../../base/js
 import { joinWithAnd } from '../../../base/list.ts'
 import type { Entry, Omission } from '../entry.ts'
 import { type FileFault, NotSupported } from '../errors.ts'
-import { type Member, membersOf, placeOf, textOf } from '../yaml/places.ts'
+import { type Member, membersOf, placeOf, textOf } from '../yaml/source-locations.ts'
 import type { FinalRow, Plan } from './plan.ts'
 
 /** Returns one error for all plugins, one for all vaults and one for all lists of entities. */

@@ -6,7 +6,7 @@ import { Fault } from '../../../model/fault.ts'
 import { flag, record, required, set, text } from '../../../model/fields.ts'
 import { fillRow } from '../../../model/row.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
-import type { Member } from '../yaml/places.ts'
+import type { Member } from '../yaml/source-locations.ts'
 import type { Report } from './report.ts'
 import { keepTexts } from './texts.ts'
 

@@ -6,7 +6,7 @@ import type { StoreTransaction } from '../../../datastore/rows/store.ts'
 import type { Table, TableField } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { RowsLeftOut } from '../errors.ts'
-import { type Member, membersOf, placeOf } from '../yaml/places.ts'
+import { type Member, membersOf, placeOf } from '../yaml/source-locations.ts'
 import type { Report } from './report.ts'
 
 /** Rows by table name. A table without rows is absent. */

@@ -7,7 +7,7 @@ import { faultText } from '../../../model/errors.ts'
 import { Fault, type FaultRule, type Faults, RecordFaults } from '../../../model/fault.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
 import { type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
-import { findMember, type Member, placeOf } from '../yaml/places.ts'
+import { findMember, type Member, placeOf } from '../yaml/source-locations.ts'
 import { parsePlain } from './texts.ts'
 
 type Path = readonly (string | number)[]

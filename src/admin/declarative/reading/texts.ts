@@ -1,7 +1,7 @@
 // Decides the type of unquoted YAML scalars. String fields keep the spelling: `username: 0123`, `tags: [1.10, on]`.
 import { isObject, type Json, type JsonObject, mapObject } from '../../../base/json.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
-import { type Member, membersOf } from '../yaml/places.ts'
+import { type Member, membersOf } from '../yaml/source-locations.ts'
 
 /**
  * Converts scalars to the types of their fields: string fields get the source text, and number fields get rare numbers.

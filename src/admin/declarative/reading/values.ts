@@ -6,8 +6,16 @@ import { decodeText } from '../../../base/text.ts'
 import { FileInvalid, NotFilled, ValueDoubtful } from '../errors.ts'
 import { parseLibraryYaml, quoteStars } from '../yaml/library-yaml.ts'
 import { LineIndex } from '../yaml/line-index.ts'
-import { isSame, listOf, type Member, mapOf, merge, placeOf, type TextFile } from '../yaml/places.ts'
 import { parsePlainYaml } from '../yaml/plain-yaml.ts'
+import {
+  isSame,
+  listOf,
+  type Member,
+  mapOf,
+  merge,
+  placeOf,
+  type TextFile,
+} from '../yaml/source-locations.ts'
 import {
   isUnknownTag,
   type ListNode,

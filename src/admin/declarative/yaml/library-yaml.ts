@@ -2,7 +2,7 @@
 import type { CST, Scalar } from 'yaml'
 import { loadYaml } from '../../../base/packages.ts'
 import { FileInvalid } from '../errors.ts'
-import { placeOf, type TextFile } from './places.ts'
+import { placeOf, type TextFile } from './source-locations.ts'
 import { type Pair, type SyntaxNode, scalarAt, typeTags } from './syntax.ts'
 
 /** No entity is nested this deeply. At a few thousand levels, the library computes for seconds and then fails. */

@@ -13,6 +13,15 @@ import {
   type ServiceOptions,
 } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  objectOf,
+  queryParameter,
+  type Schema,
+  text,
+} from '../../server/admin-operation.ts'
 import { readBody } from '../../server/body.ts'
 import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
@@ -20,15 +29,6 @@ import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
 import { isReader } from '../../server/rights.ts'
-import {
-  count,
-  jsonResponse,
-  objectOf,
-  queryParameter,
-  type Route,
-  type Schema,
-  text,
-} from '../../server/route.ts'
 import { deliverResult, parseRequest, sendResult, statusOf } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
@@ -77,7 +77,7 @@ const bodyBytesMax = 40 * 2 ** 20
 
 export function configurationRoutes(
   options: ServiceOptions & DeliveryOptions & CopyReadOptions,
-): readonly Route[] {
+): readonly AdminOperation[] {
   const run = createRun(options)
   const readerPlans = new ReaderPlans(run, options.clock)
 

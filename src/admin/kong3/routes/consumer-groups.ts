@@ -7,9 +7,9 @@ import { consumers } from '../../../model/entities/consumers.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
+import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { entityTag, sendTagged } from '../../server/entity-tag.ts'
 import { send } from '../../server/reply.ts'
-import { jsonResponse, queryParameter, type Route } from '../../server/route.ts'
 import { EntityApi, type EntityApiOptions } from '../entity-api.ts'
 import type { EntityReader } from '../entity-reader.ts'
 import { parentParameters } from '../entity-routes.ts'
@@ -33,12 +33,15 @@ const writtenMax = 1000
 const readAtOnce = 1000
 
 /** Returns `routes` with the paths of memberships, and with the members in the response for one group. */
-export function withMembershipRoutes(routes: readonly Route[], options: EntityApiOptions): readonly Route[] {
+export function withMembershipRoutes(
+  routes: readonly AdminOperation[],
+  options: EntityApiOptions,
+): readonly AdminOperation[] {
   if (options.model.entities.get(consumerGroups.name) !== consumerGroups) return routes
   const ofGroup = new MembershipApi(options, groupEnd, consumerEnd)
   const ofConsumer = new MembershipApi(options, consumerEnd, groupEnd)
   const option = queryParameter('list_consumers', '`false` leaves the members out', { type: 'boolean' })
-  const withMembers = (route: Route): Route =>
+  const withMembers = (route: AdminOperation): AdminOperation =>
     route.method === 'get' && route.path === pathOf(groupEnd)
       ? {
           ...route,
@@ -61,17 +64,17 @@ class MembershipApi {
     this.#other = other
   }
 
-  routes(): readonly Route[] {
+  routes(): readonly AdminOperation[] {
     const { name } = this.#other.entity
     const list = `${pathOf(this.#own)}/${name}`
     const item = `${list}/:${name}`
     const object = { type: 'object' }
     const route = (
-      method: Route['method'],
+      method: AdminOperation['method'],
       path: string,
       summary: string,
-      handle: Route['handle'],
-    ): Route => ({
+      handle: AdminOperation['handle'],
+    ): AdminOperation => ({
       ...{ method, path, summary, handle, parameters: parentParameters(path) },
       ...(method === 'get' && { isForReaders: true }),
       ...(method === 'post' && { body: { json: object, form: object } }),

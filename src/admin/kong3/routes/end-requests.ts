@@ -15,11 +15,18 @@ import {
 } from '../../../reports/ended-requests.ts'
 import { SubjectUnknown } from '../../history/errors.ts'
 import { findPresentOrDeleted, type HistorySources } from '../../history/subject.ts'
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  objectOf,
+  type Schema,
+  text,
+} from '../../server/admin-operation.ts'
 import { nameNodes } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
-import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
 import { readInput } from '../input.ts'
 
 /** Waits up to `limitMs` for the nodes. */
@@ -69,7 +76,7 @@ const report = objectOf({
   lagging: { ...texts, description: 'nodes that have not confirmed' },
 })
 
-export function endRequestsRoute(options: EndRequestsOptions): Route {
+export function endRequestsRoute(options: EndRequestsOptions): AdminOperation {
   return {
     method: 'post',
     path: '/end-requests',

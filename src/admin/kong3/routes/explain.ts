@@ -6,10 +6,16 @@ import {
   type RequestQuestion,
   requestQuestion,
 } from '../../../reports/request-explanation.ts'
+import {
+  type AdminOperation,
+  jsonResponse,
+  objectOf,
+  type Schema,
+  text,
+} from '../../server/admin-operation.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { isReader } from '../../server/rights.ts'
-import { jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
 import { readInput } from '../input.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer */
@@ -28,7 +34,7 @@ const question = objectOf(
 
 const list: Schema = { type: 'array', items: { type: 'object' } }
 
-export function explainRoute(explain: Explain): Route {
+export function explainRoute(explain: Explain): AdminOperation {
   return {
     method: 'post',
     path: '/explain',

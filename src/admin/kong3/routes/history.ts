@@ -6,11 +6,8 @@ import { type Moment, moment } from '../../../reports/configuration-change.ts'
 import { type HistoryRequest, readHistory } from '../../history/change-history.ts'
 import { readDifference } from '../../history/past.ts'
 import type { HistorySources } from '../../history/subject.ts'
-import { badRequest } from '../../server/errors.ts'
-import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
-import { send } from '../../server/reply.ts'
-import { isReader } from '../../server/rights.ts'
 import {
+  type AdminOperation,
   booleanSchema,
   count,
   jsonResponse,
@@ -18,9 +15,12 @@ import {
   objectOf,
   type Parameter,
   queryParameter,
-  type Route,
   text,
-} from '../../server/route.ts'
+} from '../../server/admin-operation.ts'
+import { badRequest } from '../../server/errors.ts'
+import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
+import { send } from '../../server/reply.ts'
+import { isReader } from '../../server/rights.ts'
 import { queryOf } from '../listing.ts'
 
 type Query = ReturnType<typeof queryOf>
@@ -73,7 +73,7 @@ const page = objectOf({
 })
 const difference = objectOf({ from: count, to: count, create: count, update: count, delete: count, changes })
 
-export function historyRoutes(sources: HistorySources): readonly Route[] {
+export function historyRoutes(sources: HistorySources): readonly AdminOperation[] {
   const sourcesFor = (ctx: RouterContext) => ({ ...sources, isReader: isReader(ctx) })
   return [
     {

@@ -4,10 +4,15 @@ import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
 import type { Store } from '../../../datastore/rows/store.ts'
 import { gatewayTables } from '../../../model/stored.ts'
+import {
+  type AdminOperation,
+  jsonResponse,
+  pathParameter,
+  type Schema,
+} from '../../server/admin-operation.ts'
 import { type CopyReadOptions, withCopyReads } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
-import { jsonResponse, pathParameter, type Route, type Schema } from '../../server/route.ts'
 import type { Information } from '../../server/routes/information.ts'
 import { kongSettings } from '../kong-settings.ts'
 import { queryOf } from '../listing.ts'
@@ -19,7 +24,7 @@ export interface NodeInformation extends Information, CopyReadOptions {
   readonly plugins: readonly { readonly name: string; readonly priority?: number }[]
 }
 
-export function informationRoutes(node: NodeInformation): readonly Route[] {
+export function informationRoutes(node: NodeInformation): readonly AdminOperation[] {
   return [
     ...withCopyReads(node, (source) => [textRoute('/', 'What this node is', () => describeNode(source))]),
     statusRoute(node),
@@ -38,7 +43,7 @@ export function informationRoutes(node: NodeInformation): readonly Route[] {
   ]
 }
 
-export function statusRoute(node: Pick<Information, 'status' | 'health'>): Route {
+export function statusRoute(node: Pick<Information, 'status' | 'health'>): AdminOperation {
   return textRoute('/status', 'Connections, requests and memory of this node', async (query) => ({
     memory: {
       lua_shared_dicts: {},
@@ -97,7 +102,7 @@ function formatBytes(bytes: number, { unit = 'm', scale = '2' }: Query): string 
 
 const levels = ['debug', 'info', 'notice', 'warn', 'error', 'crit', 'alert', 'emerg']
 
-function logLevelRoutes({ log_level: level }: JsonObject): readonly Route[] {
+function logLevelRoutes({ log_level: level }: JsonObject): readonly AdminOperation[] {
   return [
     textRoute('/debug/node/log-level', 'The least urgent lines that this node logs', async () => ({
       message: `log level: ${level}`,
@@ -119,8 +124,8 @@ function logLevelRoutes({ log_level: level }: JsonObject): readonly Route[] {
 }
 
 /** /endpoints lists all paths, itself included, by their parts. */
-export function withEndpoints(routes: readonly Route[]): readonly Route[] {
-  const all: readonly Route[] = [
+export function withEndpoints(routes: readonly AdminOperation[]): readonly AdminOperation[] {
+  const all: readonly AdminOperation[] = [
     ...routes,
     textRoute('/endpoints', 'All paths', async () => ({ data: paths })),
   ]
@@ -132,7 +137,11 @@ export function withEndpoints(routes: readonly Route[]): readonly Route[] {
 
 const anything: Schema = { type: 'object' }
 
-function textRoute(path: string, summary: string, read: (query: Query) => Promise<JsonObject>): Route {
+function textRoute(
+  path: string,
+  summary: string,
+  read: (query: Query) => Promise<JsonObject>,
+): AdminOperation {
   return {
     method: 'get',
     path,

@@ -5,17 +5,17 @@ import type { JsonObject } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../../plugins/api/admin.ts'
 import { Refusal } from '../../../plugins/api/plugin.ts'
-import { nameNodes } from '../../server/delivery.ts'
-import { AdminError } from '../../server/errors.ts'
-import { send } from '../../server/reply.ts'
 import {
+  type AdminOperation,
   jsonResponse,
   pathParameter,
-  type Route,
   type RouteResponse,
   type Schema,
   schemaRef,
-} from '../../server/route.ts'
+} from '../../server/admin-operation.ts'
+import { nameNodes } from '../../server/delivery.ts'
+import { AdminError } from '../../server/errors.ts'
+import { send } from '../../server/reply.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 
@@ -28,7 +28,7 @@ export interface PluginRoute {
 
 const anyObject: Schema = { type: 'object' }
 
-export function routeOfPlugin({ plugin, declared, host }: PluginRoute): Route {
+export function routeOfPlugin({ plugin, declared, host }: PluginRoute): AdminOperation {
   const { method, path, summary, parameters = {}, responses = { 200: summary } } = declared
   const takesBody = method !== 'get' && method !== 'delete'
   const names = path.match(/(?<=:)\w+/g) ?? []
@@ -81,7 +81,7 @@ function adminErrorOf({ answer }: Refusal): AdminError {
  * @param routes  all routes of the API, those of custom plugins after those of shipped ones
  * @throws {TroopError} `plugin-broken` if a request for a plugin's route could also be meant for another route
  */
-export function requireFreePaths(routes: readonly Route[]): void {
+export function requireFreePaths(routes: readonly AdminOperation[]): void {
   for (const route of routes.filter(({ plugin }) => plugin !== undefined).toReversed()) {
     const other = routes.find((one) => one !== route && collide(route, one))
     if (!other) continue
@@ -94,14 +94,14 @@ export function requireFreePaths(routes: readonly Route[]): void {
 }
 
 /** Adds a route whose path was free in a released version. A plugin that has the path keeps it, so that its node still starts. */
-export function addUnlessTaken(routes: Route[], route: Route, logger: Logger): void {
+export function addUnlessTaken(routes: AdminOperation[], route: AdminOperation, logger: Logger): void {
   if (routes.some(({ path }) => overlap(path, route.path)))
     logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
   else routes.push(route)
 }
 
 /** The first pattern that matches a path decides on all of its methods, so another method does not end a collision. */
-function collide(one: Route, other: Route): boolean {
+function collide(one: AdminOperation, other: AdminOperation): boolean {
   if (one.plugin !== other.plugin) return overlap(one.path, other.path)
   if (one.path === other.path) return one.method === other.method
   // A plugin may put `/badges/expired` before `/badges/:code`.
@@ -114,6 +114,6 @@ function overlap(path: string, otherPath: string): boolean {
   return segments.length === others.length && segments.every((segment, i) => agree(segment, others[i]))
 }
 
-function nameOf({ method, path }: Route): string {
+function nameOf({ method, path }: AdminOperation): string {
   return `${method.toUpperCase()} ${path}`
 }

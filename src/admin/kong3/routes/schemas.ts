@@ -7,14 +7,14 @@ import type { Entity } from '../../../model/schema.ts'
 import { isHiddenField, isSecretField } from '../../../model/secrets/masked-row.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { CredentialEntity } from '../../../reports/credential-entities.ts'
+import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
 import { isReader } from '../../server/rights.ts'
-import { jsonResponse, pathParameter, type Route } from '../../server/route.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
 import { refuse, requireValid } from '../refusal.ts'
 
-export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]): readonly Route[] {
+export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]): readonly AdminOperation[] {
   // Fixed words come first: /schemas/plugins/validate is no plugin called validate.
   return [
     {
@@ -52,7 +52,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
   ]
 }
 
-function credentialsRoute({ entities }: GatewayModel): Route {
+function credentialsRoute({ entities }: GatewayModel): AdminOperation {
   const credentials = [...entities.values()].filter(isCredential)
   return {
     method: 'get',
@@ -84,7 +84,11 @@ function describeCredential(entity: Entity, isMasked: typeof isSecretField): Cre
   }
 }
 
-function documentRoute(path: string, kind: string, find: (name: string) => JsonObject | undefined): Route {
+function documentRoute(
+  path: string,
+  kind: string,
+  find: (name: string) => JsonObject | undefined,
+): AdminOperation {
   return {
     method: 'get',
     path,

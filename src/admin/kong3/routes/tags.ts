@@ -8,24 +8,34 @@ import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  objectOf,
+  pathParameter,
+} from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
-import { count, jsonResponse, objectOf, pathParameter, type Route } from '../../server/route.ts'
 import { pageBody, parseOffset, parseSize } from '../listing.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 
 /** The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further ones. */
-type Place = readonly [entity: string, after: string | null, skipped: number]
+type TagCursor = readonly [entity: string, after: string | null, skipped: number]
 
 interface Tagged {
   readonly row: { readonly entity_name: string; readonly entity_id: string; readonly tag: string }
   /** The place behind it. */
-  readonly end: Place
+  readonly end: TagCursor
 }
 
 /** The Admin UI offers these as links, and more would fill the screen. */
 const countedTagsMax = 200
 
-export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable<Entity>): readonly Route[] {
+export function tagRoutes(
+  store: Store,
+  rowSearch: RowSearch,
+  entities: Iterable<Entity>,
+): readonly AdminOperation[] {
   const tagged = [...entities].filter(({ fields }) => fields.tags)
   const tables = new Map(tagged.map((entity) => [entity.name, tableOf(entity)]))
   const names = [...tables.keys()].sort()
@@ -34,7 +44,7 @@ export function tagRoutes(store: Store, rowSearch: RowSearch, entities: Iterable
     const size = parseSize(ctx)
     const isPlace = ([name, after, skipped]: readonly Json[]) =>
       names.includes(name as string) && (after === null || isUuid(after)) && Number.isInteger(skipped)
-    const start = parseOffset(ctx, isPlace) as Place | null
+    const start = parseOffset(ctx, isPlace) as TagCursor | null
     const found: Tagged[] = []
     for (const name of names.slice(start ? names.indexOf(start[0]) : 0)) {
       const from = name === start?.[0] ? start : ([name, null, 0] as const)
@@ -112,7 +122,7 @@ const readOnly = 'does not support insert/upsert/update/delete operations'
 async function readTags(
   store: Store,
   table: Table,
-  [entity, start, skipped]: Place,
+  [entity, start, skipped]: TagCursor,
   limit: number,
   tag: string | undefined,
 ): Promise<readonly Tagged[]> {

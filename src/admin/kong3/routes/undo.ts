@@ -6,11 +6,18 @@ import { createRun, type ServiceOptions } from '../../declarative/configuration-
 import type { ChangeLog } from '../../history/change-log.ts'
 import { chooseChanges } from '../../history/chosen-changes.ts'
 import { UndoPlanner } from '../../history/undo-planner.ts'
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  objectOf,
+  type Schema,
+  text,
+} from '../../server/admin-operation.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
 import { KnownTokens, type TokenOptions } from '../../server/known-tokens.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
-import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../server/route.ts'
 import { deliverResult, parseRequest, sendResult } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 
@@ -61,7 +68,7 @@ const responses = {
 /** An event takes about as long to plan as this much of a file. */
 const charactersPerEvent = 20
 
-export function undoRoutes(options: UndoRouteOptions): readonly Route[] {
+export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[] {
   const { changeLog } = options
   const sources = { ...options, tokenNames: new KnownTokens(options).names }
   const run = createRun({ ...options, undoPlanner: new UndoPlanner(options) })

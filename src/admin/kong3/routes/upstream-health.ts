@@ -4,16 +4,16 @@ import type { JsonObject, Row } from '../../../base/json.ts'
 import type { Store } from '../../../datastore/rows/store.ts'
 import type { ModelContext } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
-import { nameNodes, type WriteDelivery } from '../../server/delivery.ts'
-import { send } from '../../server/reply.ts'
 import {
+  type AdminOperation,
   jsonResponse,
   objectOf,
   pathParameter,
   queryParameter,
-  type Route,
   text,
-} from '../../server/route.ts'
+} from '../../server/admin-operation.ts'
+import { nameNodes, type WriteDelivery } from '../../server/delivery.ts'
+import { send } from '../../server/reply.ts'
 import { EntityReader } from '../entity-reader.ts'
 import { queryOf } from '../listing.ts'
 import { nothingFound, refuse } from '../refusal.ts'
@@ -66,7 +66,7 @@ export interface UpstreamHealthOptions extends ModelContext {
 
 const verdicts = ['healthy', 'unhealthy'] as const
 
-export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly Route[] {
+export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly AdminOperation[] {
   const { store, model, nodeId, targetHealth } = options
   const reader = new EntityReader(store, options)
   const [upstreams, targets] = ['upstreams', 'targets'].map((name) => model.entities.get(name)) as [
@@ -76,7 +76,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly R
   const findUpstream = async (key = ''): Promise<Row> =>
     (await reader.find({ entity: upstreams }, key)) ?? refuse(nothingFound)
 
-  const healthRoute: Route = {
+  const healthRoute: AdminOperation = {
     method: 'get',
     path: '/upstreams/:upstreams/health',
     summary: 'Which targets of an upstream are healthy, as this node sees them',
@@ -110,7 +110,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly R
   }
 
   /** @param address  of a target with several */
-  const markRoute = (verdict: (typeof verdicts)[number], address: '' | '/:address'): Route => ({
+  const markRoute = (verdict: (typeof verdicts)[number], address: '' | '/:address'): AdminOperation => ({
     method: 'put',
     storesNothing: true,
     path: `/upstreams/:upstreams/targets/:targets${address}/${verdict}`,

@@ -18,23 +18,23 @@ import type {
   UpstreamList,
 } from '../../../reports/cluster-activity.ts'
 import type { Transaction, TransactionPage, TransactionRequest } from '../../history/transaction-search.ts'
-import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'
-import { parseWords } from '../parameters.ts'
-import type { Redaction } from '../redaction.ts'
-import { send } from '../reply.ts'
-import { parametersOf } from '../request.ts'
-import { isReader, notBySecret } from '../rights.ts'
 import {
+  type AdminOperation,
   count,
   jsonResponse,
   nullable,
   objectOf,
   type Parameter,
   queryParameter,
-  type Route,
   type Schema,
   text,
-} from '../route.ts'
+} from '../admin-operation.ts'
+import { parseFlag, parseInteger, parsePosition } from '../event-query.ts'
+import { parseWords } from '../parameters.ts'
+import type { Redaction } from '../redaction.ts'
+import { send } from '../reply.ts'
+import { parametersOf } from '../request.ts'
+import { isReader, notBySecret } from '../rights.ts'
 
 export interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
   readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
@@ -73,7 +73,7 @@ const responses = {
 const figures = { ...responses, p50_ms: nullable('number'), p99_ms: nullable('number') }
 const recent = { ...figures, requests_per_s: { type: 'number' } }
 
-export function activityRoutes(activity: ActivityView, redaction: Redaction): readonly Route[] {
+export function activityRoutes(activity: ActivityView, redaction: Redaction): readonly AdminOperation[] {
   return [
     report('/cluster/changes', 'The last transactions, with the ms after which each node had them', {
       parameters: [
@@ -235,7 +235,7 @@ interface Report {
   read(parameters: JsonObject, ctx: RouterContext): Promise<JsonObject>
 }
 
-function report(path: string, summary: string, { parameters = [], members, read }: Report): Route {
+function report(path: string, summary: string, { parameters = [], members, read }: Report): AdminOperation {
   const unanswered = { ...listOf(text), description: 'nodes whose part is missing' }
   return {
     method: 'get',

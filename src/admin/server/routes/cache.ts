@@ -1,9 +1,9 @@
 // /cache: shows and deletes cached entries of this node.
 
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { type AdminOperation, jsonResponse, pathParameter } from '../admin-operation.ts'
 import { notFound } from '../errors.ts'
 import { send } from '../reply.ts'
-import { jsonResponse, pathParameter, type Route } from '../route.ts'
 
 /** Keys have the format of Kong 0.8 (docs/reference/admin-api.md). */
 export interface NodeCache {
@@ -14,7 +14,7 @@ export interface NodeCache {
   purge(): void | Promise<void>
 }
 
-export function cacheRoutes(cache: NodeCache): readonly Route[] {
+export function cacheRoutes(cache: NodeCache): readonly AdminOperation[] {
   const key = pathParameter('key', 'e.g. `consumers:<id>` or `ALL_APIS_BY_DIC`')
   return [
     {

@@ -3,10 +3,8 @@ import type { RouterContext } from '@koa/router'
 import { describeError } from '../../../base/errors.ts'
 import { isStorable } from '../../../base/text.ts'
 import type { ClusterPositions } from '../../../reports/node-reports.ts'
-import { badRequest, notFound } from '../errors.ts'
-import { send, sendNothing } from '../reply.ts'
-import { parametersOf } from '../request.ts'
 import {
+  type AdminOperation,
   booleanSchema,
   count,
   jsonResponse,
@@ -14,9 +12,11 @@ import {
   objectOf,
   pathParameter,
   queryParameter,
-  type Route,
   text,
-} from '../route.ts'
+} from '../admin-operation.ts'
+import { badRequest, notFound } from '../errors.ts'
+import { send, sendNothing } from '../reply.ts'
+import { parametersOf } from '../request.ts'
 import type { ActivityView } from './activity.ts'
 
 const states = ['alive', 'leaving', 'left', 'failed']
@@ -55,7 +55,7 @@ const detailsSchema = {
 }
 
 /** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */
-export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly Route[] {
+export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly AdminOperation[] {
   return [
     membersRoute(cluster, activity),
     positionsRoute(cluster),
@@ -64,7 +64,7 @@ export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): re
   ]
 }
 
-function membersRoute(cluster: ClusterView, activity: ActivityView | undefined): Route {
+function membersRoute(cluster: ClusterView, activity: ActivityView | undefined): AdminOperation {
   const data = { type: 'array', items: objectOf({ ...memberSchema, ...(activity && detailsSchema) }) }
   const ownSchema = activity && { node: { ...text, description: 'the one that answers' }, head: count }
   const plainList = () => ({
@@ -88,7 +88,7 @@ function membersRoute(cluster: ClusterView, activity: ActivityView | undefined):
   }
 }
 
-function positionsRoute(cluster: ClusterView): Route {
+function positionsRoute(cluster: ClusterView): AdminOperation {
   const member = objectOf({
     ...memberSchema,
     applied: { ...nullable('integer'), minimum: 0, description: 'up to where it has applied the log' },
@@ -124,7 +124,7 @@ function positionsRoute(cluster: ClusterView): Route {
 }
 
 /** The name is in the path or, as in 0.8, in the query or body. */
-function leaveRoutes(cluster: ClusterView): readonly Route[] {
+function leaveRoutes(cluster: ClusterView): readonly AdminOperation[] {
   const forceLeave = async (ctx: RouterContext, name: string): Promise<void> => {
     if (!isStorable(name) || !(await cluster.forceLeave(name))) throw notFound()
     sendNothing(ctx)
@@ -158,7 +158,7 @@ function leaveRoutes(cluster: ClusterView): readonly Route[] {
   ]
 }
 
-function joinRoute(cluster: ClusterView): Route {
+function joinRoute(cluster: ClusterView): AdminOperation {
   const body = objectOf({ address: { ...text, description: '`ip:port` of a node' } })
   return {
     method: 'post',

@@ -1,6 +1,16 @@
 // /cluster/events: the change log, as pages or as a stream.
 import type { RouterContext } from '@koa/router'
 import {
+  type AdminOperation,
+  booleanSchema,
+  count,
+  headerParameter,
+  jsonType,
+  objectOf,
+  queryParameter,
+  text,
+} from '../admin-operation.ts'
+import {
   type EventQuery,
   nextEventsUrl,
   operations,
@@ -15,16 +25,6 @@ import { nodesTable, type Redaction } from '../redaction.ts'
 import { send, sendNothing } from '../reply.ts'
 import { addressOf, parametersOf } from '../request.ts'
 import { isReader } from '../rights.ts'
-import {
-  booleanSchema,
-  count,
-  headerParameter,
-  jsonType,
-  objectOf,
-  queryParameter,
-  type Route,
-  text,
-} from '../route.ts'
 import type { ActivityView } from './activity.ts'
 
 export interface EventSources {
@@ -36,7 +36,7 @@ export interface EventSources {
 export function eventRoutes(
   { log, streams, activity }: EventSources,
   redaction: Redaction,
-): readonly Route[] {
+): readonly AdminOperation[] {
   const logged = redaction.entities.filter(({ logged = true }) => logged).map(({ name }) => name)
   const names = [...logged, nodesTable, 'log']
 
@@ -109,7 +109,7 @@ export function eventRoutes(
 }
 
 /** Agents of Kong 0.8 sent events here. The request is accepted and ignored. */
-const agentEventsRoute: Route = {
+const agentEventsRoute: AdminOperation = {
   method: 'post',
   path: '/cluster/events',
   summary: 'Does nothing; agents of 0.8 told their node here what had happened',

@@ -1,8 +1,16 @@
 // What a node is asked about itself: /health and /ready here, / and /status by each Admin API.
 import type { JsonObject } from '../../../base/json.ts'
 import type { CopyState } from '../../../reports/copy-state.ts'
+import {
+  type AdminOperation,
+  booleanSchema,
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  text,
+} from '../admin-operation.ts'
 import { send } from '../reply.ts'
-import { booleanSchema, count, jsonResponse, nullable, objectOf, type Route, text } from '../route.ts'
 
 /** Connections of the proxy listeners, and requests since the start, with the names of 0.8. */
 export interface ServerCounters {
@@ -52,7 +60,7 @@ export interface Health {
 export const readyPaths = ['/ready', '/status/ready']
 
 /** /health: the process responds. /ready: load balancers may send traffic. */
-export function probeRoutes({ health }: Pick<Information, 'health'>): readonly Route[] {
+export function probeRoutes({ health }: Pick<Information, 'health'>): readonly AdminOperation[] {
   const why = {
     reason: { ...text, description: 'why it is not ready' },
     closed_rows: { ...count, description: 'stored rows that it cannot run; `/cluster/problems` names them' },
@@ -81,7 +89,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly R
       handle: (ctx) => send(ctx, 200, { ...health() }),
     },
     ...readyPaths.map(
-      (path): Route => ({
+      (path): AdminOperation => ({
         method: 'get',
         path,
         summary: 'Whether traffic may be sent to this node',

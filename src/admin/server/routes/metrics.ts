@@ -1,10 +1,10 @@
 // /metrics, for Prometheus.
-import { type Route, text } from '../route.ts'
+import { type AdminOperation, text } from '../admin-operation.ts'
 
 /** The text format that all versions of Prometheus read. */
 const contentType = 'text/plain; version=0.0.4; charset=utf-8'
 
-export function metricsRoute(metrics: () => Promise<string>): Route {
+export function metricsRoute(metrics: () => Promise<string>): AdminOperation {
   return {
     method: 'get',
     path: '/metrics',

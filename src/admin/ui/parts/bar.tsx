@@ -14,7 +14,7 @@ import {
   resumedNodes,
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
-import { go, href, hrefWith, place } from '../state/place.ts'
+import { go, href, hrefWith, place } from '../state/page-location.ts'
 import { rememberRequest } from '../state/typed-request.ts'
 import { parseRequest, withoutSecrets } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'

@@ -1,7 +1,7 @@
 // One line in a list of credentials, members or keys: a link with the time of creation.
 import type { Row } from '../../../base/json.ts'
 import { type Kind, pathOf } from '../kinds.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { momentOf } from '../words/numbers.ts'
 import { Time } from './reading.tsx'
 

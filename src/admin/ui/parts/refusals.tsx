@@ -3,7 +3,7 @@ import type { RefusalList, RefusedRequest } from '../../../reports/cluster-activ
 import { causeOf } from '../../../reports/request-failure.ts'
 import { read } from '../state/admin-client.ts'
 import { live, useHeld, useLoad } from '../state/loading.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted, listed, whole } from '../words/numbers.ts'
 import { Failure, Section, Time } from './reading.tsx'

@@ -1,7 +1,7 @@
 // Names rows within a sentence, each with its link.
 import type { Row } from '../../../base/json.ts'
 import { type Kind, pathOf, services } from '../kinds.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { whole } from '../words/numbers.ts'
 
 const linksMax = 5

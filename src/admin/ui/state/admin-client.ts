@@ -2,7 +2,7 @@
 
 import { batch, signal } from '@preact/signals'
 import type { JsonObject, Row } from '../../../base/json.ts'
-import { type Query, withQuery } from './place.ts'
+import { type Query, withQuery } from './page-location.ts'
 import { learnRights } from './rights.ts'
 
 export interface Reply<Body> {

@@ -1,6 +1,6 @@
 // Keys that work in all views. They act on the document, so that views need no handlers of their own.
 import { signal } from '@preact/signals'
-import { go, href } from './place.ts'
+import { go, href } from './page-location.ts'
 
 const settingKey = 'troop single keys'
 

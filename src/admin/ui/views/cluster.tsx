@@ -20,7 +20,7 @@ import {
   revision,
 } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
-import { place } from '../state/place.ts'
+import { place } from '../state/page-location.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
 import { CopyNotes } from './copies.tsx'

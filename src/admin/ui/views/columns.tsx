@@ -8,7 +8,7 @@ import { Time } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { ownNode } from '../state/cluster.ts'
 import { nameOf } from '../state/names.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { amount, listed, momentOf, percent } from '../words/numbers.ts'
 
 /** Data of the running nodes, by the id of the row. */

@@ -12,7 +12,7 @@ import type {
 import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { Reading, Section, Time } from '../parts/reading.tsx'
-import { href, place } from '../state/place.ts'
+import { href, place } from '../state/page-location.ts'
 import { ago, capitalized, listed, percent } from '../words/numbers.ts'
 import { endAsReal, type RealRequest, tookSameWay } from './real-request.ts'
 import { FailureNote, type RouteFailures, useRouteFailures } from './route-failures.tsx'

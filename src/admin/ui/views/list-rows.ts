@@ -3,7 +3,7 @@ import type { Row } from '../../../base/json.ts'
 import { inRunOrder } from '../forms/schema.ts'
 import { fieldOf, idOf, type Kind, pluginOwners, plugins, referencedKinds, routes } from '../kinds.ts'
 import { asFailure, type RowList, read } from '../state/admin-client.ts'
-import type { Query } from '../state/place.ts'
+import type { Query } from '../state/page-location.ts'
 import { type Filter, parseFilter } from '../words/filter.ts'
 
 export const pageRows = 100

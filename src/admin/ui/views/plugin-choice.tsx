@@ -3,7 +3,7 @@ import { groupPlugins } from '../forms/plugin-groups.ts'
 import { readOfferedPlugins } from '../forms/schema.ts'
 import { Pending, Reading, Section } from '../parts/reading.tsx'
 import { useLoad } from '../state/loading.ts'
-import { hrefWith, place } from '../state/place.ts'
+import { hrefWith, place } from '../state/page-location.ts'
 
 export function PluginChoice() {
   const { data, error } = useLoad(

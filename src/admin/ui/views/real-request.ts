@@ -3,7 +3,7 @@
 import { shed } from '../../../reports/cluster-activity.ts'
 import type { ExplainedPlugin, RequestExplanation } from '../../../reports/request-explanation.ts'
 import type { RequestFailure } from '../../../reports/request-failure.ts'
-import type { Place } from '../state/place.ts'
+import type { PageLocation } from '../state/page-location.ts'
 
 export interface RealRequest extends RequestFailure {
   readonly at: number | undefined
@@ -20,7 +20,7 @@ export function realRequestOf({
   address,
   route,
   crowded_by,
-}: Place['query']): RealRequest | undefined {
+}: PageLocation['query']): RealRequest | undefined {
   if (!got) return undefined
   return {
     at: /^\d{1,15}$/.test(at ?? '') ? Number(at) : undefined,

@@ -18,7 +18,7 @@ import { type RowList, read } from '../state/admin-client.ts'
 import { ownNode, revision } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { shellWord } from '../words/curl.ts'
 import { counted, percent, whole, withArticle } from '../words/numbers.ts'
 

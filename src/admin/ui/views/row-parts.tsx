@@ -9,7 +9,7 @@ import { type RowList, read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { counted, whole } from '../words/numbers.ts'
 
 /** A longer page would push the sections below it out of reach. */

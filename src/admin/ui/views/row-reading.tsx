@@ -10,7 +10,7 @@ import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams 
 import { Reading } from '../parts/reading.tsx'
 import { read } from '../state/admin-client.ts'
 import { nameOf } from '../state/names.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import type { RelatedRows } from '../state/related-rows.ts'
 import { filterTerm } from '../words/filter.ts'
 import { amount, capitalized, percent, withArticle } from '../words/numbers.ts'

@@ -3,7 +3,7 @@ import { useEffect } from 'preact/hooks'
 import { Bones, Failure, Section } from '../parts/reading.tsx'
 import { focusRow, focusSearch } from '../state/keyboard.ts'
 import { useLoad } from '../state/loading.ts'
-import { go, hrefWith, place } from '../state/place.ts'
+import { go, hrefWith, place } from '../state/page-location.ts'
 import { counted } from '../words/numbers.ts'
 import { findResults, type Result } from './search-results.ts'
 

@@ -2,7 +2,7 @@
 
 import type { Outage, TargetState } from '../../../reports/cluster-activity.ts'
 import { now } from '../state/clock.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
 import { amount, counted, duration, minuteOf, percent, whole } from '../words/numbers.ts'
 import { isFailing, isOut, labelOf, reasonOf, takesRequests } from '../words/target-state.ts'

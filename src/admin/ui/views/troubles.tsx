@@ -16,7 +16,7 @@ import { lastFailureOf, readRefusals } from '../parts/refusals.tsx'
 import { read } from '../state/admin-client.ts'
 import { useHeld } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { readRouteTraffic } from '../state/route-traffic.ts'
 import { counted, listed, percent } from '../words/numbers.ts'
 

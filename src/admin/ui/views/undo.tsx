@@ -6,7 +6,7 @@ import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { Pending, Reading, Time } from '../parts/reading.tsx'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
-import { href, place } from '../state/place.ts'
+import { href, place } from '../state/page-location.ts'
 import { postForReport } from '../state/reports.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { capitalized, counted, momentOf } from '../words/numbers.ts'
@@ -23,7 +23,7 @@ export function UndoView() {
 }
 
 /** The answer to the write. Only a saved one has a delivery. */
-interface Attempt {
+interface UndoAttempt {
   readonly report: UndoReport
   readonly delivery?: Delivery
 }
@@ -33,7 +33,7 @@ function Undo({ position }: { readonly position: number }) {
     async () => (await postForReport<UndoReport>('/config/undo/plan', { position })).body,
     [],
   )
-  const [attempt, setAttempt] = useState<Attempt>()
+  const [attempt, setAttempt] = useState<UndoAttempt>()
   if (!plan) return <Pending error={error} what="The plan" />
   const { report = plan, delivery } = attempt ?? {}
   if (report.errors.length > 0) return <NotUndone position={position} report={report} />
@@ -76,7 +76,7 @@ function NotUndone({ position, report }: { readonly position: number; readonly r
 interface PlanProps {
   readonly position: number
   readonly plan: UndoReport
-  readonly onAttempt: (attempt: Attempt) => void
+  readonly onAttempt: (attempt: UndoAttempt) => void
 }
 
 function UndoPlan({ position, plan, onAttempt }: PlanProps) {

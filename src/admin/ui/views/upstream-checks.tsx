@@ -3,7 +3,7 @@
 import type { Row } from '../../../base/json.ts'
 import { valueAt } from '../forms/form-field.ts'
 import { pathOf, services, upstreams } from '../kinds.ts'
-import { href } from '../state/place.ts'
+import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
 import { counted, listed } from '../words/numbers.ts'
 

@@ -2,7 +2,7 @@
 // process. A node that can lock it exclusively when it leaves was the last user.
 import pg from 'pg'
 import { codeOf } from '../../../base/errors.ts'
-import { Session } from '../session.ts'
+import { PostgresSession } from '../session.ts'
 import type { ServerAddress } from './embedded-server.ts'
 
 /** In the database `postgres`, which has no other advisory locks. */
@@ -12,7 +12,7 @@ const key = 0x74726f6f
 const answerMs = 10_000
 
 export class Lease {
-  readonly #client: Session
+  readonly #client: PostgresSession
   readonly #onLost: () => void
 
   /**
@@ -27,7 +27,7 @@ export class Lease {
     signal?: AbortSignal,
   ): Promise<Lease | undefined> {
     if (signal?.aborted) return undefined
-    const client = new Session({
+    const client = new PostgresSession({
       ...address,
       ssl: false,
       database: 'postgres',
@@ -55,7 +55,7 @@ export class Lease {
     return undefined
   }
 
-  private constructor(client: Session, lost: () => void) {
+  private constructor(client: PostgresSession, lost: () => void) {
     this.#client = client
     this.#onLost = lost
     client.once('end', lost)
@@ -78,7 +78,7 @@ export class Lease {
   }
 }
 
-async function ensureDatabase(client: Session, name: string): Promise<void> {
+async function ensureDatabase(client: PostgresSession, name: string): Promise<void> {
   const found = await client.query('select from pg_database where datname = $1', [name])
   if (found.rowCount !== 0) return
   try {

@@ -1,12 +1,12 @@
 // /apis and /apis/{api}/plugins.
 
-import type { Route } from '../../../admin/server/route.ts'
+import type { AdminOperation } from '../../../admin/server/admin-operation.ts'
 import { api } from '../../entities/api.ts'
 import { plugin } from '../../entities/plugin.ts'
 import type { PluginShapes } from '../plugin-shapes.ts'
 import { entityRoutes, type RouteTools } from './entity-routes.ts'
 
-export function apiRoutes(tools: RouteTools, { shapeOf }: PluginShapes): readonly Route[] {
+export function apiRoutes(tools: RouteTools, { shapeOf }: PluginShapes): readonly AdminOperation[] {
   return [
     ...entityRoutes(tools, { path: '/apis', entity: api, item: 'api', byAlias: true }),
     ...entityRoutes(tools, {

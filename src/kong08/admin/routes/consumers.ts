@@ -1,6 +1,6 @@
 // /consumers, with their plugins and credentials.
 
-import type { Route } from '../../../admin/server/route.ts'
+import type { AdminOperation } from '../../../admin/server/admin-operation.ts'
 import { consumer } from '../../../model/tables/consumer.ts'
 import { isForRoutes } from '../../../model/tables/define.ts'
 import type { Plugin } from '../../../plugins/api/plugin.ts'
@@ -13,7 +13,7 @@ export function consumerRoutes(
   tools: RouteTools,
   plugins: readonly Plugin[],
   { shapeOf }: PluginShapes,
-): readonly Route[] {
+): readonly AdminOperation[] {
   const entities = plugins.flatMap(({ entities }) => entities)
   const forConsumers = plugins.filter(({ perConsumer }) => perConsumer).map(({ name }) => name)
   const owned = entities.flatMap((entity) => {

@@ -1,7 +1,7 @@
 // Makes the routes of an entity's collection and items.
 import type { RouterContext } from '@koa/router'
-import { notFound } from '../../../admin/server/errors.ts'
 import {
+  type AdminOperation,
   count,
   headerParameter,
   jsonResponse,
@@ -9,12 +9,12 @@ import {
   pathParameter,
   queryParameter,
   type ResponseHeader,
-  type Route,
   type RouteResponse,
   type Schema,
   schemaRef,
   text,
-} from '../../../admin/server/route.ts'
+} from '../../../admin/server/admin-operation.ts'
+import { notFound } from '../../../admin/server/errors.ts'
 import type { Filter, Store } from '../../../datastore/rows/store.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import { type Collection, type Crud, whereId, whereNamed } from '../crud.ts'
@@ -43,7 +43,7 @@ export interface EntityRoutes extends Pick<Collection, 'entity' | 'shapeOf'> {
   readonly rule?: Schema
 }
 
-export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes): readonly Route[] {
+export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes): readonly AdminOperation[] {
   const { path, entity, shapeOf, within, rule, wrongId } = options
   const { primaryKey = ['id'], item = 'id', byAlias = false } = options
   const collection = async ({ params }: RouterContext): Promise<Collection> => ({
@@ -149,14 +149,14 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
 }
 
 /** Makes the routes of a collection over all owners, if the entity has one. */
-export function collectionRoutes(tools: RouteTools, entity: Table): readonly Route[] {
+export function collectionRoutes(tools: RouteTools, entity: Table): readonly AdminOperation[] {
   if (!entity.collection) return []
   const { listOnly = false, wrongId } = entity.collection
   const path = `/${entity.collection.path}`
   const routes = entityRoutes(tools, { path, entity, wrongId })
   if (listOnly) return routes.filter((route) => route.method === 'get' && route.path === path)
   const item = `${path}/:id`
-  const replace: Route = {
+  const replace: AdminOperation = {
     method: 'put',
     path: item,
     summary: `Replaces one of the ${entity.name}, or adds it`,

@@ -1,7 +1,14 @@
 // / and /status.
 
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  objectOf,
+  type Schema,
+  text,
+} from '../../../admin/server/admin-operation.ts'
 import { send } from '../../../admin/server/reply.ts'
-import { count, jsonResponse, objectOf, type Route, type Schema, text } from '../../../admin/server/route.ts'
 import type { Information } from '../../../admin/server/routes/information.ts'
 import type { Store } from '../../../datastore/rows/store.ts'
 import type { Table } from '../../../model/tables/define.ts'
@@ -17,11 +24,11 @@ export function informationRoutes(
   information: Information,
   plugins: readonly Plugin[],
   entities: readonly Table[],
-): readonly Route[] {
+): readonly AdminOperation[] {
   return [nodeRoute(store, information, plugins), statusRoute(store, information, entities)]
 }
 
-function nodeRoute(store: Store, information: Information, plugins: readonly Plugin[]): Route {
+function nodeRoute(store: Store, information: Information, plugins: readonly Plugin[]): AdminOperation {
   const { version, hostname, configuration } = information
   const names: Schema = { type: 'array', items: text }
   const node = objectOf({
@@ -62,7 +69,11 @@ function nodeRoute(store: Store, information: Information, plugins: readonly Plu
   }
 }
 
-function statusRoute(store: Store, { status, countNodes }: Information, entities: readonly Table[]): Route {
+function statusRoute(
+  store: Store,
+  { status, countNodes }: Information,
+  entities: readonly Table[],
+): AdminOperation {
   const collections = [...entities.map(({ name }) => name), 'nodes']
   const countsOf = (names: readonly string[]) =>
     objectOf(Object.fromEntries(names.map((name) => [name, count])))

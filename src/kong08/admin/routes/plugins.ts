@@ -1,15 +1,15 @@
 // /plugins: configurations of all APIs, and the plugins that this node has.
 
-import { AdminError } from '../../../admin/server/errors.ts'
-import { send } from '../../../admin/server/reply.ts'
 import {
+  type AdminOperation,
   booleanSchema,
   jsonResponse,
   objectOf,
   pathParameter,
-  type Route,
   text,
-} from '../../../admin/server/route.ts'
+} from '../../../admin/server/admin-operation.ts'
+import { AdminError } from '../../../admin/server/errors.ts'
+import { send } from '../../../admin/server/reply.ts'
 import type { Plugin } from '../../../plugins/api/plugin.ts'
 import { plugin } from '../../entities/plugin.ts'
 import { describeSchema } from '../field-document.ts'
@@ -20,7 +20,7 @@ export function pluginRoutes(
   tools: RouteTools,
   plugins: readonly Plugin[],
   { shapeOf }: PluginShapes,
-): readonly Route[] {
+): readonly AdminOperation[] {
   // These precede /plugins/:id, which would match them, too.
   return [
     enabledRoute(plugins),
@@ -29,7 +29,7 @@ export function pluginRoutes(
   ]
 }
 
-function enabledRoute(plugins: readonly Plugin[]): Route {
+function enabledRoute(plugins: readonly Plugin[]): AdminOperation {
   const enabled_plugins = plugins.map(({ name }) => name)
   return {
     method: 'get',
@@ -43,8 +43,8 @@ function enabledRoute(plugins: readonly Plugin[]): Route {
   }
 }
 
-function schemaRoute(plugins: readonly Plugin[]): Route {
-  const description: Route['responses'][number] = jsonResponse('What is code reads "function"', {
+function schemaRoute(plugins: readonly Plugin[]): AdminOperation {
+  const description: AdminOperation['responses'][number] = jsonResponse('What is code reads "function"', {
     type: 'object',
     required: ['fields'],
     properties: { no_consumer: booleanSchema, fields: { type: 'object' }, self_check: text },

@@ -2,14 +2,14 @@
 import type { Json, JsonObject } from '../../../base/json.ts'
 
 /** Returns the errors by claim, or undefined without an error. */
-export function faultsOfTimes(
+export function validateTimeClaims(
   claims: JsonObject,
   names: readonly ('exp' | 'nbf')[],
   nowMs: number,
 ): Readonly<Record<string, string>> | undefined {
   let faults: Record<string, string> | undefined
   for (const name of names) {
-    const fault = faultOfTime(name, claims[name], nowMs / 1000)
+    const fault = validateTime(name, claims[name], nowMs / 1000)
     if (fault !== undefined) faults = { ...faults, [name]: fault }
   }
   return faults
@@ -20,7 +20,7 @@ export function isTime(value: Json | undefined): value is number {
   return typeof value === 'number' && Number.isFinite(value)
 }
 
-function faultOfTime(name: 'exp' | 'nbf', at: Json | undefined, now: number): string | undefined {
+function validateTime(name: 'exp' | 'nbf', at: Json | undefined, now: number): string | undefined {
   if (!isTime(at)) return 'must be a number'
   if (name === 'exp') return at > now ? undefined : 'token expired'
   return at <= now ? undefined : 'token not valid yet'

@@ -6,7 +6,7 @@ import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
 import type { Format } from '../../../model/schema.ts'
 import { maskValues } from '../../../model/tables/masks.ts'
 import { isFieldName } from '../header-field.ts'
-import { faultOfHeader, isIgnored, pairOf } from './edits.ts'
+import { isIgnored, pairOf, validateHeader } from './edits.ts'
 
 const optional = { ...required, default: [] } as const
 /** Values can be credentials for the upstream. */
@@ -62,7 +62,7 @@ export const headerRenames = list(
 /** @param pair  `name:value` */
 function header(pair: string): Fault | undefined {
   const [name] = pairOf(pair)
-  const fault = isIgnored(name) ? undefined : (headerName(name) ?? faultOfHeader(pair))
+  const fault = isIgnored(name) ? undefined : (headerName(name) ?? validateHeader(pair))
   return typeof fault === 'string' ? new Fault('plugin', fault) : fault
 }
 

@@ -101,7 +101,7 @@ export function editableHeaders(headers: PluginHeaders): Editable {
 }
 
 /** @param text  `name:value` */
-export function faultOfHeader(text: string): string | undefined {
+export function validateHeader(text: string): string | undefined {
   const [name, value] = pairOf(text)
   if (!isFieldName(name) || !isFieldValue(value)) return `'${text}' is not a valid header`
   return framing.has(name.toLowerCase()) ? `${name} is set by the gateway` : undefined

@@ -12,7 +12,7 @@ export const protoNeeded = 'transcoding requests require a .proto file defining 
 /** Returns the plugin's `checkFiles`. */
 export function checkProto(read: Reader<unknown>): (config: JsonObject) => Promise<RecordFaults | undefined> {
   return async ({ proto }) => {
-    const fault = typeof proto === 'string' ? await faultOf(proto, read) : undefined
+    const fault = typeof proto === 'string' ? await validateProtoFile(proto, read) : undefined
     return fault === undefined ? undefined : RecordFaults.of({ proto: new Fault('plugin', fault) })
   }
 }
@@ -30,7 +30,7 @@ export function readOnce<T>(read: Reader<T>): (config: { readonly proto: string 
   }
 }
 
-async function faultOf(path: string, read: Reader<unknown>): Promise<string | undefined> {
+async function validateProtoFile(path: string, read: Reader<unknown>): Promise<string | undefined> {
   // Errors quote the file, so it must not be one with secrets.
   if (!isAbsolute(path) || !path.endsWith('.proto'))
     return `expected the absolute path of a .proto file, got '${path}'`

@@ -1,7 +1,7 @@
 // Compares the names that Lua uses with the ones that Troop has.
 import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
-import { faultOfRegex } from '../pdk/ngx-re.ts'
+import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
 import { NameTree } from './name-tree.ts'
@@ -58,14 +58,14 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
   const lines = new Map<string, number>()
   for (const use of uses) {
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
-    const fault = use.regex ? faultOfRegex(use.regex.pattern, use.regex.options) : faultOfWrite(use)
+    const fault = use.regex ? validateRegex(use.regex.pattern, use.regex.options) : validateWrite(use)
     const message = name === undefined || defined.has(name) ? fault : describeLack(name)
     if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
   }
   return [...lines].map(([message, line]) => ({ line, message }))
 }
 
-function faultOfWrite({ kind, module, names }: Use): string | undefined {
+function validateWrite({ kind, module, names }: Use): string | undefined {
   if (kind !== 'write' || module !== undefined) return undefined
   const path = names.join('.')
   if (readByKong.test(path)) return `Troop ignores an assignment to ${path}`

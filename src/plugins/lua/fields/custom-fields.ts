@@ -11,7 +11,7 @@ import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { recordMember } from '../../kit/logging/record-member.ts'
-import { faultOfPreparation } from '../../kit/preparation.ts'
+import { validatePreparation } from '../../kit/preparation.ts'
 import { loadExpressions } from '../parts.ts'
 import type { LuaField } from './expressions.ts'
 
@@ -83,7 +83,7 @@ function change(
 }
 
 function checkLua(lua: string): Fault | undefined {
-  const reason = faultOfPreparation(() => fieldOf(lua))
+  const reason = validatePreparation(() => fieldOf(lua))
   return reason === undefined ? undefined : new Fault('plugin', `Error parsing function: ${reason}`)
 }
 

@@ -16,14 +16,14 @@ export type RedisOutcome =
   | { readonly replies: HostValue[] }
   | { readonly error: string; readonly isReply: boolean }
 
-interface Session {
+interface RedisSession {
   readonly client: Promise<Redis>
   idleTimer?: Timer
 }
 
 export class RedisSessions {
   readonly #host: ModuleHost
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, RedisSession>()
 
   constructor(host: ModuleHost) {
     this.#host = host
@@ -52,15 +52,15 @@ export class RedisSessions {
     return session.client
   }
 
-  #open(key: string, settings: RedisSettings): Session {
+  #open(key: string, settings: RedisSettings): RedisSession {
     const forget = () => this.#forget(key, session)
-    const session: Session = { client: openClient(settings, this.#host, forget) }
+    const session: RedisSession = { client: openClient(settings, this.#host, forget) }
     session.client.then((client) => client.once('end', forget).stream.unref(), forget)
     this.#sessions.set(key, session)
     return session
   }
 
-  #forget(key: string, session: Session): void {
+  #forget(key: string, session: RedisSession): void {
     session.idleTimer?.cancel()
     if (this.#sessions.get(key) === session) this.#sessions.delete(key)
   }

@@ -205,7 +205,7 @@ function programOf({ thread }: PdkContext, pattern: string, options: string): RE
 }
 
 /** Returns the error that a call with this pattern would raise. */
-export function faultOfRegex(pattern: string, options: string): string | undefined {
+export function validateRegex(pattern: string, options: string): string | undefined {
   try {
     compile(toBytes(pattern), options)
     return undefined

@@ -7,9 +7,9 @@ import {
   type AttributeReaders,
   alike,
   constraintReaders,
-  faultOf,
-  faultOfValidator,
+  declaredFault,
   readAttributes,
+  runValidator,
 } from './schema-attributes.ts'
 import { readEntityChecks } from './schema-checks.ts'
 
@@ -55,10 +55,10 @@ const fieldReaders: AttributeReaders<Field> = {
   shorthand_fields: (value, field) => ({ shorthand_fields: readFields(value, `${field.path}.`, readAlias) }),
   custom_validator(value, field) {
     const validate = value.function()
-    const { fault: own } = faultOf(field.at('err'))
+    const { fault: own } = declaredFault(field.at('err'))
     return {
       check(given: Json) {
-        const fault = faultOfValidator(validate, given, `failed validating: ${String(given)}`)
+        const fault = runValidator(validate, given, `failed validating: ${String(given)}`)
         return fault && (own ?? fault)
       },
     }

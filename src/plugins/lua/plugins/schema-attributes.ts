@@ -42,18 +42,18 @@ export const constraintReaders: AttributeReaders<Constraints> = {
   match_none: (_, owner) => forbiddenPatterns(owner),
   not_match: (_, owner) => forbiddenPatterns(owner),
   match_any: (value) => ({
-    match_any: { patterns: value.at('patterns').list().map(patternOf), ...faultOf(value.at('err')) },
+    match_any: { patterns: value.at('patterns').list().map(patternOf), ...declaredFault(value.at('err')) },
   }),
-  err: faultOf,
+  err: declaredFault,
 }
 
 /** Returns `{ fault }` for a text of the plugin's own. @param detail  takes the place of `%s` */
-export function faultOf(text: Declared, detail: unknown = '%s'): { fault?: Fault } {
+export function declaredFault(text: Declared, detail: unknown = '%s'): { fault?: Fault } {
   return text.isSet ? { fault: new Fault('plugin', text.text().replace('%s', String(detail))) } : {}
 }
 
 /** Calls a function that returns true, or nil and a reason. A function that fails refuses the value. */
-export function faultOfValidator(validate: DeclaredFunction, value: Json, usual: string): Fault | undefined {
+export function runValidator(validate: DeclaredFunction, value: Json, usual: string): Fault | undefined {
   try {
     const [isValid, reason] = validate(value)
     if (isValid !== undefined && isValid !== false) return undefined
@@ -77,7 +77,7 @@ function forbiddenPatterns(owner: Declared): Constraints {
 }
 
 function ruleOf(rule: Declared): PatternRule {
-  return { pattern: patternOf(rule.at('pattern')), ...faultOf(rule.at('err')) }
+  return { pattern: patternOf(rule.at('pattern')), ...declaredFault(rule.at('err')) }
 }
 
 function patternOf(value: Declared): LuaPattern {

@@ -5,7 +5,7 @@ import { isVaultReference } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { Constraints, EntityCheck } from '../../../model/schema.ts'
 import type { Declared } from './declared.ts'
-import { constraintReaders, faultOf, faultOfValidator, readAttributes } from './schema-attributes.ts'
+import { constraintReaders, declaredFault, readAttributes, runValidator } from './schema-attributes.ts'
 
 const readers: Readonly<Record<string, (check: Declared) => EntityCheck>> = {
   at_least_one_of: (names) => ({ at_least_one_of: names.texts() }),
@@ -38,21 +38,21 @@ function conditional(check: Declared): EntityCheck {
       then_field: check.at('then_field').text(),
       then_match: matchOf(check.at('then_match')),
     },
-    ...faultOf(check.at('then_err'), condition.if_field),
+    ...declaredFault(check.at('then_err'), condition.if_field),
   }
 }
 
 function conditionalChoice(check: Declared): EntityCheck {
   const [names, others] = [check.at('then_at_least_one_of'), check.at('else_then_at_least_one_of')]
   const otherwise = check.at('else_match')
-  const { fault: elseFault } = faultOf(check.at('else_then_err'), quoted(others.texts()))
+  const { fault: elseFault } = declaredFault(check.at('else_then_err'), quoted(others.texts()))
   return {
     conditional_at_least_one_of: {
       ...conditionOf(check),
       then_at_least_one_of: names.texts(),
       ...(otherwise.isSet && { else_match: matchOf(otherwise), else_then_at_least_one_of: others.texts() }),
     },
-    ...faultOf(check.at('then_err'), quoted(names.texts())),
+    ...declaredFault(check.at('then_err'), quoted(names.texts())),
     ...(elseFault && { elseFault }),
   }
 }
@@ -90,7 +90,7 @@ function customCheck(check: Declared): EntityCheck {
     custom_entity_check: { field_sources: sources },
     check(row) {
       if (sources.some((path) => isVaultReference(valueAt(row, path)))) return undefined
-      return faultOfValidator(validate, pick(row, sources), `failed entity check: ${quoted(sources)}`)
+      return runValidator(validate, pick(row, sources), `failed entity check: ${quoted(sources)}`)
     },
   }
 }

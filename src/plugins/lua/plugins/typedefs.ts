@@ -23,7 +23,7 @@ const validators = {
   routePath: formats.routePath,
   serverName: (value) => formats.host(value) ?? formats.serverName(value),
   tag: formats.tag,
-  url: faultOfUrl,
+  url: validateUrl,
   wildcardHost: formats.wildcardHost,
   wildcardServerName: formats.serverName,
 } satisfies Record<string, Format>
@@ -135,7 +135,7 @@ setmetatable(M, {
 }
 
 /** Kong asks only for a scheme and a host, so a URL may have placeholders. */
-function faultOfUrl(value: string): Fault | undefined {
+function validateUrl(value: string): Fault | undefined {
   const [, scheme, host] = /^(?:([a-z\d][a-z\d+.-]*):)?(?:\/\/([^/?#]+))?/i.exec(value) ?? []
   if (host === undefined) return new Fault('plugin', 'missing host in url')
   return scheme === undefined ? new Fault('plugin', 'missing scheme in url') : undefined

@@ -21,7 +21,7 @@ const phaseNames = ['certificate', 'rewrite', 'access', 'header_filter', 'body_f
 
 export function snippetPlugin(name: string, priority: number, purpose: string): Plugin {
   const snippets = (phase: string, description: string) => {
-    const format = (source: string) => faultOfSnippet(name, phase, source)
+    const format = (source: string) => validateSnippet(name, phase, source)
     // Code can have secrets in it.
     return described(
       list(text({ required: false, format, warn }), { ...required, default: [], redact: maskAll }),
@@ -70,7 +70,7 @@ function warn(source: string): string | undefined {
 
 const noCertificate = 'Lua does not run in the phase certificate'
 
-function faultOfSnippet(plugin: string, phase: string, source: string): Fault | undefined {
+function validateSnippet(plugin: string, phase: string, source: string): Fault | undefined {
   if (phase === 'certificate') return new Fault('plugin', noCertificate)
   const reason = loadSnippets().findSyntaxFault(source)
   return reason === undefined ? undefined : new Fault('plugin', `error parsing ${plugin}: ${reason}`)

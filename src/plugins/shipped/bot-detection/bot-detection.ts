@@ -4,7 +4,7 @@ import { Fault } from '../../../model/fault.ts'
 import { described, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { compilePattern } from '../../kit/pattern.ts'
-import { faultOfPreparation } from '../../kit/preparation.ts'
+import { validatePreparation } from '../../kit/preparation.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { agentRule, checkAgent, isKnownBot } from './agents.ts'
 import { clientLibraries } from './known-bots.ts'
@@ -32,7 +32,7 @@ export const botDetection = defineShippedPlugin({
       }),
     },
   },
-  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
+  checkStored: (config) => validatePreparation(() => mayPass(config)),
   phases: {
     access: (request, config) => checkAgent(request, mayPass(config)),
   },
@@ -55,6 +55,6 @@ function isBot(agent: string): boolean {
 }
 
 function linearPattern(source: string): Fault | undefined {
-  const reason = faultOfPreparation(() => compilePattern(source))
+  const reason = validatePreparation(() => compilePattern(source))
   return reason === undefined ? undefined : new Fault('plugin', `'${source}' is not supported: ${reason}`)
 }

@@ -7,7 +7,7 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { decideOrigin } from '../../kit/origin-decision.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
-import { chooseOrigin, faultOfOrigin, warnOfOrigin } from './origins.ts'
+import { chooseOrigin, validateOrigin, warnOfOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
 
@@ -28,7 +28,7 @@ export const cors = defineShippedPlugin({
       ...notForConsumers,
       config: record({
         origins: described(
-          list(text({ format: faultOfOrigin, warn: warnOfOrigin })),
+          list(text({ format: validateOrigin, warn: warnOfOrigin })),
           'The origins that may call: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression with `:` is for the whole origin, one without for the host. If not set, any origin may call.',
         ),
         headers: described(

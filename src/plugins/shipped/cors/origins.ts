@@ -2,7 +2,7 @@
 import { describeError } from '../../../base/errors.ts'
 import { parseOrigin } from '../../../base/http/url.ts'
 import { Fault } from '../../../model/fault.ts'
-import { faultOfRegex } from '../../../model/regex/regex.ts'
+import { validateRegex } from '../../../model/regex/regex.ts'
 import { compilePattern } from '../../kit/pattern.ts'
 
 /** Returns the allowed origin for the one that a request names. */
@@ -23,13 +23,13 @@ export function chooseOrigin(origins: readonly string[]): OriginChoice {
   }
 }
 
-export function faultOfOrigin(entry: string): Fault | undefined {
+export function validateOrigin(entry: string): Fault | undefined {
   if (entry === '*' || isPlain(entry)) return undefined
   try {
     patternOf(entry)
     return undefined
   } catch (error) {
-    const reason = faultOfRegex(entry) === undefined ? `supported: ${describeError(error)}` : 'a valid regex'
+    const reason = validateRegex(entry) === undefined ? `supported: ${describeError(error)}` : 'a valid regex'
     return new Fault('plugin', `'${entry}' is not ${reason}`)
   }
 }

@@ -39,12 +39,12 @@ export const fileLog = defineShippedPlugin({
 })
 
 /** A relative path would depend on the directory in which each node was started. */
-export function faultOfPath(path: string): string | undefined {
+export function validatePath(path: string): string | undefined {
   if (isAbsolute(path) && !path.endsWith('/')) return undefined
   return `expected the absolute path of a file, got '${path}'`
 }
 
 function refuseRelative(path: Json): Fault | undefined {
-  const text = faultOfPath(String(path))
+  const text = validatePath(String(path))
   return text === undefined ? undefined : new Fault('plugin', text)
 }

@@ -8,7 +8,7 @@ import { Fault } from '../../../model/fault.ts'
 import { described, list, record, text } from '../../../model/fields.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { faultOfPreparation } from '../../kit/preparation.ts'
+import { validatePreparation } from '../../kit/preparation.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 
 const ranges = list(text({ format: ipRange }))
@@ -44,7 +44,7 @@ export const ipRestriction = defineShippedPlugin({
     },
     entity_checks: [{ at_least_one_of: ['config.allow', 'config.deny'] }],
   },
-  checkStored: (config) => faultOfPreparation(() => mayPass(config)),
+  checkStored: (config) => validatePreparation(() => mayPass(config)),
   phases: { access: restrict, preread: restrict },
 })
 

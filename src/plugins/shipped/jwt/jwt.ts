@@ -18,7 +18,7 @@ import { bearerTokens } from '../../kit/auth/bearer.ts'
 import { BadToken, type Token } from '../../kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../kit/auth/token-cache.ts'
-import { faultsOfTimes, isTime } from '../../kit/auth/token-times.ts'
+import { isTime, validateTimeClaims } from '../../kit/auth/token-times.ts'
 import { queryValues } from '../../kit/query.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { jwtSecrets } from './jwt-secrets.ts'
@@ -99,7 +99,7 @@ export const jwt = defineShippedPlugin({
         const verify = verifierOf(credential, config.secret_is_base64, vaults)
         if (verify === unusable) return invalid('Invalid key/secret')
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
-        const faults = faultsOf(token, config, host.clock.now())
+        const faults = validateClaims(token, config, host.clock.now())
         if (faults) return new Denial(faults, invalidToken, describeFaults(faults))
         request.callerToken = token.text
         request.verifiedJwt = token.text
@@ -162,8 +162,8 @@ function memberOf(object: JsonObject, name: string): Json | undefined {
   return Object.hasOwn(object, name) ? (object[name] ?? undefined) : undefined
 }
 
-function faultsOf({ claims }: Token, config: TokenConfig, nowMs: number): JsonObject | undefined {
-  const faults = faultsOfTimes(claims, config.claims_to_verify ?? [], nowMs)
+function validateClaims({ claims }: Token, config: TokenConfig, nowMs: number): JsonObject | undefined {
+  const faults = validateTimeClaims(claims, config.claims_to_verify ?? [], nowMs)
   const most = config.maximum_expiration ?? 0
   if (faults || most === 0) return faults
   const isSoon = isTime(claims.exp) && claims.exp - nowMs / 1000 <= most

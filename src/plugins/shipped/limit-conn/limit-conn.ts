@@ -9,9 +9,9 @@ import {
   abortSignalOf,
   defineShippedPlugin,
   endOnHalfClose,
-  type Place,
   type PlaceAsk,
   type Places,
+  type RequestPermit,
 } from '../../api/shipped.ts'
 import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
@@ -117,8 +117,13 @@ function keyOf(plugin: Row, subject: string): string {
 }
 
 /** Returns the claim of an earlier run of `access` if it was for the same key, and releases it otherwise. */
-function claimOnce(places: Places, ask: PlaceAsk, request: PluginRequest, { once }: AccessTools): Place {
-  const last = once('place', (): { key?: string; place?: Place } => ({}))
+function claimOnce(
+  places: Places,
+  ask: PlaceAsk,
+  request: PluginRequest,
+  { once }: AccessTools,
+): RequestPermit {
+  const last = once('place', (): { key?: string; place?: RequestPermit } => ({}))
   if (last.place && last.key === ask.key) return last.place
   last.place?.release()
   const place = places.claim(ask)

@@ -64,12 +64,12 @@ export function structuredData({ key, tags }: JsonObject): string {
 }
 
 /** Checks the characters of an SD-ID (RFC 5424, 6.3.2); `@` separates the enterprise number. */
-export function faultOfKey(key: string): string | undefined {
+export function validateKey(key: string): string | undefined {
   if (/^[!#-<>-?A-\\^-~]+$/.test(key)) return undefined
   return 'key must have ASCII characters only, without blanks and " = ] @'
 }
 
 function checkKey(key: string): Fault | undefined {
-  const text = faultOfKey(key)
+  const text = validateKey(key)
   return text === undefined ? undefined : new Fault('plugin', text)
 }

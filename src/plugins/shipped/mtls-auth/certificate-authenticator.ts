@@ -20,7 +20,7 @@ const headerNames = Object.values(headers)
 
 type Done = undefined | Promise<undefined>
 
-interface Attempt {
+interface AuthenticationAttempt {
   readonly request: PluginRequest
   readonly config: MtlsConfig
   readonly catalog: View
@@ -97,7 +97,7 @@ export class CertificateAuthenticator {
     return verifier
   }
 
-  #identify(attempt: Attempt, client: Client): Done {
+  #identify(attempt: AuthenticationAttempt, client: Client): Done {
     const { request, config, catalog } = attempt
     if (config.skip_consumer_lookup) {
       const group = config.authenticated_group_by === 'DN' ? client.distinguishedName : client.commonName
@@ -114,7 +114,12 @@ export class CertificateAuthenticator {
     })
   }
 
-  #accept(attempt: Attempt, client: Client, credential: Row, authenticator = this.#unmapped): Done {
+  #accept(
+    attempt: AuthenticationAttempt,
+    client: Client,
+    credential: Row,
+    authenticator = this.#unmapped,
+  ): Done {
     const { request } = attempt
     setIdentityHeader(request.headers, headers.subject, client.distinguishedName || undefined)
     // A comma within a name would let the service read two names.
@@ -126,7 +131,12 @@ export class CertificateAuthenticator {
   }
 
   /** Only the log gets the reason, since it tells about the configuration. */
-  #refuse(attempt: Attempt, certificate: X509Certificate, reason: string, message: string): Done {
+  #refuse(
+    attempt: AuthenticationAttempt,
+    certificate: X509Certificate,
+    reason: string,
+    message: string,
+  ): Done {
     this.#logThrottle.log(message, (keptBack) => {
       const fields = { subject: distinguishedNameOf(certificate), reason, keptBack }
       this.#host.logger.warn('a client certificate was not accepted', fields)
@@ -135,7 +145,7 @@ export class CertificateAuthenticator {
   }
 
   #conclude(
-    { request, config, catalog }: Attempt,
+    { request, config, catalog }: AuthenticationAttempt,
     found: Row | string,
     authenticator = this.#unmapped,
   ): Done {

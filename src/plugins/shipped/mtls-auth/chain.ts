@@ -38,7 +38,7 @@ export function verifyChain(
   const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
   let firstFault: string | undefined
   for (const chain of chainsOf(own, candidates, trust)) {
-    const fault = faultOfChain(chain)
+    const fault = validateChain(chain)
     if (!fault) return chain
     firstFault ??= fault
   }
@@ -74,9 +74,9 @@ function chainsOf(
   return continuing([])
 }
 
-function faultOfChain(chain: Chain): string | undefined {
+function validateChain(chain: Chain): string | undefined {
   for (const [depth, certificate] of chain.entries()) {
-    const fault = faultOf(certificate, depth, chain)
+    const fault = validateCertificate(certificate, depth, chain)
     if (fault) return `${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`
   }
   const [own, ...issuers] = chain
@@ -93,7 +93,7 @@ const netscapeClient = 0x80
 const knownExtensions: readonly string[] = Object.values(extensionIds)
 
 /** @param depth  0 for the client's own certificate */
-function faultOf(certificate: X509Certificate, depth: number, chain: Chain): string | undefined {
+function validateCertificate(certificate: X509Certificate, depth: number, chain: Chain): string | undefined {
   const { modulusLength = rsaBitsMin } = certificate.publicKey.asymmetricKeyDetails ?? {}
   if (modulusLength < rsaBitsMin) return `has a key of ${modulusLength} bits`
   // The last certificate is trusted because it is configured, so its signature does not matter.

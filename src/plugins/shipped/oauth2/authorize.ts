@@ -4,15 +4,15 @@ import type { Row } from '../../../base/json.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { clientById } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
-import { faultOfRequest, faultOfUser, scopesOf } from './endpoints.ts'
+import { scopesOf, validateRequest, validateUser } from './endpoints.ts'
 import { tokenReply } from './issue.ts'
-import { challengeOf, faultOfChallenge } from './pkce.ts'
+import { challengeOf, validateChallenge } from './pkce.ts'
 import { isRegistered, type Parameters, withFragment, withParameters } from './redirect.ts'
 import { answer, faults, isFault, type OAuthError } from './responses.ts'
 
 export async function authorize(ask: EndpointRequest): Promise<PluginAnswer> {
   const { state, client_id } = ask.parameters.values
-  const refused = faultOfRequest(ask) ?? faultOfUser(ask)
+  const refused = validateRequest(ask) ?? validateUser(ask)
   if (refused) return answer(400, { ...refused, state })
   const client = await clientById(client_id, ask)
   if (!client) return answer(400, { ...faults.client, state })
@@ -27,8 +27,8 @@ export async function authorize(ask: EndpointRequest): Promise<PluginAnswer> {
   const fault =
     (isAllowed ? undefined : faults.redirectUri) ??
     (isFault(scopes) ? scopes : undefined) ??
-    faultOfResponseType(ask) ??
-    faultOfChallenge(ask, client)
+    validateResponseType(ask) ??
+    validateChallenge(ask, client)
   const isImplicit = ask.parameters.values.response_type === 'token'
   const address = isImplicit && ask.model.usesFragment ? withFragment : withParameters
   const send = (status: number, parameters: Parameters) =>
@@ -37,7 +37,7 @@ export async function authorize(ask: EndpointRequest): Promise<PluginAnswer> {
   return send(200, await grantedTo(ask, client, scopes.scope, uri))
 }
 
-function faultOfResponseType({ config, parameters }: EndpointRequest): OAuthError | undefined {
+function validateResponseType({ config, parameters }: EndpointRequest): OAuthError | undefined {
   const { response_type } = parameters.values
   const isCode = response_type === 'code' && config.enable_authorization_code === true
   const isToken = response_type === 'token' && config.enable_implicit_grant === true

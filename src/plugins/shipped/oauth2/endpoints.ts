@@ -9,14 +9,14 @@ import { faults, type OAuthError } from './responses.ts'
 export type Endpoint = 'authorize' | 'token'
 
 /** Checks that come first. */
-export function faultOfRequest({ request, config, parameters }: EndpointRequest): OAuthError | undefined {
+export function validateRequest({ request, config, parameters }: EndpointRequest): OAuthError | undefined {
   return (
-    faultOfTransport(request, config) ??
+    validateTransport(request, config) ??
     (parameters.fault === undefined ? undefined : faults.request(parameters.fault))
   )
 }
 
-function faultOfTransport(request: PluginRequest, config: JsonObject): OAuthError | undefined {
+function validateTransport(request: PluginRequest, config: JsonObject): OAuthError | undefined {
   if (request.incoming.encrypted) return undefined
   if (config.accept_http_if_already_terminated !== true) return faults.notHttps
   if (request.headers.all('x-forwarded-proto').length > 1) return faults.severalProtos
@@ -24,7 +24,7 @@ function faultOfTransport(request: PluginRequest, config: JsonObject): OAuthErro
 }
 
 /** The login page proves itself by the provision key. */
-export function faultOfUser(ask: EndpointRequest): OAuthError | undefined {
+export function validateUser(ask: EndpointRequest): OAuthError | undefined {
   if (!hasProvisionKey(ask)) return ask.model.wrongProvisionKey
   return ask.parameters.values.authenticated_userid?.trim() ? undefined : faults.userId
 }

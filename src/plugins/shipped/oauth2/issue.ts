@@ -3,8 +3,8 @@ import type { Row } from '../../../base/json.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { authenticateClient, presentedClient } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
-import { areOffered, faultOfRequest, faultOfUser, hasProvisionKey, scopesOf } from './endpoints.ts'
-import { faultOfVerifier, provenChallenge } from './pkce.ts'
+import { areOffered, hasProvisionKey, scopesOf, validateRequest, validateUser } from './endpoints.ts'
+import { provenChallenge, validateVerifier } from './pkce.ts'
 import { isRegistered, type Parameters } from './redirect.ts'
 import { answer, clientChallenge, faults, isFault, type OAuthError } from './responses.ts'
 
@@ -20,7 +20,7 @@ export function tokenReply({ access_token, token_type, expires_in, refresh_token
 
 export async function issueToken(ask: EndpointRequest): Promise<PluginAnswer> {
   const { state } = ask.parameters.values
-  const refused = faultOfRequest(ask)
+  const refused = validateRequest(ask)
   if (refused) return answer(400, { ...refused, state })
   const presented = presentedClient(ask.request, ask.parameters)
   const client = await authenticateClient(presented, ask)
@@ -31,11 +31,11 @@ export async function issueToken(ask: EndpointRequest): Promise<PluginAnswer> {
   }
   const grant = grantTypes.get(ask.parameters.values.grant_type)
   // Reports the last error of several, as Kong 0.8 does.
-  const result = faultOfRedirect(ask, client) ?? (await grant?.(ask, client)) ?? faults.grantType
+  const result = validateRedirect(ask, client) ?? (await grant?.(ask, client)) ?? faults.grantType
   return answer(isFault(result) ? 400 : 200, { ...(isFault(result) ? result : tokenReply(result)), state })
 }
 
-function faultOfRedirect({ parameters, model }: EndpointRequest, client: Row): OAuthError | undefined {
+function validateRedirect({ parameters, model }: EndpointRequest, client: Row): OAuthError | undefined {
   const { redirect_uri: uri, grant_type } = parameters.values
   if (uri === undefined || isRegistered(uri, model.urisOf(client))) return undefined
   return model.wrongRedirect(grant_type)
@@ -47,7 +47,7 @@ type GrantType = (ask: EndpointRequest, client: Row) => Promise<Row | OAuthError
 const byCode: GrantType = async (ask, client) => {
   const { code, redirect_uri } = ask.parameters.values
   if (code === undefined) return faults.code
-  const fault = faultOfVerifier(ask, client)
+  const fault = validateVerifier(ask, client)
   if (fault) return fault
   const given = { code, ...(redirect_uri !== undefined && { redirect_uri }), ...provenChallenge(ask) }
   const token = await ask.grants.tokenForCode(ask, client, given)
@@ -76,7 +76,7 @@ const byClientAlone: GrantType = async (ask, client) => {
 const byUser: GrantType = async (ask, client) => {
   if (ask.config.enable_password_grant !== true) return faults.grantType
   const { authenticated_userid: userId = null } = ask.parameters.values
-  return faultOfUser(ask) ?? makeToken(ask, client, userId, true)
+  return validateUser(ask) ?? makeToken(ask, client, userId, true)
 }
 
 async function makeToken(

@@ -14,7 +14,7 @@ const faults = {
 }
 
 /** At the authorization endpoint. */
-export function faultOfChallenge(ask: EndpointRequest, client: Row): OAuthError | undefined {
+export function validateChallenge(ask: EndpointRequest, client: Row): OAuthError | undefined {
   const { response_type, code_challenge, code_challenge_method: method = 'S256' } = ask.parameters.values
   if (response_type !== 'code') return undefined
   if (code_challenge !== undefined) return method === 'S256' ? undefined : faults.method
@@ -29,7 +29,7 @@ export function challengeOf({ values: { code_challenge } }: OAuthParameters): Ro
 }
 
 /** At the token endpoint. */
-export function faultOfVerifier(ask: EndpointRequest, client: Row): OAuthError | undefined {
+export function validateVerifier(ask: EndpointRequest, client: Row): OAuthError | undefined {
   const { code_verifier: verifier } = ask.parameters.values
   if (verifier === undefined) return isDemanded(ask, client) ? faults.missing : undefined
   return verifier.length >= 43 && verifier.length <= 128 ? undefined : faults.length

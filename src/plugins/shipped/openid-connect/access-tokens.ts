@@ -17,7 +17,7 @@ import { GrantRefused } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import { type Issuers, isAllowedIssuer } from './issuers.ts'
 import { type Caller, type Settings, uses } from './settings.ts'
-import { faultOfIntrospected, faultOfSigned, isAtJwt } from './token-kinds.ts'
+import { isAtJwt, validateIntrospected, validateSigned } from './token-kinds.ts'
 
 /** The caller, or the reason why its token is refused. */
 export type Verdict = Caller | string
@@ -61,7 +61,7 @@ export class AccessTokens {
     return andThen(this.#introspected(text, settings, request), ({ verdict }) =>
       typeof verdict === 'string'
         ? verdict
-        : (faultOfTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
+        : (validateTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
     )
   }
 
@@ -75,8 +75,8 @@ export class AccessTokens {
     if (!token || misfit) return uses(settings, 'introspection') ? undefined : misfit
     if (!isTime(token.claims.exp)) return 'it has no expiry'
     // The kind of a token is judged once, since only a token of a right kind gets a caller.
-    const fault = this.#callers.has(token.claims) ? undefined : faultOfSigned(token)
-    return fault ?? faultOfTimes(token.claims, settings, this.#clock.now()) ?? token
+    const fault = this.#callers.has(token.claims) ? undefined : validateSigned(token)
+    return fault ?? validateTimes(token.claims, settings, this.#clock.now()) ?? token
   }
 
   #verifySigned(token: Token, settings: Settings): Verdict | Promise<Verdict> {
@@ -125,7 +125,7 @@ export class AccessTokens {
     if (claims.active !== true) return 'the issuer calls it inactive'
     if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
       return 'it is of another issuer'
-    return faultOfIntrospected(claims) ?? { claims, accessToken }
+    return validateIntrospected(claims) ?? { claims, accessToken }
   }
 
   async #ask(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {
@@ -182,7 +182,7 @@ export function formOf(request: PluginRequest): undefined | Promise<string | und
   )
 }
 
-export function faultOfTimes(
+export function validateTimes(
   { exp, nbf }: JsonObject,
   { leeway }: Settings,
   nowMs: number,

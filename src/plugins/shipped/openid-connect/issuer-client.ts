@@ -8,7 +8,7 @@ import type { Issuers } from './issuers.ts'
 import { type Caller, clientIdOf, endpointsOf, type Settings } from './settings.ts'
 
 /** The secrets that tie the issuer's answer to the browser that began the sign-in. */
-export interface Attempt {
+export interface SignInAttempt {
   readonly state: string
   readonly nonce: string
   readonly verifier: string
@@ -43,7 +43,7 @@ export class IssuerClient {
     this.#settings = settings
   }
 
-  signInUrl({ state, nonce, verifier }: Attempt, redirectUri: string): Promise<string> {
+  signInUrl({ state, nonce, verifier }: SignInAttempt, redirectUri: string): Promise<string> {
     const {
       audience,
       authorization_query_args_names: names,
@@ -62,7 +62,11 @@ export class IssuerClient {
   }
 
   /** @param search  the query that the browser has brought */
-  async redeem({ state, nonce, verifier }: Attempt, redirectUri: string, search: string): Promise<Grant> {
+  async redeem(
+    { state, nonce, verifier }: SignInAttempt,
+    redirectUri: string,
+    search: string,
+  ): Promise<Grant> {
     const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier }
     const { issuer } = await this.#issuers.metadata(this.#settings)
     const names = [issuer, ...(this.#settings.issuers_allowed ?? [])]

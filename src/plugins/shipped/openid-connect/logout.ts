@@ -5,7 +5,7 @@ import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { isTime } from '../../kit/auth/token-times.ts'
 import { Parameters, queryValues } from '../../kit/query.ts'
-import { faultOfTimes, formOf } from './access-tokens.ts'
+import { formOf, validateTimes } from './access-tokens.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { type Grant, IssuerClient } from './issuer-client.ts'
@@ -45,7 +45,7 @@ export class Logout {
     const isFitting =
       token &&
       isLogoutToken(token.claims, settings) &&
-      !faultOfTimes(token.claims, settings, this.#clock.now())
+      !validateTimes(token.claims, settings, this.#clock.now())
     if (!isFitting || !(await this.#issuers.hasSigned(settings, token)))
       throw new Refusal(400, { error: 'invalid_request' })
     const claim = token.claims.sid ? 'sid' : 'sub'

@@ -46,7 +46,7 @@ export const openidConnect = defineShippedPlugin({
       config: record(openidFields, {
         shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues), auth_methods: withSession },
         check(config: Json) {
-          const fault = faultOf(config as OpenidConfig)
+          const fault = validateConfig(config as OpenidConfig)
           return fault === undefined ? undefined : new Fault('plugin', fault)
         },
         warn: (config: Json) => warningOf(config as OpenidConfig),
@@ -71,7 +71,7 @@ const pairs = [
   ['authorization_query_args_names', 'authorization_query_args_values'],
 ] as const
 
-function faultOf(config: OpenidConfig): string | undefined {
+function validateConfig(config: OpenidConfig): string | undefined {
   const uneven = pairs.find(([one, other]) => (config[one]?.length ?? 0) !== (config[other]?.length ?? 0))
   if (uneven) return `${uneven.join(' and ')} must have the same length`
   if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined

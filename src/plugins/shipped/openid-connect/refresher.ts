@@ -4,7 +4,7 @@ import type { PluginHost } from '../../api/host.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'
-import type { Session, SessionStore, Stored } from './session-store.ts'
+import type { OpenidSession, SessionStore, Stored } from './session-store.ts'
 import type { Settings } from './settings.ts'
 
 /** A refresh begins in the background this long before the access token expires, or a quarter of its life before. */
@@ -80,15 +80,15 @@ export class Refresher {
   }
 }
 
-function expiryOf({ grantedAt, grant }: Session): number {
+function expiryOf({ grantedAt, grant }: OpenidSession): number {
   return grantedAt + grant.lifeSeconds * 1000
 }
 
-function isDue(session: Session, now: number): boolean {
+function isDue(session: OpenidSession, now: number): boolean {
   const earlyMs = Math.min(earlyMaxMs, (session.grant.lifeSeconds * 1000) / 4)
   return now >= expiryOf(session) - earlyMs && now >= (session.failedAt ?? -Infinity) + retryMs
 }
 
-function isLeased({ leasedUntil = 0 }: Session, now: number): boolean {
+function isLeased({ leasedUntil = 0 }: OpenidSession, now: number): boolean {
   return now < leasedUntil
 }

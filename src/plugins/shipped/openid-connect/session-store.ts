@@ -25,7 +25,7 @@ export interface Origin {
 }
 
 /** Times are milliseconds since 1970, unless they say otherwise. */
-export interface Session extends Origin {
+export interface OpenidSession extends Origin {
   readonly grant: Grant
   readonly signedInAt: number
   readonly grantedAt: number
@@ -45,7 +45,7 @@ export interface Stored {
   readonly id: string
   readonly key: Buffer
   readonly row: Row
-  readonly session: Session
+  readonly session: OpenidSession
 }
 
 export type Found = Stored | undefined | Promise<Stored | undefined>
@@ -115,7 +115,7 @@ export class SessionStore {
   }
 
   /** Returns undefined if the session has changed or ended since `stored` was read. */
-  async replace(stored: Stored, session: Session): Promise<Stored | undefined> {
+  async replace(stored: Stored, session: OpenidSession): Promise<Stored | undefined> {
     const { id, key, row } = stored
     const data = sealJson(session, key, id, this.#host.random)
     const isDone = await this.#host.writer.update(
@@ -180,7 +180,7 @@ export class SessionStore {
   }
 
   #open({ secret, id, key }: Omit<Stored, 'row' | 'session'>, row: Row): Stored | undefined {
-    const session = unsealJson<Session>(String(row.data), key, id)
+    const session = unsealJson<OpenidSession>(String(row.data), key, id)
     if (session) this.#opened.set(row, { secret, id, key, row, session })
     return this.#opened.get(row)
   }
@@ -191,7 +191,7 @@ export class SessionStore {
   }
 }
 
-function isLoggedOut(session: Session, catalog: View, at = 0): boolean | Promise<boolean> {
+function isLoggedOut(session: OpenidSession, catalog: View, at = 0): boolean | Promise<boolean> {
   const id = session.logoutIds[at]
   if (id === undefined) return false
   return andThen(
@@ -225,11 +225,11 @@ function idleMsOf({ session_idling_timeout: idling, session_rolling_timeout: rol
   return Math.min(idling * 1000 || idleMaxMs, rolling * 1000 || idleMaxMs, idleMaxMs)
 }
 
-function lastEndOf({ signedInAt }: Session, { session_absolute_timeout }: Settings): number {
+function lastEndOf({ signedInAt }: OpenidSession, { session_absolute_timeout }: Settings): number {
   return signedInAt + (session_absolute_timeout * 1000 || Infinity)
 }
 
-function endOf(session: Session, settings: Settings, now: number): number {
+function endOf(session: OpenidSession, settings: Settings, now: number): number {
   return Math.min(now + idleMsOf(settings), lastEndOf(session, settings))
 }
 

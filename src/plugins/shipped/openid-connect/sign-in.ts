@@ -13,7 +13,7 @@ import { queryValues } from '../../kit/query.ts'
 import { AttemptCookies } from './attempt-cookies.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
 import { GrantRefused } from './errors.ts'
-import { type Attempt, IssuerClient } from './issuer-client.ts'
+import { IssuerClient, type SignInAttempt } from './issuer-client.ts'
 import type { Issuers } from './issuers.ts'
 import type { Origin, SessionStore, Stored } from './session-store.ts'
 import { clientIdOf, type Settings } from './settings.ts'
@@ -21,7 +21,7 @@ import { covers, userInfoWish, wishesOf } from './wishes.ts'
 
 /** An attempt that a browser has come back from. */
 export interface Returned extends Origin {
-  readonly attempt: Attempt
+  readonly attempt: SignInAttempt
   readonly target: string
 }
 
@@ -191,7 +191,7 @@ export function canShowPage(request: PluginRequest): boolean {
 }
 
 /** The issuer learns the digests, from which the secret and the verifier do not follow. */
-function attemptOf(secret: string, settings: Settings): Attempt {
+function attemptOf(secret: string, settings: Settings): SignInAttempt {
   const digest = (purpose: string) =>
     hash('sha256', JSON.stringify([purpose, secret, settings.issuer, clientIdOf(settings)]), 'base64url')
   return {

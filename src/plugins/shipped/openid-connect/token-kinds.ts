@@ -19,18 +19,18 @@ const callerClaims = ['sub', ...clientClaims, 'username']
 const otherType = 'its type is not that of an access token'
 
 /** Returns why a JWT is neither an access token nor an ID token. */
-export function faultOfSigned({ header, claims }: Token): string | undefined {
+export function validateSigned({ header, claims }: Token): string | undefined {
   const isKnown = typesOf(claims, header).every((type) => accessType.test(type) || idType.test(type))
-  return isKnown ? faultOfBearer(claims) : otherType
+  return isKnown ? validateBearer(claims) : otherType
 }
 
 /** Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from these. */
-export function faultOfIntrospected(claims: JsonObject): string | undefined {
+export function validateIntrospected(claims: JsonObject): string | undefined {
   const types = typesOf(claims)
   if (!types.every((type) => accessType.test(type))) return otherType
   if (types.length === 0 && claims.aud === undefined)
     return 'the issuer names neither its type nor its audience'
-  return types.length === 0 && looksLikeIdToken(claims) ? 'it is an ID token' : faultOfBearer(claims)
+  return types.length === 0 && looksLikeIdToken(claims) ? 'it is an ID token' : validateBearer(claims)
 }
 
 /** An ID token proves a sign-in to one client and grants no access; a logout even puts it into a URL. */
@@ -56,7 +56,7 @@ export function callerNameOf(claims: JsonObject): string | undefined {
   return name?.toString()
 }
 
-function faultOfBearer(claims: JsonObject): string | undefined {
+function validateBearer(claims: JsonObject): string | undefined {
   if (claims.events !== undefined) return 'it reports an event, such as a logout'
   if (claims.cnf !== undefined) return 'it is bound to a key or a certificate'
   // Keycloak signs its answer to a sign-in for anybody who asks (JARM), also if that answer is an error.

@@ -18,7 +18,7 @@ import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import { encodeForUri, parseTemplate, type Template, type TemplateInput, warnOfTemplate } from './template.ts'
 
-const template = { format: faultOfTemplate, warn: warnOfTemplate }
+const template = { format: validateTemplate, warn: warnOfTemplate }
 
 /** @param action  ends a sentence that begins with "Headers" */
 function values(action: string) {
@@ -117,7 +117,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: 
   return () => changes
 })
 
-function faultOfTemplate(value: string): ReturnType<Format> {
+function validateTemplate(value: string): ReturnType<Format> {
   try {
     parseTemplate(value)
     return undefined
@@ -129,7 +129,7 @@ function faultOfTemplate(value: string): ReturnType<Format> {
 function path(uri: string): ReturnType<Format> {
   if (/^\w+:\/\//.test(uri))
     return new Fault('plugin', `expected a path such as /v2/$(uri_captures.id), got '${uri}'`)
-  return faultOfTemplate(uri)
+  return validateTemplate(uri)
 }
 
 function method(name: string): ReturnType<Format> {

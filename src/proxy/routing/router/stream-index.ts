@@ -1,6 +1,6 @@
 // Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a TLS client asks for.
 import type { Address } from '../../../base/net/address.ts'
-import { AddressList, faultOfRange } from '../../../base/net/address-list.ts'
+import { AddressList, validateRange } from '../../../base/net/address-list.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
 import type { Route, RouteAddress } from './route.ts'
 
@@ -67,7 +67,7 @@ export function findAddressFault(
   route: Route,
 ): { readonly field: string; readonly reason: string } | undefined {
   for (const field of ['sources', 'destinations'] as const) {
-    const wrong = route[field]?.find(({ ip }) => ip != null && faultOfRange(ip))
+    const wrong = route[field]?.find(({ ip }) => ip != null && validateRange(ip))
     if (wrong) return { field, reason: `${wrong.ip} is neither an IP address nor a range` }
   }
   return undefined
@@ -92,7 +92,7 @@ function candidateOf(route: Route): StreamCandidate | undefined {
 }
 
 function conditionOf({ ip, port }: RouteAddress): AddressCondition {
-  const range = ip == null || faultOfRange(ip) ? undefined : new AddressList([ip])
+  const range = ip == null || validateRange(ip) ? undefined : new AddressList([ip])
   return { range, port: port ?? undefined }
 }
 

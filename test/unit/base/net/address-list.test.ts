@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { AddressList, faultOfRange } from '../../../../src/base/net/address-list.ts'
+import { AddressList, validateRange } from '../../../../src/base/net/address-list.ts'
 
 describe('an address list', () => {
   it('contains single addresses and ranges of both families', () => {
@@ -40,12 +40,12 @@ describe('an address list', () => {
 
   it('returns the reason why text is neither an address nor a range', () => {
     for (const bad of ['hello', '', '1.2.3', '256.1.1.1', '1.2.3.4/8/9', 'fe80::1::2', '01.2.3.4']) {
-      expect(faultOfRange(bad), bad).equal('Invalid IP')
+      expect(validateRange(bad), bad).equal('Invalid IP')
     }
     for (const bits of ['33', '', '-1', '8x', '1.5']) {
-      expect(faultOfRange(`1.2.3.4/${bits}`)).equal(`Invalid prefix: /${bits}`)
+      expect(validateRange(`1.2.3.4/${bits}`)).equal(`Invalid prefix: /${bits}`)
     }
-    expect(faultOfRange('fd00::/129')).equal('Invalid prefix: /129')
+    expect(validateRange('fd00::/129')).equal('Invalid prefix: /129')
     expect(() => new AddressList(['1.1.1.1', 'hello'])).throw("cannot parse 'hello': Invalid IP")
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { findName } from '../../../../src/cli/cluster/agreement.ts'
+import { findName } from '../../../../src/cli/cluster/convergence.ts'
 import { MemberDiff, memberLines, memberReport } from '../../../../src/cli/cluster/member-list.ts'
 import { positionLines } from '../../../../src/cli/cluster/position-list.ts'
 import type { MemberPosition } from '../../../../src/reports/node-reports.ts'

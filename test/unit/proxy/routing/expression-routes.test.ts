@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { faultOfExpression } from '../../../../src/model/expression/checks.ts'
+import { validateExpression } from '../../../../src/model/expression/checks.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
 import { isExpressionMet } from '../../../../src/proxy/routing/router/expression-evaluation.ts'
 import type { Route } from '../../../../src/proxy/routing/router/route.ts'
@@ -76,7 +76,7 @@ describe('routes with an expression', () => {
   ]
   for (const [expression, isMet, request] of cases)
     it(`${isMet ? 'take' : 'leave'} ${JSON.stringify(request ?? 'a request')} by ${JSON.stringify(expression)}`, () => {
-      expect(faultOfExpression(expression)).to.equal(undefined)
+      expect(validateExpression(expression)).to.equal(undefined)
       expect(matchOf([{ expression }], request) !== null).to.equal(isMet)
     })
 

@@ -6,22 +6,22 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import type { Clock } from '../../../src/base/clock.ts'
-import { systemRandom } from '../../../src/base/random.ts'
-import { SrvHosts } from '../../../src/proxy/balancing/srv-hosts.ts'
-import { resolveRecords } from '../../../src/proxy/balancing/srv-records.ts'
-import { canConnect } from '../../../src/proxy/outbound/can-connect.ts'
+import type { Clock } from '../../../../src/base/clock.ts'
+import { systemRandom } from '../../../../src/base/random.ts'
+import { SrvHosts } from '../../../../src/proxy/balancing/srv-hosts.ts'
+import { resolveRecords } from '../../../../src/proxy/balancing/srv-records.ts'
+import { canConnect } from '../../../../src/proxy/outbound/can-connect.ts'
 import {
   briefWaitMs,
   HostResolver,
   type HostResolverOptions,
-} from '../../../src/proxy/outbound/host-resolver.ts'
-import { fairClock } from '../../support/base/fair-clock.ts'
-import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
-import { DnsServer } from '../../support/network/dns-server.ts'
-import { TestGateway } from '../../support/proxy/gateway.ts'
-import { ask } from '../../support/proxy/raw-http.ts'
+} from '../../../../src/proxy/outbound/host-resolver.ts'
+import { fairClock } from '../../../support/base/fair-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { until } from '../../../support/event-log/log.ts'
+import { DnsServer } from '../../../support/network/dns-server.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { ask } from '../../../support/proxy/raw-http.ts'
 
 describe('host resolver', () => {
   let dns: DnsServer

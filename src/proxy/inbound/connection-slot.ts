@@ -23,13 +23,13 @@ export interface Places {
   readonly lingering: PlaceQueue
 }
 
-export class Place {
+export class ConnectionSlot {
   readonly occupant: Occupant
   /** When the place joined its queue, on the monotonic clock. */
   since = 0
   /** The neighbours in that queue. */
-  older: Place | undefined = undefined
-  newer: Place | undefined = undefined
+  older: ConnectionSlot | undefined = undefined
+  newer: ConnectionSlot | undefined = undefined
   readonly #places: Places
   #queue: PlaceQueue | undefined
   #isReleased = false
@@ -83,15 +83,15 @@ export class Place {
 /** A linked list, since each request moves its place twice and a Set would allocate for that. */
 export class PlaceQueue {
   size = 0
-  oldest: Place | undefined = undefined
-  #newest: Place | undefined = undefined
+  oldest: ConnectionSlot | undefined = undefined
+  #newest: ConnectionSlot | undefined = undefined
 
   /** Infinity if the queue is empty. */
   get oldestSince(): number {
     return this.oldest?.since ?? Number.POSITIVE_INFINITY
   }
 
-  append(place: Place): void {
+  append(place: ConnectionSlot): void {
     place.older = this.#newest
     if (this.#newest) this.#newest.newer = place
     else this.oldest = place
@@ -99,7 +99,7 @@ export class PlaceQueue {
     this.size++
   }
 
-  remove(place: Place): void {
+  remove(place: ConnectionSlot): void {
     const { older, newer } = place
     if (older) older.newer = newer
     else this.oldest = newer

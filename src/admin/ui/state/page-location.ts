@@ -3,7 +3,7 @@ import { signal } from '@preact/signals'
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>
 
-export interface Place {
+export interface PageLocation {
   readonly path: string
   readonly query: Readonly<Record<string, string>>
 }
@@ -38,7 +38,7 @@ export function hrefWith(query: Query): string {
   return href(place.value.path, { ...place.value.query, ...query })
 }
 
-function readPlace(): Place {
+function readPlace(): PageLocation {
   const [, path = '', query = ''] = /^#?([^?]*)\??(.*)$/s.exec(location.hash) ?? []
   return { path: path || '/', query: Object.fromEntries(new URLSearchParams(query)) }
 }

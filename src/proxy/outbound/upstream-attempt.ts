@@ -5,7 +5,7 @@ import type { Exchange, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { RequestBody } from './request-body.ts'
 import type { Timeouts } from './timeouts.ts'
 
-export interface Attempt extends Omit<Exchange, 'attempts' | 'cookie'> {
+export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
   /** The upstream's, as far as it is known. */
   readonly address: string | undefined
   /** True if the address has served nothing since the attempt began, while other addresses of its name have. */

@@ -7,7 +7,7 @@ export interface TextFile {
   readonly lines: LineIndex
 }
 
-export interface Place {
+export interface SourceLocation {
   readonly file: string
   readonly line: number
   readonly column: number
@@ -89,6 +89,6 @@ export function isSame(one: Member, other: Member | undefined): boolean {
   return own.size === others.size && [...own].every(([name, member]) => isSame(member, others.get(name)))
 }
 
-export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): Place {
+export function placeOf({ file, offset }: Pick<Member, 'file' | 'offset'>): SourceLocation {
   return { file: file.name, ...file.lines.find(offset) }
 }

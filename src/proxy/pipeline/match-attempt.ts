@@ -26,7 +26,7 @@ interface Matched {
   readonly earlier: Matched | undefined
 }
 
-export class Attempt {
+export class MatchAttempt {
   readonly view: View
   readonly #deps: AttemptDeps
   readonly #minPosition: Position

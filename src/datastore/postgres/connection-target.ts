@@ -8,7 +8,7 @@ import { LoginRefused, WrongRole } from './errors.ts'
 /** The values of libpq's `target_session_attrs`. */
 export type Role = 'any' | 'read-write' | 'read-only' | 'primary' | 'standby'
 
-export interface Route {
+export interface ConnectionTarget {
   /** `host:port`, the same for all routes to a server. */
   readonly name: string
   readonly host: string
@@ -25,7 +25,7 @@ export interface Route {
 }
 
 /** @param socket  not connected yet */
-export function clientConfig(route: Route, socket: Socket): pg.ClientConfig {
+export function clientConfig(route: ConnectionTarget, socket: Socket): pg.ClientConfig {
   const { host, port, user, password, database, options, channelBinding = 'disable' } = route
   // pg hides the key by changing the object, and routes are compared.
   const ssl = route.ssl && { ...route.ssl }
@@ -69,7 +69,7 @@ interface SessionFacts {
 }
 
 /** Costs one round trip, unless any role will do. @throws {WrongRole} */
-export async function requireRole(client: pg.Client, { role, name }: Route): Promise<void> {
+export async function requireRole(client: pg.Client, { role, name }: ConnectionTarget): Promise<void> {
   if (role === 'any') return
   const { rows } = await client.query<SessionFacts>(
     `select pg_is_in_recovery() as "isStandby", current_setting('transaction_read_only')::boolean as "isReadOnly"`,

@@ -5,7 +5,7 @@ import type { JsonObject } from '../../base/json.ts'
 /** JSON Schema 2020-12, as in OpenAPI 3.1. */
 export type Schema = JsonObject
 
-export interface Route {
+export interface AdminOperation {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
   /** Parameters have a colon: `/cache/:key`. */
   readonly path: string
