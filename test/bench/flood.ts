@@ -4,12 +4,12 @@ import { Agent } from 'node:http'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'
-import { until } from '../support/event-log/log.ts'
 import { inMs, median, quantile, table } from '../support/measure.ts'
 import { Exposition } from '../support/node/exposition.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { ask } from '../support/proxy/raw-http.ts'
+import { until } from '../support/wait.ts'
 import type { BenchOptions } from './bench.ts'
 
 /**

@@ -6,10 +6,10 @@ import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { WebSocketServer } from 'ws'
 import type { Row } from '../../src/base/json.ts'
-import { until } from '../support/event-log/log.ts'
 import { Browser } from '../support/programs/browser.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
+import { until } from '../support/wait.ts'
 
 // What a page has; functions that are given to `browser.run` may use it.
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository

@@ -2,10 +2,10 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
-import { until } from '../support/event-log/log.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
+import { until } from '../support/wait.ts'
 
 describe('a new node beside the nodes of another cluster, behind PgBouncer', () => {
   let cluster: KeyedCluster

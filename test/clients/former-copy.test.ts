@@ -3,8 +3,8 @@ import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
-import { until } from '../support/event-log/log.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
+import { until } from '../support/wait.ts'
 
 const keys = 'gateway_keyauth_credentials'
 

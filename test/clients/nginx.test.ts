@@ -11,11 +11,11 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { Row } from '../../src/base/json.ts'
 import { ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { until } from '../support/event-log/log.ts'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { exchange } from '../support/proxy/raw-http.ts'
+import { until } from '../support/wait.ts'
 
 const words = 'a text of some length, that is worth to be compressed. '.repeat(2000)
 

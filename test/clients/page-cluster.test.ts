@@ -15,10 +15,10 @@ import {
   tokens,
 } from '../support/admin/page.ts'
 import { type TestServer, testServer } from '../support/datastore/postgres.ts'
-import { until } from '../support/event-log/log.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
+import { until } from '../support/wait.ts'
 
 describe('page of a cluster', () => {
   let server: TestServer

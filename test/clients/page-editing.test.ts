@@ -18,9 +18,9 @@ import {
   signIn,
   tokens,
 } from '../support/admin/page.ts'
-import { until } from '../support/event-log/log.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/network/certificate.ts'
 import { requireProgram } from '../support/programs/program.ts'
+import { until } from '../support/wait.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, DataTransfer: any, DragEvent: any

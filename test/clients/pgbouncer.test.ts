@@ -15,11 +15,12 @@ import {
 import { probeSharing } from '../../src/datastore/postgres/shared-sessions.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
-import { openDatabase, until } from '../support/event-log/log.ts'
+import { openDatabase } from '../support/event-log/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { Traffic } from '../support/proxy/traffic.ts'
+import { until } from '../support/wait.ts'
 
 describe('a connection through PgBouncer', () => {
   let program: string

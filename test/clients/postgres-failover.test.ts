@@ -2,10 +2,10 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { until } from '../support/event-log/log.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
+import { until } from '../support/wait.ts'
 
 const unused = { host: '', port: 0, user: '', password: '', database: '' }
 

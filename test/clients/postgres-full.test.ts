@@ -1,9 +1,9 @@
 // Real nodes on Debian's Postgres, which has exactly one connection for each of them.
 import { expect } from 'chai'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { until } from '../support/event-log/log.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
+import { until } from '../support/wait.ts'
 
 const nodeCount = 3
 

@@ -11,7 +11,6 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
-import { until } from '../support/event-log/log.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { troopProgram } from '../support/node/bundle.ts'
 import { patientCluster } from '../support/node/node-process.ts'
@@ -19,6 +18,7 @@ import { DebianPostgres, requirePostgres } from '../support/programs/debian-post
 import { requireProgram, skipWithout } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { root } from '../support/sources.ts'
+import { until } from '../support/wait.ts'
 
 const production = blocksOf('docs/start/production.md')
 const firstGateway = blocksOf('docs/start/first-gateway.md')

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
-import { until } from '../support/event-log/log.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { checkOutRelease } from '../support/node/released-checkout.ts'
+import { until } from '../support/wait.ts'
 
 /** Makes a restore wait for the advisory lock 1 when it copies the plugins, or disables their triggers for that. */
 const pauseInPlugins = `

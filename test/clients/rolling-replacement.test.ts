@@ -11,11 +11,11 @@ import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import { systemClock } from '../../src/base/clock.ts'
-import { until } from '../support/event-log/log.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
+import { until } from '../support/wait.ts'
 
 const servers = ['gw-1', 'gw-2', 'gw-3']
 const draining = { stop_on_sigterm: 'quit', proxy: { drain_delay: '1h' } }

@@ -4,8 +4,8 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
-import { until } from '../support/event-log/log.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
+import { until } from '../support/wait.ts'
 
 describe('nodes on a Postgres that cannot be used', () => {
   let cluster: KeyedCluster

@@ -10,7 +10,7 @@ import { makeKey, parseKeys } from '../../src/cluster/transport/keys.ts'
 import { TlsTransport } from '../../src/cluster/transport/tls-transport.ts'
 import type { ControlMethods } from '../../src/node/control/control.ts'
 import { createControlServer } from '../../src/node/control/server.ts'
-import { until } from '../support/event-log/log.ts'
+import { until } from '../support/wait.ts'
 import { anyJson, runs } from './runs.ts'
 
 /** The beginning of a TLS record that says it carries a handshake, with whatever after it. */

@@ -3,11 +3,11 @@ import { Agent } from 'node:http'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { TestDatabase, TestServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 export interface FleetOptions {
   readonly size: number

@@ -1,9 +1,9 @@
 // The datacenters are cut apart for two minutes, and the far node restarts in the middle. Each second, the near node
 // revokes a key. A request is stale if a node admits a key whose revocation has counted that node.
 import { systemClock } from '../../../src/base/clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { markdownTable } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 import { apply, Datacenters, guardedRoute, succeeds } from './datacenters.ts'
 
 const writeIntervalMs = 1000

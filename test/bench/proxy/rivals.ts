@@ -4,11 +4,11 @@ import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { Nginx } from '../../support/programs/nginx.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 /** Something that passes requests on to the upstream. */
 export interface Rival {

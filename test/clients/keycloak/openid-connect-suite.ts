@@ -1,8 +1,8 @@
 // The recipes of docs/reference/plugins/openid-connect.md.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { audienceMapper } from '../../support/programs/keycloak-realm.ts'
+import { until } from '../../support/wait.ts'
 import { ManualPage } from './manual-page.ts'
 import { claimsOf, echoOf, type Stage } from './stage.ts'
 

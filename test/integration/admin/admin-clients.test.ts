@@ -8,9 +8,9 @@ import { AdminServer } from '../../../src/node/admin/admin-server.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { collect } from '../../support/proxy/gateway.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('Admin API with slow clients', () => {
   let plain: TestAdmin

@@ -15,7 +15,7 @@ import { EventClient } from '../../support/admin/event-client.ts'
 import { type EventNode, startEventNode } from '../../support/admin/event-node.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 const upstream_url = 'http://a.com'
 

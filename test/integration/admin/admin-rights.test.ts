@@ -15,7 +15,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('rights at the Admin API', () => {
   let server: Server

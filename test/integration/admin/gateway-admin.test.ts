@@ -17,7 +17,7 @@ import {
   startGatewayAdminOnPostgres,
 } from '../../support/admin/gateway-admin.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { withShippedEntities } from '../../support/model/shipped-entities.ts'
 import {
   certificate,
@@ -26,6 +26,7 @@ import {
   chainKey,
   rootCertificate,
 } from '../../support/network/certificate.ts'
+import { until } from '../../support/wait.ts'
 
 const plugins = withShippedEntities([
   { name: 'greeter', fields: { config: record({ greeting: text({ default: 'hello' }) }) } },

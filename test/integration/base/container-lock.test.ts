@@ -5,8 +5,8 @@ import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ContainerLock, lockHolder } from '../../../src/base/os/container-lock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { requireProgram } from '../../support/programs/program.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a lock across containers', () => {
   let dir: string

@@ -10,9 +10,9 @@ import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { requestLines, rounds } from '../../support/base/line-writing.ts'
-import { until } from '../../support/event-log/log.ts'
 import { findProgram } from '../../support/programs/program.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
+import { until } from '../../support/wait.ts'
 
 const program = `'${process.execPath}' '${join(import.meta.dirname, '../../support/base/line-writing.ts')}'`
 const nobody = 65534

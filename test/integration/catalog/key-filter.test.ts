@@ -13,7 +13,8 @@ import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credenti
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow } from '../../support/datastore/single-writes.ts'
-import { openDatabase, parts, until } from '../../support/event-log/log.ts'
+import { openDatabase, parts } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 const byKey = keyauthCredential.lookups[0]
 

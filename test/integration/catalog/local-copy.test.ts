@@ -13,8 +13,9 @@ import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credenti
 import type { Table } from '../../../src/model/tables/define.ts'
 import { CopyNode, shippedTables } from '../../support/catalog/copy-node.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 const tables = loggedOf(shippedTables).filter(({ lookups }) => lookups.length > 0)
 const ids = ['0', '5', '9', 'a', 'f'].map((digit) => `${digit.repeat(8)}-0000-4000-8000-000000000000`)

@@ -13,9 +13,10 @@ import { PostgresSession } from '../../../src/datastore/postgres/session.ts'
 import { SessionPool } from '../../../src/datastore/postgres/session-pool.ts'
 import { postgresSubscription } from '../../../src/event-log/postgres-subscription.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 describe('Postgres database', () => {
   let test: TestDatabase

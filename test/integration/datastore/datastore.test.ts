@@ -4,7 +4,8 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { postgresDatastore } from '../../../src/node/agent/agent-datastore.ts'
 import { type DatastoreWorld, datastoreSuite } from '../../support/datastore/datastore-suite.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 async function postgres(): Promise<DatastoreWorld> {
   const test = await testDatabase()

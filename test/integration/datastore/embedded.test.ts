@@ -40,8 +40,8 @@ import {
   type ServerPlace,
   serverPlace,
 } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { requireProgram } from '../../support/programs/program.ts'
+import { until } from '../../support/wait.ts'
 
 const speed = { settings: { fsync: 'off', shared_buffers: '16MB' }, durable: false }
 const asRoot = process.getuid?.() === 0

@@ -7,7 +7,8 @@ import { Database } from '../../../src/datastore/postgres/database.ts'
 import { neededMigrations, ownModules } from '../../../src/datastore/postgres/migrate.ts'
 import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { parts, until } from '../../support/event-log/log.ts'
+import { parts } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the gate of the datastore', () => {
   let owned: TestDatabase

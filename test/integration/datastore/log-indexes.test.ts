@@ -8,7 +8,8 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { buildLogIndexes, lacksLogIndex } from '../../../src/datastore/postgres/log-indexes.ts'
 import { migrateUp, ownModules, resetDatabase } from '../../../src/datastore/postgres/migrate.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the indexes of the log', () => {
   let test: TestDatabase

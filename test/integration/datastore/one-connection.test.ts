@@ -8,8 +8,9 @@ import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { postgresSubscription } from '../../../src/event-log/postgres-subscription.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 describe('one connection of a node', () => {
   let test: TestDatabase

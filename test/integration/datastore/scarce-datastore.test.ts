@@ -14,8 +14,9 @@ import { migrateDatastore, migratePatiently } from '../../../src/node/host/datas
 import type { Plugin } from '../../../src/plugins/api/plugin.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, parts, until } from '../../support/event-log/log.ts'
+import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 /** Its comment makes the file large enough for a process of its own. */
 const largeFile = `_format_version: "3.0"\nservices: [{name: one, url: "http://one.test"}]\n# ${'x'.repeat(50_000)}\n`

@@ -19,8 +19,9 @@ import {
   updateRow,
 } from '../../support/datastore/single-writes.ts'
 import { gatewayStoreSuite, storeSuite } from '../../support/datastore/store-suite.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 for (const suite of [storeSuite, gatewayStoreSuite])
   suite('Postgres', async () => {

@@ -7,8 +7,8 @@ import {
   testDatabase,
   testServer,
 } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { atHead, type LogNode, startNode } from '../../support/event-log/log-node.ts'
+import { until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
   test.query('insert into consumers (username) select unnest($1::text[])', [names])

@@ -6,8 +6,9 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import type { Retention } from '../../../src/event-log/log-pruner.ts'
 import { PostgresEventLog, pageLimits } from '../../../src/event-log/postgres-event-log.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { atHead, startNode } from '../../support/event-log/log-node.ts'
+import { until } from '../../support/wait.ts'
 
 /** Lets nothing go that the tests write. */
 const everything: Retention = { keepDays: 90, keepEvents: 1_000_000 }

@@ -8,7 +8,8 @@ import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('event log', () => {
   let test: TestDatabase

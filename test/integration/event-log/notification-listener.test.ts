@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { atHead, type LogNode, startNode } from '../../support/event-log/log-node.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
   test.query('insert into consumers (username) select unnest($1::text[])', [names])

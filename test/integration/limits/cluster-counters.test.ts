@@ -19,8 +19,9 @@ import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counter
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, parts, until } from '../../support/event-log/log.ts'
+import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
+import { until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
   let test: TestDatabase

@@ -18,7 +18,8 @@ import { gatewayTables } from '../../../src/model/stored.ts'
 import { FileApplier } from '../../../src/node/declarative/file-applier.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase, until } from '../../support/event-log/log.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 const { services } = gatewayTables
 /** The intervals of a second pass quickly. */

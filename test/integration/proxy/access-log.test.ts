@@ -4,11 +4,11 @@ import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import type { AccessLogFormat } from '../../../src/proxy/access-log/line-formats.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, forEachModel, ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask, connect, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the access log', () => {
   let upstream: Upstream

@@ -4,11 +4,11 @@ import type { Row } from '../../../src/base/json.ts'
 import { type AccessTools, definePlugin } from '../../../src/plugins/api/plugin.ts'
 import type { PluginRequest } from '../../../src/plugins/api/request.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../../support/event-log/log.ts'
 import { lookUpAnyRow } from '../../support/plugins/late-lookup.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 type Act = (tools: AccessTools, request: PluginRequest) => unknown
 

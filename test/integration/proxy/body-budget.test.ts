@@ -14,12 +14,12 @@ import { causeOf } from '../../../src/reports/request-failure.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { luaOptions } from '../../support/plugins/lua-gateway.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { answeredTo, type PendingExchange, type RawRequest } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 /** A route has room for two bodies, and a third one overdraws. */
 const budgetBytes = 600_000

@@ -7,13 +7,13 @@ import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate } from '../../support/network/certificate.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
 import { connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 const nothing = { requests: 0, websockets: 0, connections: 0 }
 const oneRequest = { ...nothing, requests: 1 }

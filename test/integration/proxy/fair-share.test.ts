@@ -15,13 +15,13 @@ import { StreamInbound } from '../../../src/proxy/inbound/stream-inbound.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { collect, TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { lanes } from '../../support/proxy/lanes.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a worker that is nearly full', () => {
   let clock: ManualClock

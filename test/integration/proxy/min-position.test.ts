@@ -4,9 +4,9 @@ import type { Row } from '../../../src/base/json.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ask, connect, type RawResponse } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('request with X-Troop-Min-Position', () => {
   let upstream: Upstream

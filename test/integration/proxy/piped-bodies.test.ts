@@ -6,11 +6,11 @@ import type { Phases } from '../../../src/plugins/api/plugin.ts'
 import type { BodyPipe } from '../../../src/plugins/api/request.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { pluginPair } from '../../support/plugins/plugin-pair.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { forRoutesAndApis, type Subject } from '../../support/proxy/models.ts'
 import { ask, exchange, type RawResponse } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 const upper: BodyPipe = async function* (body) {
   for await (const chunk of body) yield Buffer.from(chunk.toString().toUpperCase())

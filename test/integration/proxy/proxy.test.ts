@@ -9,7 +9,6 @@ import type { LogRecord, PluginRequest } from '../../../src/plugins/api/request.
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import type { Forwarding, Subject } from '../../support/proxy/models.ts'
 import { forEachProtocolAndModel } from '../../support/proxy/protocol-variants.ts'
@@ -21,6 +20,7 @@ import {
   type RawRequest,
   type RawResponse,
 } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 forEachProtocolAndModel('proxy', (way, model) => {
   let upstream: Upstream

@@ -13,7 +13,6 @@ import { caCertificates } from '../../../src/model/entities/ca-certificates.ts'
 import { certificates } from '../../../src/model/entities/certificates.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import {
   certificate,
   certificateKey,
@@ -26,6 +25,7 @@ import {
 } from '../../support/network/certificate.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 const rsa = { cert: rsaCertificate, key: rsaCertificateKey }
 const ecdsa = { cert: sitesCertificate, key: sitesCertificateKey }

@@ -11,12 +11,12 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { workspace } from '../../../src/model/logged-row.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { UdpSink } from '../../support/network/udp-sink.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('log plugins for routes', () => {
   let upstream: Upstream

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject } from '../../../src/base/json.ts'
-import { until } from '../event-log/log.ts'
 import { readSchemaDocument } from '../model/schema-document.ts'
 import { withShippedEntities } from '../model/shipped-entities.ts'
+import { until } from '../wait.ts'
 import { startGatewayAdminOnPostgres } from './gateway-admin.ts'
 
 export interface Comparison {

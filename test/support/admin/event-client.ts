@@ -1,7 +1,7 @@
 // A client of server-sent events that can disconnect, reconnect and stop reading.
 import { once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 
 export interface ReceivedEvent {
   readonly id: number

@@ -6,9 +6,9 @@ import { expect } from 'chai'
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
-import { until } from '../event-log/log.ts'
 import { NodeGroup } from '../node/node-group.ts'
 import type { Answer, NodeProcess } from '../node/node-process.ts'
+import { until } from '../wait.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
 declare const document: any, window: any

@@ -9,7 +9,8 @@ import { Follower } from '../../../src/event-log/follower.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
-import { parts, until } from '../event-log/log.ts'
+import { parts } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 
 export const shippedTables = entitiesOf(kong08Plugins)
 

@@ -10,12 +10,12 @@ import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../event-log/log.ts'
 import { troopProgram } from '../node/bundle.ts'
 import { NodeProcess, patientCluster } from '../node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../programs/debian-postgres.ts'
 import { PgBouncer } from '../programs/pgbouncer.ts'
 import { requireProgram } from '../programs/program.ts'
+import { until } from '../wait.ts'
 
 /** Callers with odd numbers are banned by a plugin of their own. */
 const callers = 1000

@@ -7,7 +7,8 @@ import { NotificationListener } from '../../../src/event-log/notification-listen
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { postgresSubscription } from '../../../src/event-log/postgres-subscription.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
-import { openDatabase, parts, Recorder, until } from './log.ts'
+import { until } from '../wait.ts'
+import { openDatabase, parts, Recorder } from './log.ts'
 
 export interface LogNode {
   readonly database: Database

@@ -16,28 +16,6 @@ export function openDatabase(test: TestDatabase, options: Partial<DatabaseOption
   return new Database({ host, port, user, password, database, ...options }, { logger: silentLogger })
 }
 
-/**
- * Waits until `condition` holds, up to the test's own timeout. The pauses grow with the wait, since a condition that sends
- * requests would otherwise take a core from the nodes that it waits for.
- */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const startMs = systemClock.monotonic()
-  while (!(await condition())) {
-    const waitedMs = systemClock.monotonic() - startMs
-    await systemClock.sleep(Math.min(5 + Math.floor(waitedMs / 20), 50))
-  }
-}
-
-/** Repeats a request, and returns the first result that `isFinal` accepts. */
-export async function askUntil<T>(ask: () => Promise<T>, isFinal: (result: T) => boolean): Promise<T> {
-  let result: T | undefined
-  await until(async () => {
-    result = await ask()
-    return isFinal(result)
-  })
-  return result as T
-}
-
 /** Records applied events and reloads. Like those of a store, loads are stamped with the log's head. */
 export class Recorder implements Subscriber {
   readonly transactions: (readonly LogEvent[])[] = []

@@ -1,7 +1,7 @@
 // A UDP receiver that records datagrams.
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 
 export class UdpSink {
   readonly all: string[] = []

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import protobuf from 'protobufjs'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 
 const { root: messages } = protobuf.parse(`syntax = "proto3";
     message Batch { ResourceSpans resourceSpans = 1; }

@@ -1,5 +1,5 @@
 // Runs the OTLP receiver of the OpenTelemetry Collector (test/clients/programs/otlp-receiver) on loopback.
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 import { ServerProcess } from './server-process.ts'
 
 type Attributes = Record<string, string | number | undefined>

@@ -1,5 +1,5 @@
 // Runs Zipkin's server on loopback, with its storage in memory.
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 import { ServerProcess } from './server-process.ts'
 
 export interface StoredSpan {

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { HttpInbound } from '../../../src/proxy/inbound/http-inbound.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
-import { until } from '../event-log/log.ts'
+import { until } from '../wait.ts'
 
 /** Resolves with the number of connections per worker. */
 export async function countAccepted(workers: number, connections: number): Promise<readonly number[]> {

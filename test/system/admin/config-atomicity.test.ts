@@ -5,10 +5,10 @@ import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { isRunning } from '../../../src/base/os/process.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** Only the message of a commit begins with the guard. pg_stat_activity cuts off the statements after it. */
 const isCommit = `query like 'with unused as %'`

@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 const asWriter = { authorization: 'Bearer sesame-writes' }
 const asReader = { authorization: 'Bearer sesame-reads' }

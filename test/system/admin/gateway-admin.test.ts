@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('services and routes of a cluster', () => {
   let group: NodeGroup

@@ -2,9 +2,9 @@
 import { expect } from 'chai'
 import pg from 'pg'
 import { dropDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('copy of a datastore', () => {
   let group: NodeGroup

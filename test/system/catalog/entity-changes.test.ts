@@ -3,7 +3,6 @@
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import {
   certificate,
   certificateKey,
@@ -14,6 +13,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
+import { until } from '../../support/wait.ts'
 
 const rounds = 3
 

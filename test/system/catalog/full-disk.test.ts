@@ -14,10 +14,10 @@ import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('full disk', () => {
   let database: TestDatabase

@@ -8,7 +8,6 @@ import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { type WorkingDir, workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -16,6 +15,7 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 const keys = Array.from({ length: 10_000 }, (_, i) => `key-${i}`)
 

@@ -11,9 +11,9 @@ import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
+import { until } from '../../support/wait.ts'
 
 describe('command line', () => {
   let database: TestDatabase

@@ -9,9 +9,9 @@ import { codeOf } from '../../../src/base/errors.ts'
 import { lockHolderPid } from '../../../src/base/os/pid-lock-file.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type ServerPlace, serverPlace } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { sourceProgram, troopProgram } from '../../support/node/bundle.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 describe('troop dev', () => {
   let place: ServerPlace

@@ -1,10 +1,10 @@
 // Writes, purges, marks and reports count the same nodes, and wait equally long for them.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('requests that concern all nodes', () => {
   const cluster = { 'auto-join': false, suspicion_timeout: '30s' }

@@ -9,10 +9,10 @@ import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import { connectPsk } from '../../../src/cluster/transport/tls.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { expectRight, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
+import { until } from '../../support/wait.ts'
 
 describe('cluster keys', () => {
   let cluster: KeyedCluster

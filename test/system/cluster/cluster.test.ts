@@ -7,10 +7,10 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** Runs the command line to its end. */
 function troop(...words: string[]): Promise<{ code: number; stdout: string; stderr: string }> {

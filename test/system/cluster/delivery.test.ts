@@ -1,10 +1,10 @@
 // Each of the ways by which a change comes to a node, alone: whatever else is broken, it converges.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** So long that no read of the head takes part. */
 const never = '1h'

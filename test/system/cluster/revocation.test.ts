@@ -14,12 +14,12 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { EventClient } from '../../support/admin/event-client.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { until } from '../../support/event-log/log.ts'
 import { Issuing, isAuthority } from '../../support/network/issuing.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { askHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 /** What a client shows to the gateway. Its consumer and the host of its route have its name. */
 interface Holder {

@@ -2,10 +2,10 @@
 // a complete write has ended is served nowhere, whoever can't be reached.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { askUntil, until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { askUntil, until } from '../../support/wait.ts'
 
 const maxStalenessMs = 5000
 

@@ -4,9 +4,9 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
+import { until } from '../../support/wait.ts'
 
 /** Long enough for every connection to be found dead and for each kind of retry to be at its longest wait. */
 const outageMs = 20_000

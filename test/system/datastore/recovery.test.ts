@@ -14,13 +14,14 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { shippedTables } from '../../support/catalog/copy-node.ts'
 import type { Ran } from '../../support/cli/command-line.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { parts, until } from '../../support/event-log/log.ts'
+import { parts } from '../../support/event-log/log.ts'
 import { addMarkedRows, markedFile, marker, showsSecret } from '../../support/model/marked-secrets.ts'
 import { certificate, certificateKey, rootCertificate } from '../../support/network/certificate.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { type DatastoreAddress, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 const settings = {
   cluster: patientCluster,

@@ -1,9 +1,9 @@
 // Real nodes: what is written through one of them arrives on a stream of another.
 import { expect } from 'chai'
 import { EventClient } from '../../support/admin/event-client.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('event stream', () => {
   let group: NodeGroup

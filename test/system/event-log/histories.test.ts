@@ -5,9 +5,9 @@ import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { copyData, startStandby } from '../../support/datastore/standby.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
+import { until } from '../../support/wait.ts'
 
 describe('cluster during datastore failures', () => {
   let server: TestServer

@@ -1,8 +1,8 @@
 // A running node that keeps its log as long as its configuration says.
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('node with a long log', () => {
   let database: TestDatabase

@@ -2,9 +2,9 @@
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, sitesCertificate, sitesCertificateKey } from '../../support/network/certificate.ts'
 import { asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
+import { until } from '../../support/wait.ts'
 
 describe('Admin routes of a cluster', () => {
   let cluster: SharedCluster

@@ -4,9 +4,9 @@ import { expect } from 'chai'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
-import { until } from '../../support/event-log/log.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { asReader, asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a cluster of two nodes', () => {
   let cluster: SharedCluster

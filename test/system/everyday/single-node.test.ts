@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('commands for one node', () => {
   let database: TestDatabase

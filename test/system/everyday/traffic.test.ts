@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { asReader, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('traffic through a cluster', () => {
   let cluster: SharedCluster

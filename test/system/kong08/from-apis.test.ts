@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine, type Ran } from '../../support/cli/command-line.ts'
-import { until } from '../../support/event-log/log.ts'
 import { basic, oldHash } from '../../support/model/passwords.ts'
 import { sitesCertificate, sitesCertificateKey } from '../../support/network/certificate.ts'
 import { UdpSink } from '../../support/network/udp-sink.ts'
@@ -16,6 +15,7 @@ import { credentialKinds } from '../../support/plugins/credentials.ts'
 import { ask, connectTls } from '../../support/proxy/raw-http.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 interface Case {
   readonly config?: JsonObject

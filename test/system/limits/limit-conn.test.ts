@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** Ends the thread of a request that has a place and asks for it. */
 const fragile = `

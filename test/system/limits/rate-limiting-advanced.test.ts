@@ -4,11 +4,11 @@ import { Redis } from 'ioredis'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
+import { until } from '../../support/wait.ts'
 
 const name = 'rate-limiting-advanced'
 

@@ -5,9 +5,9 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** Ends the thread that it runs on when a request says so. */
 const fragile = `

@@ -10,7 +10,6 @@ import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { curlSettings, expectShownOutput } from '../../support/manual/shown-output.ts'
 import { UdpSink } from '../../support/network/udp-sink.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
@@ -18,6 +17,7 @@ import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { findProgram, requireProgram } from '../../support/programs/program.ts'
 import { Slapd } from '../../support/programs/slapd.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 interface Example {
   /** Of the page, and of the part of it. */

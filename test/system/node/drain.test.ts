@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { NodeClient } from '../../../src/node/host/node-client.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a node that drains', () => {
   let group: NodeGroup

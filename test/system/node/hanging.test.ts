@@ -5,10 +5,10 @@ import { open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 /** A plugin that does to its thread what the request asks for. */
 const holding = `

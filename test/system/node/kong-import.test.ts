@@ -11,13 +11,13 @@ import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { countImports, fingerprintOfKong, kongDatabase } from '../../support/node/kong-database.ts'
 import { fillKong, guards, kongLogin } from '../../support/node/kong-rows.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease } from '../../support/node/released-checkout.ts'
+import { until } from '../../support/wait.ts'
 
 describe("the import of Kong's tables by processes @slow", () => {
   let releases: AsyncDisposableStack

@@ -3,12 +3,12 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { familyGroups } from '../../../src/node/metrics/metric-families.ts'
-import { until } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, begin, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 /** A plugin that ends its thread when a request says so. */
 const fragile = `

@@ -3,10 +3,10 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('nodes with a common datastore', () => {
   let group: NodeGroup

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import pg from 'pg'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('nodes with a configuration file', () => {
   let group: NodeGroup

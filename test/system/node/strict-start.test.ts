@@ -6,8 +6,8 @@ import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a strict start without Postgres', () => {
   let server: TestServer

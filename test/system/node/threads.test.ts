@@ -6,9 +6,9 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 /** A plugin that marks requests, and ends its thread when a request says so. */
 const fragile = (mark: string) => `

@@ -1,9 +1,9 @@
 // Groups on two real nodes: what is written through one counts at the other from the moment at which the write returns.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('acl group changed on one node', () => {
   let group: NodeGroup

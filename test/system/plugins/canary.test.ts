@@ -9,11 +9,11 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('canary on three nodes @slow', () => {
   let group: NodeGroup

@@ -5,11 +5,11 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { ExpectedState } from '../../support/cluster/expected-state.ts'
-import { until } from '../../support/event-log/log.ts'
 import { basic, oldHash } from '../../support/model/passwords.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 import { type CredentialKind, credentialKinds, type Shown } from '../../support/plugins/credentials.ts'
+import { until } from '../../support/wait.ts'
 
 type Consumer = 'bob' | 'ann'
 const consumers: readonly Consumer[] = ['bob', 'ann']

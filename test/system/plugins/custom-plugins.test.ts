@@ -8,12 +8,12 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 describe('custom plugin in its own folder', () => {
   let folder: string

@@ -4,9 +4,9 @@ import { expect } from 'chai'
 import * as oauth from 'oauth4webapi'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 const provider = { provision_key: 'provision123', authenticated_userid: 'id123' }
 const redirectUri = 'https://app.test/back?kept=1'

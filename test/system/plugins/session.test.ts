@@ -1,9 +1,9 @@
 // Sessions on three real nodes: one that begins at a node counts at the others at once, and so does its end.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('session on three nodes', () => {
   let group: NodeGroup

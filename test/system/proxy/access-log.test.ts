@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the logs of a node', function () {
   this.timeout(120_000)

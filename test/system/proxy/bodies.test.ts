@@ -6,9 +6,9 @@ import type { Writable } from 'node:stream'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { usageOf } from '../../support/usage.ts'
+import { until } from '../../support/wait.ts'
 
 const chunk = Buffer.alloc(1024 * 1024, 'troop')
 const largeBytes = 512 * 1024 * 1024

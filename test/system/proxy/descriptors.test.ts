@@ -5,10 +5,10 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/event-log/log.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 const filesMax = 160
 

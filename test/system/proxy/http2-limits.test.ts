@@ -6,7 +6,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import type { RefusalReason } from '../../../src/proxy/http/errors.ts'
 import { errorCodes, settingIds, windowBytesMax } from '../../../src/proxy/http2/frames.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
@@ -27,6 +26,7 @@ import {
 } from '../../support/proxy/http2-frames.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
 import { usageOf } from '../../support/usage.ts'
+import { until } from '../../support/wait.ts'
 
 const mebibyte = 1024 * 1024
 const growthBytesMax = 64 * mebibyte

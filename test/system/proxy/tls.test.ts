@@ -9,11 +9,11 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import type { KeyPair } from '../../../src/plugins/api/plugin.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'
-import { until } from '../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, connectTls } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('TLS listener of a node', () => {
   let group: NodeGroup

@@ -3,13 +3,13 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { until } from '../../support/event-log/log.ts'
 import { requireIpv6 } from '../../support/network/ipv6.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { textHeader } from '../../support/proxy/proxy-headers.ts'
 import { ask, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('nodes with several listeners and IPv6', () => {
   const ipv6 = { cluster_listen: '[::1]:0', cluster_listen_rpc: '[::1]:0' }

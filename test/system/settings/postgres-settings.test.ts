@@ -6,9 +6,9 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { makeKey } from '../../../src/cluster/transport/keys.ts'
-import { until } from '../../support/event-log/log.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
 
 describe('nodes in schemas of their own, with secrets that rotate', () => {
   const user = `user_${systemRandom.hex(4)}`

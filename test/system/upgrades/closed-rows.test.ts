@@ -6,11 +6,11 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
-import { until } from '../../support/event-log/log.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
+import { until } from '../../support/wait.ts'
 
 const dayMs = 24 * 60 * 60 * 1000
 const working = `import { definePlugin } from 'troop'

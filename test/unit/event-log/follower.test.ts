@@ -7,7 +7,8 @@ import { DatastoreAway, NoFreeConnection } from '../../../src/datastore/postgres
 import type { LogEvent } from '../../../src/event-log/event.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { MemoryLog, parts, Recorder, until } from '../../support/event-log/log.ts'
+import { MemoryLog, parts, Recorder } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the follower', () => {
   const followers: Follower[] = []

@@ -14,7 +14,6 @@ import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { requestsTotal } from '../../../../src/plugins/shipped/prometheus/metrics.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { requireContract } from '../../../support/contract-folder.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { basic, cheapHash } from '../../../support/model/passwords.ts'
 import { UdpSink } from '../../../support/network/udp-sink.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
@@ -26,6 +25,7 @@ import { beginHttp2, openHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../../../support/proxy/raw-http.ts'
 import { root } from '../../../support/sources.ts'
+import { until } from '../../../support/wait.ts'
 
 interface Receivers {
   /** Approves requests with `Authorization`. */

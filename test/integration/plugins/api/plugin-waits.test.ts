@@ -7,11 +7,11 @@ import type { JsonObject } from '../../../../src/base/json.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { begin } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('calls of plugins to a server that hangs', () => {
   let plugin: RoutePlugin

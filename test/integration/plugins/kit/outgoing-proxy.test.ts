@@ -8,13 +8,13 @@ import { HttpClient } from '../../../../src/plugins/kit/http-client.ts'
 import { OutgoingProxy } from '../../../../src/plugins/kit/outgoing-proxy.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { sitesCertificate, sitesCertificateKey } from '../../../support/network/certificate.ts'
 import { ForwardProxy } from '../../../support/network/forward-proxy.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('an outgoing proxy', () => {
   const clock = new ManualClock()

@@ -3,10 +3,10 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { CallerTables } from '../../../../src/plugins/lua/pdk/caller-tables.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe("Lua's phase rewrite", () => {
   let lua: LuaGateway

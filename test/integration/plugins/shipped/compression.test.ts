@@ -8,10 +8,10 @@ import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import type { PluginResponse } from '../../../../src/plugins/api/response.ts'
 import { openCompressorsMax } from '../../../../src/proxy/compression/compressors.ts'
 import { createDecoder } from '../../../../src/proxy/http/content-coding.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { begin } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const json = JSON.stringify({ orders: Array.from({ length: 200 }, (_, id) => ({ id })) })
 const large = randomBytes(300_000).toString('hex')

@@ -9,11 +9,11 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { httpLog } from '../../../../src/kong08/plugins/http-log.ts'
 import { validate } from '../../../../src/model/tables/validate.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const byDefault = { method: 'POST', timeout: 10_000, keepalive: 60_000 }
 

@@ -4,10 +4,10 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('limit-conn', () => {
   let plugin: RoutePlugin

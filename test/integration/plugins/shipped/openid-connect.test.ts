@@ -9,7 +9,6 @@ import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.t
 import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/openid-connect.ts'
 import { openidFields } from '../../../../src/plugins/shipped/openid-connect/openid-fields.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { pluginWarnings } from '../../../support/plugins/plugin-warnings.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
@@ -18,6 +17,7 @@ import { encodedPart, signedToken } from '../../../support/plugins/token.ts'
 import { CatalogWriter } from '../../../support/plugins/writer.ts'
 import { connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import type { RawResponse } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const form = ['Content-Type', 'application/x-www-form-urlencoded']
 const bearer = (token: string) => ['Authorization', `Bearer ${token}`]

@@ -12,11 +12,12 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
-import { openDatabase, parts, until } from '../../../support/event-log/log.ts'
+import { openDatabase, parts } from '../../../support/event-log/log.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../../../support/proxy/models.ts'
 import { ask, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('rate-limiting', () => {
   let test: TestDatabase

@@ -12,12 +12,12 @@ import { heldBytesMaxDefault } from '../../../../src/proxy/http/buffered-body.ts
 import { completeConfig, findConfigFault } from '../../../../src/proxy/pipeline/stored-config.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
 import { CatalogWriter } from '../../../support/plugins/writer.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../../support/proxy/models.ts'
 import { ask, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const sessions = tableOf(sessionEntity)
 

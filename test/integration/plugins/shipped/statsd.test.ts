@@ -9,11 +9,11 @@ import { statsd } from '../../../../src/kong08/plugins/statsd.ts'
 import { validate } from '../../../../src/model/tables/validate.ts'
 import { noWriter } from '../../../../src/testing/data-plane.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { testCounters } from '../../../support/limits/counters.ts'
 import { UdpSink } from '../../../support/network/udp-sink.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const all = [
   ...['request_count', 'status_count', 'latency', 'request_size', 'response_size'],

@@ -7,10 +7,10 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { tcpLog } from '../../../../src/kong08/plugins/tcp-log.ts'
 import { validate } from '../../../../src/model/tables/validate.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const times = { timeout: 10_000, keepalive: 60_000 }
 

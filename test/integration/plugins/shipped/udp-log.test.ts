@@ -5,10 +5,10 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { udpLog } from '../../../../src/kong08/plugins/udp-log.ts'
 import { validate } from '../../../../src/model/tables/validate.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { UdpSink } from '../../../support/network/udp-sink.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('udp-log', () => {
   let upstream: Upstream

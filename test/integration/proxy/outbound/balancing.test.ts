@@ -17,7 +17,6 @@ import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-context.ts'
 import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
@@ -26,6 +25,7 @@ import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 /** A server that names itself. */
 class Target {

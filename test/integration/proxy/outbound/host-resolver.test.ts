@@ -18,10 +18,10 @@ import {
 } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('host resolver', () => {
   let dns: DnsServer

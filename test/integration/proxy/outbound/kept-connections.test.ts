@@ -11,7 +11,7 @@ import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('kept upstream connections', () => {
   let server: http.Server

@@ -15,9 +15,9 @@ import type { StreamReceiver, StreamRequest } from '../../../../src/proxy/outbou
 import { RetryBudget, retryBudgetBuffer } from '../../../../src/proxy/outbound/retry-budget.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
 

@@ -8,11 +8,11 @@ import type { Timeouts } from '../../../../src/proxy/outbound/timeouts.ts'
 import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forRoutesAndApis } from '../../../support/proxy/models.ts'
 import { ask, connect } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 forRoutesAndApis('upstream connections', (model) => {
   let gateway: TestGateway

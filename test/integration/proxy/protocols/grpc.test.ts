@@ -17,7 +17,6 @@ import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-
 import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate } from '../../../support/network/certificate.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
@@ -27,6 +26,7 @@ import { GrpcClient, GrpcServer, tlsCredentials } from '../../../support/proxy/g
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 forRoutesAndApis('gRPC through the gateway', (model) => {
   let server: GrpcServer

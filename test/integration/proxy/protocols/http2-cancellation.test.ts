@@ -4,7 +4,6 @@ import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { settingIds } from '../../../../src/proxy/http2/frames.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import {
   endHeaders,
@@ -19,6 +18,7 @@ import {
   types,
 } from '../../../support/proxy/http2-frames.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 /** More than 64 uploads make the windows shrink. */
 const streamsMax = 70

@@ -3,7 +3,6 @@ import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import {
   endHeaders,
@@ -17,6 +16,7 @@ import {
   types,
 } from '../../../support/proxy/http2-frames.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 /** RFC 9113, 7. */
 const protocolError = 1

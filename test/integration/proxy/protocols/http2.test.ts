@@ -11,7 +11,6 @@ import type { Row } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate } from '../../../support/network/certificate.ts'
 import { curl } from '../../../support/programs/curl.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
@@ -26,6 +25,7 @@ import {
   type Subject,
 } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 

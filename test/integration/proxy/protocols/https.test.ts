@@ -12,13 +12,13 @@ import { makeSelfSigned } from '../../../../src/node/host/self-signed.ts'
 import { definePlugin, type KeyPair, type Phases } from '../../../../src/plugins/api/plugin.ts'
 import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate } from '../../../support/network/certificate.ts'
 import { curl } from '../../../support/programs/curl.ts'
 import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 forRoutesAndApis('HTTPS listener', (model) => {
   let upstream: Upstream

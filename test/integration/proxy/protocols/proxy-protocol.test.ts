@@ -9,12 +9,12 @@ import { WebSocket, WebSocketServer } from 'ws'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Subject } from '../../../support/proxy/models.ts'
 import { binaryHeader, extensions, ipv4Block, textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { connect, exchange, trusting } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const client = '203.0.113.7'
 const headers = { 'version 1': textHeader(client), 'version 2': binaryHeader('2111', ipv4Block + extensions) }

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
+import { until } from '../../../support/wait.ts'
 
 /** The client is another process, so that the gateway accepts the connection only after the reset. */
 function sendAndReset(port: number, head: string): void {

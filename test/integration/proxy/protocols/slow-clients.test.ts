@@ -3,10 +3,10 @@ import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 inEachLaneAndModel('slow clients', (lane, model) => {
   let upstream: Upstream

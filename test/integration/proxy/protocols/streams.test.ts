@@ -13,7 +13,6 @@ import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import {
   certificate,
   certificateKey,
@@ -27,6 +26,7 @@ import { collect, TestGateway, type TestGatewayOptions } from '../../../support/
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { ask, trusting } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const host = '127.0.0.1'
 const sites = { cert: sitesCertificate, key: sitesCertificateKey }

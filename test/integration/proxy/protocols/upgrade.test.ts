@@ -11,12 +11,12 @@ import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Forwarding, Subject } from '../../../support/proxy/models.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 inEachLaneAndModel('WebSocket', (lane, model) => {
   let gateway: TestGateway

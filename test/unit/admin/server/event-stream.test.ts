@@ -10,7 +10,7 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
 import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-log/event-pages.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
+import { until } from '../../../support/wait.ts'
 
 /** More than any of these tests has reason for. */
 const readsMax = 1000

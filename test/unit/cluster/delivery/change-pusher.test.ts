@@ -9,7 +9,7 @@ import {
 } from '../../../../src/cluster/delivery/change-pusher.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
+import { until } from '../../../support/wait.ts'
 
 const digest = 'a'.repeat(64)
 const later = 'b'.repeat(64)

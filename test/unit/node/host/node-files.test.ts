@@ -10,8 +10,8 @@ import { NodeClient } from '../../../../src/node/host/node-client.ts'
 import { NodeFiles } from '../../../../src/node/host/node-files.ts'
 import { type WorkingDir, workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/event-log/log.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('the pid file and the control file', () => {
   const access = { address: '127.0.0.1:1', token: makeToken(systemRandom) }
