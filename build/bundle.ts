@@ -1,5 +1,5 @@
-// Bundles the program into a few files of JavaScript, which start much faster than its sources. The package, the image
-// and the tests run this bundle. docs/internals/building.md describes it.
+// Bundles the program into a few files of JavaScript, which start much faster than its sources. The package,
+// the image and the tests run this bundle. docs/internals/building.md describes it.
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, posix, relative, sep } from 'node:path'
 import { type BuildOptions, build, type OutputFile, type Plugin } from 'esbuild'
@@ -12,7 +12,9 @@ const root = dirname(import.meta.dirname)
 /** Source maps name the sources relative to this folder, wherever the bundle is written. */
 const outdir = join(root, 'dist')
 
-/** Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins. */
+/**
+ * Modules that are loaded by their path: by `node`, by oclif, as a thread, as a child process and by plugins.
+ */
 const entryPoints = [
   'src/bin.ts',
   'src/kong-bin.ts',
@@ -31,10 +33,16 @@ const entryPoints = [
   'src/plugins/lua/snippets/snippets.ts',
 ]
 
-/** The packages of src/base/packages.ts. Each gets its own file, since a thread holds the text of all files that it loads. */
+/**
+ * The packages of src/base/packages.ts. Each gets its own file, since a thread holds the text of all files
+ * that it loads.
+ */
 const lazyPackages = ['luaparse', 'pino', 're2js', 'yaml']
 
-/** These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their names in a bundle. */
+/**
+ * These packages look for files of their own, or are CommonJS and loaded by `import()`, which loses their
+ * names in a bundle.
+ */
 const external = ['@prometheus-io/client', 'ioredis', 'pg-native', 'protobufjs']
 
 /** The banner has this mark in place of the path from its file to `dist`, which differs between files. */
@@ -53,7 +61,8 @@ const commonOptions = {
   target: 'node24',
   // A linked node_modules must not bring its real path into the maps.
   preserveSymlinks: true,
-  // The files do not refer to their maps, so Node never loads them. src/base/source-places.ts reads them on demand.
+  // The files do not refer to their maps, so Node never loads them. src/base/source-places.ts reads them on
+  // demand.
   sourcemap: 'external',
   sourcesContent: false,
   legalComments: 'none',
@@ -97,7 +106,10 @@ async function writeOutput(dist: string, { path, text }: OutputFile): Promise<vo
   })
 }
 
-/** One other character makes V8 hold a whole file in two bytes per character. esbuild leaves some in comments and patterns. */
+/**
+ * One other character makes V8 hold a whole file in two bytes per character. esbuild leaves some in comments
+ * and patterns.
+ */
 function toAscii(text: string): string {
   return text.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
@@ -114,7 +126,10 @@ const ownModules: Plugin = {
   },
 }
 
-/** Modules find other files from their own place, so each is told the place that it would have without a bundle. */
+/**
+ * Modules find other files from their own place, so each is told the place that it would have without a
+ * bundle.
+ */
 function keepPlaces(source: string, place: string): string {
   const url = `placeInDist('${place}')`
   return source
@@ -128,7 +143,10 @@ function requireBundledPackages(source: string): string {
   )
 }
 
-/** esbuild omits the unused parts of a namespace, such as zod's translations, but must keep all of the object `z`. */
+/**
+ * esbuild omits the unused parts of a namespace, such as zod's translations, but must keep all of the object
+ * `z`.
+ */
 function importZodByName(source: string): string {
   return source.replace(`import { z } from 'zod'`, `import * as z from 'zod'`)
 }

@@ -4,7 +4,10 @@ import { join } from 'node:path'
 import type { Plugin } from 'esbuild'
 import { keepClassNames } from './class-names.ts'
 
-/** An import of `node:http` loads Node's web client (src/base/http/http.ts), so packages get the module without one. */
+/**
+ * An import of `node:http` loads Node's web client (src/base/http/http.ts), so packages get the module
+ * without one.
+ */
 const importHttpLazily: Plugin = {
   name: 'import-http-lazily',
   setup(build) {
@@ -31,7 +34,10 @@ const listOclifNames: Plugin = {
   },
 }
 
-/** `accepts` brings an older copy of Koa's table of media types. It needs the table only for file extensions, so Koa's will do. */
+/**
+ * `accepts` brings an older copy of Koa's table of media types. It needs the table only for file extensions,
+ * so Koa's will do.
+ */
 const shareMediaTypes: Plugin = {
   name: 'share-media-types',
   setup(build) {

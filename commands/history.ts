@@ -77,7 +77,9 @@ export class History extends TroopCommand {
   }
 }
 
-/** One request searches a part of the log. One change more than `limit` tells whether there are older ones. */
+/**
+ * One request searches a part of the log. One change more than `limit` tells whether there are older ones.
+ */
 async function readChanges(admin: AdminAccess, query: Query, limit: number): Promise<HistoryPage> {
   const data: HistoryEntry[] = []
   let { until } = query

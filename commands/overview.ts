@@ -1,4 +1,5 @@
-// What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program does.
+// What `troop` and `troop help` print on a terminal. Without one, they print the usage as Kong 0.8's program
+// does.
 import { Flags } from '@oclif/core'
 import { agreementOf } from '../src/cli/cluster/convergence.ts'
 import { pairLines } from '../src/cli/table.ts'

@@ -9,7 +9,10 @@ import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeReach } from '../src/reports/reach.ts'
 import { describeProblem } from '../src/reports/row-problem.ts'
 
-/** `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for Postgres. */
+/**
+ * `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for
+ * Postgres.
+ */
 type State =
   | { state: 'running'; status: NodeStatus }
   | { state: 'degraded'; pid: number; reason: string; status?: NodeStatus }
@@ -96,7 +99,10 @@ function isOnCopy(found: State): boolean {
   return found.state === 'running' && found.status.copy?.resumedMs !== undefined
 }
 
-/** A node that runs from its copy reports `degraded`. It serves, so the exit code stays 0 and no restart is advised. */
+/**
+ * A node that runs from its copy reports `degraded`. It serves, so the exit code stays 0 and no restart is
+ * advised.
+ */
 function reported(found: State): State {
   if (found.state !== 'running' || !isOnCopy(found)) return found
   return { ...found, state: 'degraded', pid: found.status.pid, reason: onCopyReason }

@@ -99,8 +99,8 @@ export class Undo extends ApplyingCommand {
 }
 
 /**
- * Names the positions of the plan, since there may be newer changes by now. The filters stay, so a node of 0.3.0 refuses
- * the request, and does not take back the whole range.
+ * Names the positions of the plan, since there may be newer changes by now. The filters stay, so a node of
+ * 0.3.0 refuses the request, and does not take back the whole range.
  */
 function plannedChanges(
   { since, actor, tags }: Partial<UndoRequest>,

@@ -1,5 +1,5 @@
-// The indexes of the log, apart from its primary key. A migration is a transaction, in which the build of an index stops all
-// writes. So nodes build them after the migrations (src/datastore/postgres/log-indexes.ts).
+// The indexes of the log, apart from its primary key. A migration is a transaction, in which the build of an
+// index stops all writes. So nodes build them after the migrations (src/datastore/postgres/log-indexes.ts).
 import { type KyselyPlugin, RawNode, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 
@@ -24,8 +24,8 @@ export const logIndexes: readonly LogIndex[] = [
 const shortLogEvents = 1000
 
 /**
- * Runs a released migration without its `create index … on events`, unless the log is short. Once the nodes have built the
- * index, the schema is the one that the migration would have made.
+ * Runs a released migration without its `create index … on events`, unless the log is short. Once the nodes
+ * have built the index, the schema is the one that the migration would have made.
  */
 export function deferringLogIndexes(released: Migration): Migration {
   return {

@@ -1,4 +1,5 @@
-// The core's migrations. Listed explicitly instead of read from the directory, so exactly the imported ones run.
+// The core's migrations. Listed explicitly instead of read from the directory, so exactly the imported ones
+// run.
 
 import type { Migration } from 'kysely/migration'
 import * as log from './core/0001_log.ts'
@@ -46,8 +47,8 @@ export const coreMigrations: Readonly<Record<string, Migration>> = {
 }
 
 /**
- * Separate modules, since nodes of version 0.1.0 refuse to start with an unknown core migration, but ignore unknown
- * modules.
+ * Separate modules, since nodes of version 0.1.0 refuse to start with an unknown core migration, but ignore
+ * unknown modules.
  */
 export const datastoreMigrations: Readonly<Record<string, Migration>> = {
   '0001_datastore_identity': datastoreIdentity,

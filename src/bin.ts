@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// Entry of the command line: finds the command and runs it with oclif. Works in a checkout and in the compiled package.
+// Entry of the command line: finds the command and runs it with oclif. Works in a checkout and in the
+// compiled package.
 import { readFileSync } from 'node:fs'
 // A default import, because old Node versions lack some exports and could not print the message below.
 import module from 'node:module'
@@ -52,8 +53,9 @@ async function describeUser(): Promise<void> {
 }
 
 /**
- * Caches compiled code between calls, which saves a third of the start. The cache lies in the program's folder, so
- * writing to it needs the same permission as changing the program. Without write access there is no cache.
+ * Caches compiled code between calls, which saves a third of the start. The cache lies in the program's
+ * folder, so writing to it needs the same permission as changing the program. Without write access there is
+ * no cache.
  */
 function keepCompiled(): void {
   const directory = join(root, 'node_modules', '.cache', 'compiled')

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// Entry of the program `kong`, which stands in for Kong's in the image. It runs the equal commands of `troop`.
+// Entry of the program `kong`, which stands in for Kong's in the image. It runs the equal commands of
+// `troop`.
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runKong } from './cli/kong/program.ts'

@@ -1,5 +1,6 @@
-// Guards the selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that it runs. The guard
-// reads the text of the tests, so it notices a feature whose last test has moved to the full run, not a weak test.
+// Guards the selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that it
+// runs. The guard reads the text of the tests, so it notices a feature whose last test has moved to the full
+// run, not a weak test.
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -100,7 +101,9 @@ function textOf(files: readonly string[]): string {
     .join('\n')
 }
 
-/** Removes each call whose title has the tag. Biome indents the rest of a call by more than its first line. */
+/**
+ * Removes each call whose title has the tag. Biome indents the rest of a call by more than its first line.
+ */
 function withoutTagged(code: string): string {
   return code.replace(new RegExp(`^( *)[\\w.]+\\(\\s*['"\`].*${slowTag}.*(\\n(\\1 .*)?$)*`, 'gm'), '')
 }

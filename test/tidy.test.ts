@@ -19,8 +19,10 @@ import { generatedPages } from './support/manual/docs.ts'
 import { pluginLink } from './support/manual/plugin-tables.ts'
 import { publicMembers, undocumented } from './support/manual/public-members.ts'
 import { readSources, root, type Source, withoutComments } from './support/sources.ts'
+import { linesWithSpreadLiterals } from './support/spread-literals.ts'
 
 const sources = readSources('src', 'commands', 'migrations')
+const allCode = [...sources, ...readSources('build', 'test')]
 
 describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
@@ -87,7 +89,7 @@ describe('the repository', () => {
   })
 
   it('names files with nouns in kebab-case', () => {
-    const paths = [...sources, ...readSources('test')].map(({ path }) => path)
+    const paths = allCode.map(({ path }) => path)
     const wrong = paths.filter((path) => {
       const name = basename(path).replace(/(\.test)?\.tsx?$/, '')
       const isMigration = path.startsWith('migrations/') && /^\d{4}_[a-z0-9_]+$/.test(name)
@@ -109,6 +111,27 @@ describe('the repository', () => {
 
   it('leaves nothing to do later in a comment', () => {
     expect(linesWith(/\b(TODO|FIXME|XXX)\b/, () => true, 'with comments')).to.deep.equal([])
+  })
+
+  it('keeps comments within the width of the formatter', () => {
+    const { lineWidth } = JSON.parse(read('biome.json')).formatter
+    // Biome reads the reason of a suppression from one line.
+    const isTooLong = (line: string) => line.length > lineWidth && !line.includes('biome-ignore')
+    expect(commentLinesWith(isTooLong)).to.deep.equal([])
+  })
+
+  it('starts a line with each tag of a docstring', () => {
+    expect(commentLinesWith((line) => /[^*\s] +@(param|returns|throws)\b/.test(line))).to.deep.equal([])
+  })
+
+  it('spreads no literal', () => {
+    expect(linesWithSpreadLiterals('f({ ...{ a: [1] }, b })\nf(...[a].map(g))\nf([...[a]])')).to.deep.equal([
+      1, 3,
+    ])
+    const found = allCode.flatMap(({ path, text }) =>
+      linesWithSpreadLiterals(text).map((line) => `${path}:${line}`),
+    )
+    expect(found).to.deep.equal([])
   })
 
   it('has nothing at its top but what is on this list', () => {
@@ -212,7 +235,7 @@ describe('the repository', () => {
 
   it('links only to pages and headings that exist', () => {
     expect(pages().flatMap(brokenLinks)).to.deep.equal([])
-    const cited = [...sources, ...readSources('test')].flatMap(({ path, text }) =>
+    const cited = allCode.flatMap(({ path, text }) =>
       [...text.matchAll(/\bdocs\/[\w/-]+\.md\b/g)].map(([page]) => ({ path, page })),
     )
     expect(cited.filter(({ page }) => !existsSync(join(root, page)))).to.deep.equal([])
@@ -326,6 +349,15 @@ function linesWith(
         .filter(({ line }) => pattern.test(line))
         .map(({ line, place }) => `${place}: ${line.trim()}`),
     )
+}
+
+/** `path:line` of every line that has only a comment, and that `isWrong` accepts. */
+function commentLinesWith(isWrong: (line: string) => boolean): string[] {
+  return allCode.flatMap(({ path, text }) =>
+    text
+      .split('\n')
+      .flatMap((line, i) => (/^ *(\/\/|\/\*\*| \*) /.test(line) && isWrong(line) ? `${path}:${i + 1}` : [])),
+  )
 }
 
 function read(path: string): string {

@@ -26,7 +26,10 @@ export class MigrationsReset extends TroopCommand {
   }
 }
 
-/** Repeats the question until it gets a valid answer. @throws {NoAnswer} if the input ends */
+/**
+ * Repeats the question until it gets a valid answer.
+ * @throws {NoAnswer} if the input ends
+ */
 async function isSure(): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout })
   terminal.setPrompt(question)

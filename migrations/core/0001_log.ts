@@ -1,5 +1,5 @@
-// The log: each change of an entity table becomes an event with a dense position, in commit order, in a hash chain.
-// docs/internals/architecture.md has the reasons.
+// The log: each change of an entity table becomes an event with a dense position, in commit order, in a hash
+// chain. docs/internals/architecture.md has the reasons.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {
@@ -29,9 +29,9 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     insert into events (position, first, digest, at, body)
     select 0, 0, event_digest('', 0, body), now(), body from genesis`.execute(db)
 
-  // A separate statement takes the lock. In READ COMMITTED, the next one has a new snapshot, which contains all
-  // commits of earlier lock holders. The lock is released after the commit is visible. troop.transaction records that
-  // this transaction, with its savepoints, holds it.
+  // A separate statement takes the lock. In READ COMMITTED, the next one has a new snapshot, which contains
+  // all commits of earlier lock holders. The lock is released after the commit is visible. troop.transaction
+  // records that this transaction, with its savepoints, holds it.
   const path = sql.id(schema)
   const lock = sql.lit(`troop:${schema}`)
   const channel = sql.lit(`troop_${schema}`)
@@ -100,9 +100,9 @@ export async function up(db: Kysely<unknown>): Promise<void> {
             else 'what is in the log has happened: make another change that undoes it' end;
     end $refuse$`.execute(db)
 
-  // Migrations call this to log a table, and again with a higher version when its columns change. Nodes that do not
-  // know the version drop cached entries instead of replacing them. With `columns`, updates of other columns are not
-  // logged.
+  // Migrations call this to log a table, and again with a higher version when its columns change. Nodes that
+  // do not know the version drop cached entries instead of replacing them. With `columns`, updates of other
+  // columns are not logged.
   await sql`
     create function log_changes(target regclass, version int default 1, columns text[] default null) returns void
     language plpgsql

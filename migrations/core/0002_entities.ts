@@ -1,5 +1,5 @@
-// The gateway's configuration. Constraints enforce every rule that must hold for all writers. Times are in ms, as in
-// the Admin API.
+// The gateway's configuration. Constraints enforce every rule that must hold for all writers. Times are in
+// ms, as in the Admin API.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {

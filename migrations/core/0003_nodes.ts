@@ -1,5 +1,5 @@
-// The nodes of the cluster. Registrations, leaves and expirations are events. Heartbeats are not: they set none of
-// the columns that the log watches.
+// The nodes of the cluster. Registrations, leaves and expirations are events. Heartbeats are not: they set
+// none of the columns that the log watches.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {
@@ -19,15 +19,16 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     db,
   )
 
-  // Nodes authenticate to each other with this secret unless a key is configured. It is neither cached nor logged.
+  // Nodes authenticate to each other with this secret unless a key is configured. It is neither cached nor
+  // logged.
   await sql`
     create table cluster (one boolean primary key default true check (one), id text not null, secret text not null)`.execute(
     db,
   )
 
-  // `life` is the position of the registration event, which is known only at the commit. This trigger fires after
-  // log_change, by its name. The registration has locked the row, and `life` is not watched, so nothing else is
-  // locked or logged.
+  // `life` is the position of the registration event, which is known only at the commit. This trigger fires
+  // after log_change, by its name. The registration has locked the row, and `life` is not watched, so nothing
+  // else is locked or logged.
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
   if (!schema) throw new Error('the database has no schema to create tables in: set search_path')
   await sql`

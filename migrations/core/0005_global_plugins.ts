@@ -1,5 +1,5 @@
-// Global plugins have no api_id. plugins_once already limits each plugin to one configuration per API, consumer, both
-// or neither, since it treats nulls as equal.
+// Global plugins have no api_id. plugins_once already limits each plugin to one configuration per API,
+// consumer, both or neither, since it treats nulls as equal.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {

@@ -1,5 +1,5 @@
-// Identifies the server and database that the cluster id, its secret and its nodes belong to. In a restored copy,
-// they belong to the original.
+// Identifies the server and database that the cluster id, its secret and its nodes belong to. In a restored
+// copy, they belong to the original.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {

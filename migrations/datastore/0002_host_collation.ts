@@ -1,5 +1,5 @@
-// Compares host names as ASCII (RFC 9110, 4.2.3). `lower` uses the database's collation, and in Turkish, `I` is the
-// capital of another letter.
+// Compares host names as ASCII (RFC 9110, 4.2.3). `lower` uses the database's collation, and in Turkish, `I`
+// is the capital of another letter.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {

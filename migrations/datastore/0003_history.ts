@@ -1,4 +1,5 @@
-// Lets people look back: the first event of a transaction can have a message, and an index finds the events about a row.
+// Lets people look back: the first event of a transaction can have a message, and an index finds the events
+// about a row.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 
 /** A row belongs to the rows that these columns refer to. */
@@ -13,15 +14,16 @@ const unindexed = ['gateway_sessions', 'gateway_oauth2_tokens', 'oauth2_tokens']
 export async function up(db: Kysely<unknown>): Promise<void> {
   const { rows } = await sql<{ name: string }>`select current_schema() as name`.execute(db)
   const schema = rows[0]?.name as string
-  // A writer would take this lock and wait for the index, while the migration needs the lock for its own event.
+  // A writer would take this lock and wait for the index, while the migration needs the lock for its own
+  // event.
   await sql`select pg_advisory_xact_lock(hashtextextended(${`troop:${schema}`}, 0))`.execute(db)
   await replaceAppend(db, schema)
   await createIndex(db)
 }
 
 /**
- * Replaces the function of core/0001_log.ts. It adds the message, which older nodes ignore, and reads the clock under the lock,
- * so that times rise with the positions.
+ * Replaces the function of core/0001_log.ts. It adds the message, which older nodes ignore, and reads the
+ * clock under the lock, so that times rise with the positions.
  */
 async function replaceAppend(db: Kysely<unknown>, schema: string): Promise<void> {
   await sql`
@@ -73,9 +75,10 @@ async function replaceAppend(db: Kysely<unknown>, schema: string): Promise<void>
 }
 
 /**
- * The subjects of an event are the id, the name and the owners of its row, before and after the change. They are hashed,
- * since a long name would exceed the size of an index entry. A deletion has them with the seed 1, too, so that it is found
- * without the other events of its row. The high cost keeps Postgres from computing them in a query.
+ * The subjects of an event are the id, the name and the owners of its row, before and after the change. They
+ * are hashed, since a long name would exceed the size of an index entry. A deletion has them with the seed 1,
+ * too, so that it is found without the other events of its row. The high cost keeps Postgres from computing
+ * them in a query.
  */
 async function createIndex(db: Kysely<unknown>): Promise<void> {
   await sql`
@@ -91,7 +94,8 @@ async function createIndex(db: Kysely<unknown>): Promise<void> {
       return array_remove(${hashesOf('old', 0)} || case event ->> 'operation'
         when 'delete' then ${hashesOf('old', 1)} else ${hashesOf('new', 0)} end, null);
     end $subjects$`.execute(db)
-  // New entries wait in a list, which the writer that fills it sorts in under the log's lock. 256 kB take a few ms.
+  // New entries wait in a list, which the writer that fills it sorts in under the log's lock. 256 kB take a
+  // few ms.
   await sql`
     create index events_subjects on events using gin (event_subjects(body))
     with (gin_pending_list_limit = 256)`.execute(db)

@@ -1,5 +1,5 @@
-// The list of all parts that migrations have created, by which nodes tell a whole datastore from a half-restored one.
-// src/datastore/postgres/parts.ts fills it after each migration.
+// The list of all parts that migrations have created, by which nodes tell a whole datastore from a
+// half-restored one. src/datastore/postgres/parts.ts fills it after each migration.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {

@@ -1,5 +1,5 @@
-// Makes the memberships and plugins of a consumer group part of its history. No earlier event has a `consumer_group`, so the
-// index over this function (0003_history.ts) stays valid.
+// Makes the memberships and plugins of a consumer group part of its history. No earlier event has a
+// `consumer_group`, so the index over this function (0003_history.ts) stays valid.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 
 const owners = ['service', 'route', 'consumer', 'upstream', 'certificate', 'set', 'consumer_group']

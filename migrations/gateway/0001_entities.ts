@@ -1,5 +1,6 @@
-// Kong 3's entities: a column for each field, called like it. Lists, sets, maps and records are jsonb, and times are
-// seconds since 1970. Clients are told the first violated constraint: a reference, then unique ones in their order here.
+// Kong 3's entities: a column for each field, called like it. Lists, sets, maps and records are jsonb, and
+// times are seconds since 1970. Clients are told the first violated constraint: a reference, then unique ones
+// in their order here.
 import { type Kysely, sql } from 'kysely'
 
 const identity = `

@@ -1,7 +1,7 @@
-// Keeps nodes away that are too old for some rows. The first row of such a table is refused while one of them is
-// registered, and adds the record `requires-<version>` to the core's migrations, which older nodes refuse to start with.
-// The record goes with the last such row. All of this happens at the commit, under the log's lock, so the nodes that
-// are registered then are those that would have to serve the row.
+// Keeps nodes away that are too old for some rows. The first row of such a table is refused while one of them
+// is registered, and adds the record `requires-<version>` to the core's migrations, which older nodes refuse
+// to start with. The record goes with the last such row. All of this happens at the commit, under the log's
+// lock, so the nodes that are registered then are those that would have to serve the row.
 import { type Kysely, sql } from 'kysely'
 
 /** By table, the first version that serves its rows. */

@@ -1,7 +1,7 @@
-// Appends many rows of one transaction to the log at once. A trigger for each row takes about 0.1 ms under the log's lock,
-// so a file of 20,000 entities would stop all writers for seconds. With `troop.bulk`, the events are prepared by the
-// statements that write the rows, and the commit only numbers and chains them, which takes about a fifth of that time.
-// Single rows are logged as before, since that is faster for them.
+// Appends many rows of one transaction to the log at once. A trigger for each row takes about 0.1 ms under
+// the log's lock, so a file of 20,000 entities would stop all writers for seconds. With `troop.bulk`, the
+// events are prepared by the statements that write the rows, and the commit only numbers and chains them,
+// which takes about a fifth of that time. Single rows are logged as before, since that is faster for them.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 
 const tables = [
@@ -19,8 +19,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
   const path = sql.id(schema as string)
 
-  // Only its own transaction sees a row, and deletes it at the commit. So nothing is lost if a crash empties the table.
-  // The first row of a statement has the statement's operation, and fires the triggers.
+  // Only its own transaction sees a row, and deletes it at the commit. So nothing is lost if a crash empties
+  // the table. The first row of a statement has the statement's operation, and fires the triggers.
   await sql`
     create unlogged table gateway_changes (
       number bigint generated always as identity primary key,
@@ -58,8 +58,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       return null;
     end $prepare$`.execute(db)
 
-  // The first event takes the lock. The others get their time here, as it must rise with the position: "at" is the first
-  // name of an event.
+  // The first event takes the lock. The others get their time here, as it must rise with the position: "at"
+  // is the first name of an event.
   await sql`
     create function append_prepared_events() returns trigger
     language plpgsql volatile

@@ -1,4 +1,5 @@
-// Upstreams with their targets, and what connections and plugins verify or read: authorities, keys and vaults.
+// Upstreams with their targets, and what connections and plugins verify or read: authorities, keys and
+// vaults.
 import { type Kysely, sql } from 'kysely'
 import {
   changeable,

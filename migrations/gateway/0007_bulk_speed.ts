@@ -1,16 +1,18 @@
-// Replaces the functions of 0003_bulk_changes.ts by faster ones that write the same events. All writers wait for the second.
+// Replaces the functions of 0003_bulk_changes.ts by faster ones that write the same events. All writers wait
+// for the second.
 import { type Kysely, sql } from 'kysely'
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name
   const path = sql.id(schema as string)
 
-  // A transaction that is still in the old trigger function fails on the not-null constraint, so no event is corrupted.
-  // The column `body` keeps the table name for the error message of require_version().
+  // A transaction that is still in the old trigger function fails on the not-null constraint, so no event is
+  // corrupted. The column `body` keeps the table name for the error message of require_version().
   await sql`alter table gateway_changes add members text not null`.execute(db)
 
-  // The column `members` has the JSON of an event after its timestamp. Concatenation is faster than jsonb, and must keep
-  // jsonb's key order: by length first. Rows are matched by id, so one that gets another is deleted and created.
+  // The column `members` has the JSON of an event after its timestamp. Concatenation is faster than jsonb,
+  // and must keep jsonb's key order: by length first. Rows are matched by id, so one that gets another is
+  // deleted and created.
   await sql`
     create or replace function prepare_events() returns trigger
     language plpgsql volatile

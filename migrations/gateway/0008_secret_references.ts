@@ -1,8 +1,9 @@
-// Keeps nodes before 0.3.0 away from secrets of jwt and hmac-auth that refer to a vault: they would take the text of the
-// reference for the secret. It extends 0002_required_versions.ts from whole tables to some of their rows. Such rows are a view,
-// which is listed in `required_versions` as a table is.
+// Keeps nodes before 0.3.0 away from secrets of jwt and hmac-auth that refer to a vault: they would take the
+// text of the reference for the secret. It extends 0002_required_versions.ts from whole tables to some of
+// their rows. Such rows are a view, which is listed in `required_versions` as a table is.
 //
-// Rows that exist already add no requirement: the nodes that have stored them must be able to restart during the upgrade.
+// Rows that exist already add no requirement: the nodes that have stored them must be able to restart during
+// the upgrade.
 import { type Kysely, sql } from 'kysely'
 
 const version = '0.3.0'
@@ -39,8 +40,9 @@ export async function up(db: Kysely<unknown>): Promise<void> {
 }
 
 /**
- * A second argument names what the row has, and says that the change needs the version even if it is an update. The
- * function takes the log's lock itself, since in a bulk write the triggers of rows fire before the one that logs them.
+ * A second argument names what the row has, and says that the change needs the version even if it is an
+ * update. The function takes the log's lock itself, since in a bulk write the triggers of rows fire before
+ * the one that logs them.
  */
 async function replaceFunction(db: Kysely<unknown>): Promise<void> {
   const schema = (await sql<{ name: string }>`select current_schema() as name`.execute(db)).rows[0]?.name

@@ -1,5 +1,5 @@
-// Adds `expression` and `priority` to routes. Nodes before 0.3.0 would never match a route with an expression, and so leave its
-// requests to routes without its plugins.
+// Adds `expression` and `priority` to routes. Nodes before 0.3.0 would never match a route with an
+// expression, and so leave its requests to routes without its plugins.
 import { type Kysely, sql } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 

@@ -1,5 +1,6 @@
-// Keeps nodes before 0.3.0 away from templates and from `custom_fields_by_lua` that need the Lua runtime. Such nodes know
-// only a subset of each. Every value of a subset passes the patterns below, so no row that they can serve is refused.
+// Keeps nodes before 0.3.0 away from templates and from `custom_fields_by_lua` that need the Lua runtime.
+// Such nodes know only a subset of each. Every value of a subset passes the patterns below, so no row that
+// they can serve is refused.
 import { type Kysely, sql } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 

@@ -23,7 +23,8 @@ const tables: Tables = [
 
 export async function up(db: Kysely<unknown>): Promise<void> {
   await createTables(db, tables)
-  // Nodes of 0.2.0 serve correctly beside these rows, which have no effect without the plugin (0009_newer_plugins.ts).
+  // Nodes of 0.2.0 serve correctly beside these rows, which have no effect without the plugin
+  // (0009_newer_plugins.ts).
   await sql`insert into required_versions values (${table}, '0.2.0')`.execute(db)
   await followTable(db, table)
   for (const column of ['consumer', 'ca_certificate']) await indexReference(db, name, column)

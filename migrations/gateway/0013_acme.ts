@@ -1,4 +1,5 @@
-// Tables of the plugin acme. Only challenges create events: no node caches accounts and orders, which hold private keys.
+// Tables of the plugin acme. Only challenges create events: no node caches accounts and orders, which hold
+// private keys.
 import { type Kysely, sql } from 'kysely'
 import { createTables, dropTables, indexReference, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'

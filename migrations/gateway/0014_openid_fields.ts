@@ -1,4 +1,5 @@
-// Keeps nodes before 0.4.0 away from configurations of openid-connect that use a field which these nodes would ignore.
+// Keeps nodes before 0.4.0 away from configurations of openid-connect that use a field which these nodes
+// would ignore.
 import type { Kysely } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 

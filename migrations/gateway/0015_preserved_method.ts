@@ -1,5 +1,5 @@
-// Keeps nodes before 0.4.0 away from forward-auth with `preserve_method`. They would ask with GET, so a path that is open
-// for reading would be open for all methods.
+// Keeps nodes before 0.4.0 away from forward-auth with `preserve_method`. They would ask with GET, so a path
+// that is open for reading would be open for all methods.
 import type { Kysely } from 'kysely'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 

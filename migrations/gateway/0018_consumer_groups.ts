@@ -1,5 +1,5 @@
-// Consumer groups, their members, and their plugins. Nodes before 0.4.0 would run the plugin of a group for all callers.
-// Members and plugins need their group, so it is enough to keep these nodes away from groups.
+// Consumer groups, their members, and their plugins. Nodes before 0.4.0 would run the plugin of a group for
+// all callers. Members and plugins need their group, so it is enough to keep these nodes away from groups.
 import { type Kysely, sql } from 'kysely'
 import {
   changeable,
@@ -78,8 +78,8 @@ export async function down(db: Kysely<unknown>): Promise<void> {
 }
 
 /**
- * The constraint keeps its name, by which older nodes know it. Clients hear of the oldest constraint that a row violates, so
- * the one of `instance_name` is made again after it.
+ * The constraint keeps its name, by which older nodes know it. Clients hear of the oldest constraint that a
+ * row violates, so the one of `instance_name` is made again after it.
  */
 async function setUniqueScope(db: Kysely<unknown>, columns: string): Promise<void> {
   await sql`

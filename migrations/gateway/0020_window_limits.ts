@@ -18,9 +18,10 @@ export const rows = shippedPluginRows({
 })
 
 /**
- * Works like the function of src/plugins/kit/limits/counter-table.ts, for asks with `sizes`. Each size has a row in the table
- * of rate-limiting, with the number of its window, its count and the previous count in `used`. No identifier of rate-limiting
- * has the form `<hash>:<size>`, so older nodes only delete these rows once they have expired.
+ * Works like the function of src/plugins/kit/limits/counter-table.ts, for asks with `sizes`. Each size has a
+ * row in the table of rate-limiting, with the number of its window, its count and the previous count in
+ * `used`. No identifier of rate-limiting has the form `<hash>:<size>`, so older nodes only delete these rows
+ * once they have expired.
  *
  * The first statement locks all rows in one order, which prevents deadlocks. The clock is read afterwards.
  */

@@ -1,6 +1,7 @@
 // Replaces the 28 triggers that keep nodes before 0.4.0 away from some plugins by four, which ask a function.
-// Postgres copies the conditions of all triggers of a table for each statement, and each deleted consumer, route or service
-// runs one on gateway_plugins. So long conditions slow down every deletion, even if no such plugin exists.
+// Postgres copies the conditions of all triggers of a table for each statement, and each deleted consumer,
+// route or service runs one on gateway_plugins. So long conditions slow down every deletion, even if no such
+// plugin exists.
 import { type Kysely, sql } from 'kysely'
 import { rows as openidFields } from './0014_openid_fields.ts'
 import { rows as preservedMethod } from './0015_preserved_method.ts'
@@ -13,7 +14,10 @@ import { requireVersion } from './newer-rows.ts'
 
 const version = '0.4.0'
 
-/** No row meets two of these conditions. Their views stay: `require_version` looks there whether a row is left. */
+/**
+ * No row meets two of these conditions. Their views stay: `require_version` looks there whether a row is
+ * left.
+ */
 const requirements = [openidFields, preservedMethod, limitConn, compression, acls, canary, windowLimits]
 
 export async function up(db: Kysely<unknown>): Promise<void> {

@@ -1,7 +1,8 @@
-// Builds migrations that keep older nodes away from some rows of a table (0002_required_versions.ts). The rows are a view, which
-// is listed in `required_versions` as a table is.
+// Builds migrations that keep older nodes away from some rows of a table (0002_required_versions.ts). The
+// rows are a view, which is listed in `required_versions` as a table is.
 //
-// Rows that exist already add no requirement: the nodes that have stored them must be able to restart during the upgrade.
+// Rows that exist already add no requirement: the nodes that have stored them must be able to restart during
+// the upgrade.
 import { type Kysely, sql } from 'kysely'
 
 export interface NewerRows {

@@ -3,7 +3,10 @@ import type { NewerRows } from './newer-rows.ts'
 
 interface ShippedPlugin extends Pick<NewerRows, 'version' | 'view'> {
   readonly name: string
-  /** Every row of the shipped plugin has these fields. A custom plugin of the same name runs on older nodes too, and stays writable. */
+  /**
+   * Every row of the shipped plugin has these fields. A custom plugin of the same name runs on older nodes
+   * too, and stays writable.
+   */
   readonly fields: readonly string[]
 }
 

@@ -8,8 +8,8 @@ export interface BackoffOptions {
 }
 
 /**
- * Delay before retry `attempt` (from 0). It doubles from `initialMs` to `maxMs`. A random part of up to half is
- * subtracted, so that nodes don't retry in step.
+ * Delay before retry `attempt` (from 0). It doubles from `initialMs` to `maxMs`. A random part of up to half
+ * is subtracted, so that nodes don't retry in step.
  */
 export function backoffMs(attempt: number, { initialMs, maxMs }: BackoffOptions, random: Random): number {
   const full = Math.min(maxMs, initialMs * 2 ** Math.min(attempt, 30))

@@ -16,8 +16,8 @@ export function perPeriod<T>([second, minute, hour, day, month, year]: readonly 
 const lengthsMs = { second: 1000, minute: 60_000, hour: 3_600_000, day: 86_400_000 }
 
 /**
- * Numbers of the windows that contain `nowMs` (since 1970), in the order of `periods`. Each is below 2³² and unique
- * within its period.
+ * Numbers of the windows that contain `nowMs` (since 1970), in the order of `periods`. Each is below 2³² and
+ * unique within its period.
  */
 export function windowsAt(nowMs: number): readonly number[] {
   const date = new Date(nowMs)

@@ -5,8 +5,8 @@ export class CleanupStack {
   #released = false
 
   /**
-   * Registers `release`. Runs it at once after `release()`, for a start that was interrupted. `name` identifies it in
-   * errors.
+   * Registers `release`. Runs it at once after `release()`, for a start that was interrupted. `name`
+   * identifies it in errors.
    */
   defer(name: string, release: () => unknown): void {
     this.#releases.push({ name, release })

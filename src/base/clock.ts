@@ -1,5 +1,5 @@
-// Time as an interface. Only src/base reads the system's clock, so that a simulation can run hours of a cluster in a
-// second.
+// Time as an interface. Only src/base reads the system's clock, so that a simulation can run hours of a
+// cluster in a second.
 import { hrtime } from 'node:process'
 
 export interface Timer {
@@ -10,8 +10,8 @@ export interface Clock {
   /** Milliseconds since 1970. May jump when the system's clock is set. */
   now(): number
   /**
-   * Milliseconds from an arbitrary start, for durations and deadlines. Never goes back, may pause while the machine
-   * sleeps, and is the same in all threads.
+   * Milliseconds from an arbitrary start, for durations and deadlines. Never goes back, may pause while the
+   * machine sleeps, and is the same in all threads.
    */
   monotonic(): number
   /** Calls `call` once. The timer does not keep the process alive. */
@@ -48,16 +48,16 @@ export const systemClock: Clock = {
 }
 
 /**
- * Node cuts the fractions off a timer's start and delay, so the timer can fire 2 ms early. A delay with a fraction is the
- * rest of the time until a deadline, and an early call would only set another timer.
+ * Node cuts the fractions off a timer's start and delay, so the timer can fire 2 ms early. A delay with a
+ * fraction is the rest of the time until a deadline, and an early call would only set another timer.
  */
 function wholeMs(delayMs: number): number {
   return Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
 }
 
 /**
- * A reading of both clocks. The monotonic one may pause while the machine sleeps, and the other may be set back, so the
- * larger age counts.
+ * A reading of both clocks. The monotonic one may pause while the machine sleeps, and the other may be set
+ * back, so the larger age counts.
  */
 export interface ClockReading {
   readonly monotonic: number

@@ -6,7 +6,8 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 export type JsonObject = { readonly [key: string]: Json }
 
 /**
- * A table row as Postgres' `to_jsonb` prints it, with null for unset columns. Events and lookups both use this form.
+ * A table row as Postgres' `to_jsonb` prints it, with null for unset columns. Events and lookups both use
+ * this form.
  */
 export type Row = JsonObject
 
@@ -16,8 +17,8 @@ export function isObject(value: unknown): value is { [key: string]: Json } {
 }
 
 /**
- * Returns an object with the results of `change`; members for which it returns undefined are left out. Large files call it
- * for each entity, so it makes no lists of entries.
+ * Returns an object with the results of `change`; members for which it returns undefined are left out. Large
+ * files call it for each entity, so it makes no lists of entries.
  */
 export function mapObject(
   object: JsonObject,
@@ -32,8 +33,9 @@ export function mapObject(
 }
 
 /**
- * Returns an object with these members, all null, as a template for rows. V8 makes a hash table of an object that gets
- * more than 12 members one by one. Copies of a template stay compact, and are several times faster to read and to copy.
+ * Returns an object with these members, all null, as a template for rows. V8 makes a hash table of an object
+ * that gets more than 12 members one by one. Copies of a template stay compact, and are several times faster
+ * to read and to copy.
  */
 export function blankObject(names: readonly string[]): JsonObject {
   return Object.fromEntries(names.map((name) => [name, null]))

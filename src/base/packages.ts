@@ -1,5 +1,5 @@
-// Packages that a thread loads at their first use, since many threads never need them. `require` is synchronous, so
-// callers stay as they are, and no request finds a package that is still loading.
+// Packages that a thread loads at their first use, since many threads never need them. `require` is
+// synchronous, so callers stay as they are, and no request finds a package that is still loading.
 import { createRequire } from 'node:module'
 
 const require = createRequire(import.meta.url)
@@ -10,7 +10,10 @@ export const loadLuaparse = once(() => require('luaparse') as typeof import('lua
 export const loadPino = once(() => require('pino') as typeof import('pino'))
 /** For regular expressions in routes and plugins. */
 export const loadRe2 = once(() => require('re2js') as typeof import('re2js'))
-/** For a file of settings, for exports, and for the YAML that admin/declarative/yaml/plain-yaml.ts does not read. */
+/**
+ * For a file of settings, for exports, and for the YAML that admin/declarative/yaml/plain-yaml.ts does not
+ * read.
+ */
 export const loadYaml = once(() => require('yaml') as typeof import('yaml'))
 
 /** A failure is not kept, so the next call tries again. */

@@ -1,5 +1,5 @@
-// Looks up one place in the `mappings` of a source map (ECMA-426). `SourceMap` of node:module first makes an array of
-// each mapping, which blocks a node for about 100 ms per map just when it has trouble to report.
+// Looks up one place in the `mappings` of a source map (ECMA-426). `SourceMap` of node:module first makes an
+// array of each mapping, which blocks a node for about 100 ms per map just when it has trouble to report.
 
 /** All numbers count from 0. */
 export interface MappedPlace {

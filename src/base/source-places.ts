@@ -1,5 +1,5 @@
-// Turns places in the bundle into places in the sources, for stack traces. Node's own support parses each source map when
-// it loads the file, in every thread. This module reads a map only when an error needs it.
+// Turns places in the bundle into places in the sources, for stack traces. Node's own support parses each
+// source map when it loads the file, in every thread. This module reads a map only when an error needs it.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { packageFile } from './package-file.ts'

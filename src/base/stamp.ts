@@ -1,4 +1,5 @@
-// Positions in the log, which label reads, cache entries and acknowledgements (docs/internals/architecture.md).
+// Positions in the log, which label reads, cache entries and acknowledgements
+// (docs/internals/architecture.md).
 
 /** Number of an event: 1, 2, 3 … without gaps, in commit order. 0 is the genesis event. */
 export type Position = number

@@ -23,8 +23,8 @@ export function nearest(text: string, names: readonly string[]): string | undefi
 }
 
 /**
- * The name that `text` is a typing mistake of: `key_auth`, `rate-limitng`. Unlike `nearest`, it takes names such as
- * `key-auth-enc` and `saml` for what they are, those of something else.
+ * The name that `text` is a typing mistake of: `key_auth`, `rate-limitng`. Unlike `nearest`, it takes names
+ * such as `key-auth-enc` and `saml` for what they are, those of something else.
  */
 export function misspelt(text: string, names: readonly string[]): string | undefined {
   const typed = lettersOf(text)

@@ -15,12 +15,18 @@ export interface WindowCount {
   readonly leftMs: number
 }
 
-/** Estimates the requests of the last `seconds`. It rounds up, so that a burst across the edge of a window gains nothing. */
+/**
+ * Estimates the requests of the last `seconds`. It rounds up, so that a burst across the edge of a window
+ * gains nothing.
+ */
 export function usedOf({ seconds, current, previous, leftMs }: WindowCount): number {
   return current + Math.ceil((previous * leftMs) / (seconds * 1000))
 }
 
-/** Returns the requests that the tightest limit still allows; below 0 if it is exceeded. Both lists have the same order. */
+/**
+ * Returns the requests that the tightest limit still allows; below 0 if it is exceeded. Both lists have the
+ * same order.
+ */
 export function roomOf(counts: readonly WindowCount[], windows: readonly WindowLimit[]): number {
   return Math.min(...windows.map(({ limit }, i) => limit - usedOf(counts[i] as WindowCount)))
 }

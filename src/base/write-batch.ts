@@ -1,5 +1,6 @@
-// Delays writes until all input of this event-loop iteration was read. Alternating reads and writes cost a fifth more,
-// because each system call displaces the program from the CPU caches. With little input, nothing is delayed.
+// Delays writes until all input of this event-loop iteration was read. Alternating reads and writes cost a
+// fifth more, because each system call displaces the program from the CPU caches. With little input, nothing
+// is delayed.
 
 export interface Flushable {
   /** May be called with nothing to write. */

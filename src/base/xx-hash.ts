@@ -1,5 +1,5 @@
-// XXH32 (https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md) with the seed 0: quick, but no protection from
-// deliberate collisions.
+// XXH32 (https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md) with the seed 0: quick, but no
+// protection from deliberate collisions.
 
 const prime1 = 0x9e3779b1
 const prime2 = 0x85ebca77

@@ -1,5 +1,5 @@
-// The catalog of the node (L2): entries read from the datastore and kept correct by events. Workers ask it on a miss, and
-// receive every change in the tick in which it is applied.
+// The catalog of the node (L2): entries read from the datastore and kept correct by events. Workers ask it on
+// a miss, and receive every change in the tick in which it is applied.
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
@@ -21,11 +21,11 @@ import {
   toDrop,
 } from './apply.ts'
 import {
-  type Attempt,
   Cache,
   type CacheCounters,
   type Entry,
   type FlightResult,
+  type LoadAttempt,
   type SingleFlight,
 } from './cache/cache.ts'
 import { CacheInspector } from './cache-inspector.ts'
@@ -53,8 +53,9 @@ export interface LogFollower {
   /** Pulls the log if necessary, and resolves once everything up to `position` is applied. */
   waitForPosition(position: Position): Promise<void>
   /**
-   * Handles the head `answered` of the primary, which was read when `sent` was applied. If it is ahead, the follower pulls
-   * the log and compares the digest. If that differs, it calls `load`, and `waitForPosition` does not resolve.
+   * Handles the head `answered` of the primary, which was read when `sent` was applied. If it is ahead, the
+   * follower pulls the log and compares the digest. If that differs, it calls `load`, and `waitForPosition`
+   * does not resolve.
    */
   checkHead(sent: Stamp, answered: Stamp): void
   /** Must call `load`: the catalog found another history and deleted everything. */
@@ -69,8 +70,8 @@ export interface AgentCatalogOptions {
   readonly store: StampedReader
   readonly follower: LogFollower
   /**
-   * True while the datastore is known to be unreachable. Lookups then turn to the other sources at once, instead of
-   * waiting for a timeout each.
+   * True while the datastore is known to be unreachable. Lookups then turn to the other sources at once,
+   * instead of waiting for a timeout each.
    */
   readonly isAway: () => boolean
   readonly clock: Clock
@@ -81,9 +82,14 @@ export interface AgentCatalogOptions {
   readonly copy?: CatalogCopy | undefined
   /** See `CacheOptions`. */
   readonly maxBytes: number
-  /** The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits. */
+  /**
+   * The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits.
+   */
   readonly lookupMs?: number
-  /** Bounds the reads that run at once. Default 64: more than the pool has connections, so that these never idle. */
+  /**
+   * Bounds the reads that run at once. Default 64: more than the pool has connections, so that these never
+   * idle.
+   */
   readonly flightsMax?: number
   /** Bounds the lookups that wait. Default 20,000. */
   readonly waitersMax?: number
@@ -243,7 +249,10 @@ export class AgentCatalog implements Subscriber {
     this.#copy?.updateEntities()
   }
 
-  /** Returns the name of the first entity whose lookups differ from the current ones: events would miss its old entries. */
+  /**
+   * Returns the name of the first entity whose lookups differ from the current ones: events would miss its
+   * old entries.
+   */
   findChangedLookups(entities: readonly Table[]): string | undefined {
     return entities.find(({ name, lookups }) => {
       const current = this.#entities.get(name)
@@ -312,13 +321,14 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Compares all entries and projected rows of this node and its workers with the datastore, and repairs differences. It
-   * skips stale entries and entries that are loaded meanwhile. Callers that come while it runs get the same report.
+   * Compares all entries and projected rows of this node and its workers with the datastore, and repairs
+   * differences. It skips stale entries and entries that are loaded meanwhile. Callers that come while it
+   * runs get the same report.
    *
    * It sends one statement per 200 keys, one after the other, and takes 160 bytes of memory per key.
    *
-   * @throws {VerifyTimeout} after `limitMs`; {DatastoreAway}, {DatastoreMarkedDown} or {DatastoreError} if a read fails;
-   *   {NotReached} if the log can't be followed. Differences that were found by then are repaired
+   * @throws {VerifyTimeout} after `limitMs`; {DatastoreAway}, {DatastoreMarkedDown} or {DatastoreError} if a
+   *   read fails; {NotReached} if the log can't be followed. Differences that were found by then are repaired
    */
   verify(limitMs: number): Promise<ConsistencyReport> {
     return this.#checker.run(limitMs)
@@ -332,19 +342,28 @@ export class AgentCatalog implements Subscriber {
     this.#broadcaster.send({ kind: 'purge', position })
   }
 
-  /** Handles the join of a node: purges the entries, and compares the projected rows with the datastore meanwhile. */
+  /**
+   * Handles the join of a node: purges the entries, and compares the projected rows with the datastore
+   * meanwhile.
+   */
   revalidate(): void {
     this.#revalidation.call()
   }
 
-  /** Pulls the log up to `position`, for a request that waits for it. There is one pull per `pullGapMs` at most. */
+  /**
+   * Pulls the log up to `position`, for a request that waits for it. There is one pull per `pullGapMs` at
+   * most.
+   */
   requestPosition(position: Position): void {
     if (position <= this.#applied.position) return
     this.#pullTo = Math.max(this.#pullTo, position)
     this.#pull.call()
   }
 
-  /** Loads in the background the rows that all lists share. Lists of new rows then need no read (see empty-lists.ts). */
+  /**
+   * Loads in the background the rows that all lists share. Lists of new rows then need no read (see
+   * empty-lists.ts).
+   */
   loadCommonRows(): void {
     for (const query of this.#emptyLists.common()) {
       this.#flights.load(cacheKey(query.lookup, query.values), query).catch((error) => {
@@ -354,10 +373,10 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Applying 3,000 events blocks this thread for 30 ms, and a reload never blocks it for long. But a reload of 60,000 rows
-   * takes seconds, in which no write is acknowledged. It also empties the cache, as only the events say which entries
-   * changed, and reading an entry again takes as long as 30 rows of a reload. The local copy is filled again, too.
-   * Above that, every transaction that can be read is applied.
+   * Applying 3,000 events blocks this thread for 30 ms, and a reload never blocks it for long. But a reload
+   * of 60,000 rows takes seconds, in which no write is acknowledged. It also empties the cache, as only the
+   * events say which entries changed, and reading an entry again takes as long as 30 rows of a reload. The
+   * local copy is filled again, too. Above that, every transaction that can be read is applied.
    */
   eventsMax(): number {
     const rows = this.#tables.size + (this.#copy?.rows ?? 0)
@@ -365,8 +384,8 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Gives workers the rows of a large transaction before `apply`, which would make their requests wait for a quarter of
-   * a second.
+   * Gives workers the rows of a large transaction before `apply`, which would make their requests wait for a
+   * quarter of a second.
    * @param events  the next transaction; smaller ones are left to `apply`
    */
   async prepare(events: readonly LogEvent[], eventsMin = preparedEventsMin): Promise<void> {
@@ -415,7 +434,8 @@ export class AgentCatalog implements Subscriber {
     this.#send({ position: last.position, operations, patches }, prepared !== undefined)
     this.#filter?.remove(changes)
 
-    // The follower calls `load` instead of applying a reset. If one comes here all the same, nothing cached may remain.
+    // The follower calls `load` instead of applying a reset. If one comes here all the same, nothing cached
+    // may remain.
     if (changes.some(({ change }) => change.operation === 'reset')) this.#leaveHistory('reset')
   }
 
@@ -429,8 +449,9 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Loads from the copy that the last run left, and applies the next events to that copy. It is for a start only: after
-   * a reset, the copy is of a history that was left. The key filter stays off until the datastore answers.
+   * Loads from the copy that the last run left, and applies the next events to that copy. It is for a start
+   * only: after a reset, the copy is of a history that was left. The key filter stays off until the datastore
+   * answers.
    * @throws {CopyUnusable}
    */
   loadFromCopy(): Promise<Stamp> {
@@ -479,7 +500,10 @@ export class AgentCatalog implements Subscriber {
     }
   }
 
-  /** With these lists and the rows that events add, a node can serve new entities while Postgres is unreachable. */
+  /**
+   * With these lists and the rows that events add, a node can serve new entities while Postgres is
+   * unreachable.
+   */
   #addEmptyLists(change: RowChange, before: Position, isUsed: (entity: Table) => boolean): void {
     for (const query of this.#emptyLists.createdBy(change)) {
       const rows = isUsed(query.entity) && this.#commonRows(query, before)
@@ -487,7 +511,9 @@ export class AgentCatalog implements Subscriber {
     }
   }
 
-  /** Returns the rows that are in all lists of the lookup at `position`, or undefined if they are not cached. */
+  /**
+   * Returns the rows that are in all lists of the lookup at `position`, or undefined if they are not cached.
+   */
   #commonRows(query: Query, position: Position): readonly Row[] | undefined {
     if (!query.lookup.everywhere) return []
     const key = cacheKey(query.lookup, commonOf(query).values)
@@ -639,7 +665,7 @@ export class AgentCatalog implements Subscriber {
     return { value, position: Math.max(position, this.#applied.position), isStale: false }
   }
 
-  async #read(attempt: Attempt<CachedValue, Query>): Promise<void> {
+  async #read(attempt: LoadAttempt<CachedValue, Query>): Promise<void> {
     try {
       await this.#loaded.promise
       const { value: rows, stamp } = await this.#readAnySource(attempt)
@@ -649,7 +675,7 @@ export class AgentCatalog implements Subscriber {
     }
   }
 
-  async #readAnySource({ query, round }: Attempt<CachedValue, Query>): Promise<FoundRows> {
+  async #readAnySource({ query, round }: LoadAttempt<CachedValue, Query>): Promise<FoundRows> {
     const copy = this.#copy
     if (copy?.isFirstFor(query.entity)) {
       const copied = await copy.find(query, copyFirstLimitMs)
@@ -678,8 +704,9 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Stores the rows that came with a lookup. Their keys were unknown during the read, so no floor has noted events for
-   * them. They are therefore stored only while their stamp is the applied one. Otherwise a later lookup reads them.
+   * Stores the rows that came with a lookup. Their keys were unknown during the read, so no floor has noted
+   * events for them. They are therefore stored only while their stamp is the applied one. Otherwise a later
+   * lookup reads them.
    */
   async #storeRelated({ related = [], stamp }: FoundRows, resets: number): Promise<void> {
     if (related.length === 0) return
@@ -693,8 +720,8 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Returns undefined if the replica is behind this node or ahead of it. Only the primary can show that a newer position
-   * belongs to the same history.
+   * Returns undefined if the replica is behind this node or ahead of it. Only the primary can show that a
+   * newer position belongs to the same history.
    */
   async #readReplica(query: Query, source: ReadSource): Promise<FoundRows | undefined> {
     const sent = this.#applied
@@ -766,7 +793,10 @@ export class AgentCatalog implements Subscriber {
     }
   }
 
-  /** True for a head below the position that was applied before the read, and for another digest at the same position. */
+  /**
+   * True for a head below the position that was applied before the read, and for another digest at the same
+   * position.
+   */
   #contradicts(head: Stamp, sent: Stamp): boolean {
     const applied = [sent, this.#applied].find(({ position }) => position === head.position)
     return head.position < sent.position || (applied !== undefined && applied.digest !== head.digest)

@@ -1,5 +1,5 @@
-// Translates events into operations on cache entries. The agent does so once; it and every worker then apply the
-// operations to their own caches.
+// Translates events into operations on cache entries. The agent does so once; it and every worker then apply
+// the operations to their own caches.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { RowChange } from '../event-log/event.ts'
@@ -62,7 +62,10 @@ function revised(value: CachedValue | null, change: Exclude<ValueChange, { kind:
   return change.kind === 'include' ? including(rows, change.row) : excluding(rows, change.id)
 }
 
-/** Handles row images of a newer schema. If they lack a column of the key, any entry of the prefix may have changed. */
+/**
+ * Handles row images of a newer schema. If they lack a column of the key, any entry of the prefix may have
+ * changed.
+ */
 function dropUnreadable(change: RowChange, position: Position, lookup: Lookup): CacheOperation[] {
   const images = [change.old, change.new].filter((row) => row !== null)
   if (images.some((row) => lookup.by.some((column) => !Object.hasOwn(row, column)))) {
@@ -90,8 +93,8 @@ function patchOne(change: RowChange, position: Position, lookup: Lookup): CacheO
 }
 
 /**
- * Only the first operation of an event changes an entry. So for a row that moves from all lists to one, that list comes
- * before the prefix; for a row that moves from one list to all, the prefix is enough.
+ * Only the first operation of an event changes an entry. So for a row that moves from all lists to one, that
+ * list comes before the prefix; for a row that moves from one list to all, the prefix is enough.
  */
 function patchList(change: RowChange, position: Position, lookup: Lookup): CacheOperation[] {
   const { old, new: row } = change
@@ -129,7 +132,10 @@ export function idOf(row: Row): string {
   return String(row.id)
 }
 
-/** Leaves out rows that Postgres considers equal but that have another key: their events would not change this entry. */
+/**
+ * Leaves out rows that Postgres considers equal but that have another key: their events would not change this
+ * entry.
+ */
 export function toCachedValue(key: string, lookup: Lookup, rows: readonly Row[]): CachedValue | null {
   const own = rows.filter((row) => isCachedUnder(key, lookup, row))
   if (lookup.many) return own

@@ -4,7 +4,10 @@ import type { CachedValue } from './apply.ts'
 import type { Cache } from './cache/cache.ts'
 import type { ProjectedTables } from './projected-tables.ts'
 
-/** The entity of a projected table, whose keys are the ids of its rows; null for the cache, whose keys are its own. */
+/**
+ * The entity of a projected table, whose keys are the ids of its rows; null for the cache, whose keys are its
+ * own.
+ */
 export type TableName = string | null
 
 export interface KeyHash {
@@ -58,8 +61,8 @@ export class CacheInspector implements InspectedThread {
 }
 
 /**
- * Returns the SHA-256 of the value's JSON as 64 lower-case hex digits. Equal rows have equal JSON: reads and events both
- * have the columns in the order in which Postgres prints them.
+ * Returns the SHA-256 of the value's JSON as 64 lower-case hex digits. Equal rows have equal JSON: reads and
+ * events both have the columns in the order in which Postgres prints them.
  */
 export function valueHash(value: CachedValue | null): string {
   return hash('sha256', JSON.stringify(value))

@@ -1,4 +1,5 @@
-// The catalog's view of the local copy (src/catalog/local-copy), which has all logged rows on the node's disk.
+// The catalog's view of the local copy (src/catalog/local-copy), which has all logged rows on the node's
+// disk.
 import type { Row } from '../base/json.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { KeyPage, TakeRows } from '../datastore/rows/store.ts'
@@ -31,7 +32,10 @@ export interface CatalogCopy {
    * @throws {CopyUnusable} unless that copy is readable, and complete for all entities of the source
    */
   scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy>
-  /** Ends the fill, since the catalog loads again. Until `begin`, the copy answers at the position before the load. */
+  /**
+   * Ends the fill, since the catalog loads again. Until `begin`, the copy answers at the position before the
+   * load.
+   */
   suspend(source: CopySource): void
   /** Takes one whole transaction. */
   apply(changes: readonly RowChange[], stamp: Stamp): void
@@ -43,6 +47,9 @@ export interface CatalogCopy {
   onRepair(entity: string): void
   /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */
   isFirstFor(entity: Table): boolean
-  /** Returns the rows at the applied position or a later one; undefined if they are unknown, or not read within `limitMs`. */
+  /**
+   * Returns the rows at the applied position or a later one; undefined if they are unknown, or not read
+   * within `limitMs`.
+   */
   find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined>
 }

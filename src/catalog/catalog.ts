@@ -4,20 +4,25 @@ import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 
 /**
- * The catalog as one request sees it. A request whose view no longer holds at a lookup is resolved again from the start, so
- * that it never combines lookups of different positions.
+ * The catalog as one request sees it. A request whose view no longer holds at a lookup is resolved again from
+ * the start, so that it never combines lookups of different positions.
  */
 export interface View {
   /** Returns the row under the key, or null if there is none. Synchronous when it is in memory. */
   one(entity: Table, lookup: Lookup, ...values: (string | null)[]): Row | null | Promise<Row | null>
-  /** Returns the rows under the key, for lookups with `many`: the same list object as long as it is unchanged. */
+  /**
+   * Returns the rows under the key, for lookups with `many`: the same list object as long as it is unchanged.
+   */
   many(entity: Table, lookup: Lookup, ...values: (string | null)[]): readonly Row[] | Promise<readonly Row[]>
   /**
-   * False once anything that this view returned has changed. Costs nothing if nothing changed since the view was opened.
-   * Projections are not covered: a row that was found by one must be matched again. Never throws.
+   * False once anything that this view returned has changed. Costs nothing if nothing changed since the view
+   * was opened. Projections are not covered: a row that was found by one must be matched again. Never throws.
    */
   holds(): boolean
-  /** Counts as a lookup. Call it when a request reads a row of a projection, which may be newer than its match. */
+  /**
+   * Counts as a lookup. Call it when a request reads a row of a projection, which may be newer than its
+   * match.
+   */
   noteLookup?(): void
   /** The position when the view was opened. */
   readonly position: Position
@@ -25,22 +30,30 @@ export interface View {
 
 /** A lookup rejects with {LookupUnavailable} if the datastore would have to be asked and can't be. */
 export interface Catalog {
-  /** Returns the newest position that this thread has applied. @throws {LookupUnavailable} as `view` */
+  /**
+   * Returns the newest position that this thread has applied.
+   * @throws {LookupUnavailable} as `view`
+   */
   position(): Position
   /**
-   * Resolves once this thread has applied `position`, and requests a pull of the log. Resolves also when `signal` aborts
-   * or the thread loses its agent; a new view shows which. The caller bounds the number of waiters.
+   * Resolves once this thread has applied `position`, and requests a pull of the log. Resolves also when
+   * `signal` aborts or the thread loses its agent; a new view shows which. The caller bounds the number of
+   * waiters.
    * @throws {LookupUnavailable} as `view`
    */
   waitForPosition(position: Position, signal: AbortSignal): Promise<void>
   /**
-   * @param onLookup  called when a lookup of the view has ended, before its caller gets the result; it must not throw
+   * @param onLookup  called when a lookup of the view has ended, before its caller gets the result; it must
+   *   not throw
    * @throws {LookupUnavailable} if this thread receives no changes, so that even projections may be outdated
    */
   view(onLookup?: () => void): View
 }
 
-/** An in-memory structure that follows a whole table, e.g. the router. It is patched in the tick that applies an event. */
+/**
+ * An in-memory structure that follows a whole table, e.g. the router. It is patched in the tick that applies
+ * an event.
+ */
 export interface Projection {
   /** Starts a replacement. The projection serves its current rows until `commit`. */
   rebuild(): ProjectionBuilder

@@ -1,9 +1,11 @@
 // Sends the catalog's changes to its listeners: first a snapshot, then every change after it.
 //
-// A change reaches a worker in one tick: agent-catalog.ts applies it in the main thread, this file passes it to the
-// listener of each worker, and worker-link.ts posts it. worker-catalog.ts applies it before the worker's next lookup.
+// A change reaches a worker in one tick: agent-catalog.ts applies it in the main thread, this file passes it
+// to the listener of each worker, and worker-link.ts posts it. worker-catalog.ts applies it before the
+// worker's next lookup.
 //
-// A worker gets the rows of its snapshot in chunks, so that a large table blocks neither its thread nor the agent's.
+// A worker gets the rows of its snapshot in chunks, so that a large table blocks neither its thread nor the
+// agent's.
 import type { Clock } from '../base/clock.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
@@ -44,8 +46,8 @@ export type ChangeMessage =
   /** Deletes one entry. */
   | { readonly kind: 'delete'; readonly key: string }
   /**
-   * Replaces the filter of keys; undefined if there is none, as after a snapshot. It comes before the changes whose keys
-   * the previous filter lacks.
+   * Replaces the filter of keys; undefined if there is none, as after a snapshot. It comes before the changes
+   * whose keys the previous filter lacks.
    */
   | { readonly kind: 'filter'; readonly filter: SharedFilter | undefined }
 
@@ -65,10 +67,15 @@ export interface SnapshotSource {
   filter(): SharedFilter | undefined
 }
 
-/** A worker parses this many rows in half a millisecond. With a tenth as many, a large table takes five times as long. */
+/**
+ * A worker parses this many rows in half a millisecond. With a tenth as many, a large table takes five times
+ * as long.
+ */
 const chunkRowsDefault = 200
 
-/** Chunks sent per tick, a quarter of a millisecond each. With fewer, a node with many workers starts slowly. */
+/**
+ * Chunks sent per tick, a quarter of a millisecond each. With fewer, a node with many workers starts slowly.
+ */
 const chunksPerTick = 8
 
 /** A snapshot of which chunks are being sent, with the changes that have come meanwhile. */
@@ -99,7 +106,10 @@ export class ChangeBroadcaster {
     return this.#syncedThreads().flatMap(({ thread }) => thread ?? [])
   }
 
-  /** Sends the snapshot in this tick if it needs one chunk at most. Returns a function that removes the listener. */
+  /**
+   * Sends the snapshot in this tick if it needs one chunk at most. Returns a function that removes the
+   * listener.
+   */
   add(listener: ChangeListener): () => void {
     this.#listeners.set(listener, 'waiting')
     if (this.#isLoaded) void this.#sendSnapshot(listener)
@@ -124,7 +134,10 @@ export class ChangeBroadcaster {
     this.#stream({ kind: 'rows', ...rows })
   }
 
-  /** Resolves when all listeners have taken in the rows. Those that start do not serve, so they may do so later. */
+  /**
+   * Resolves when all listeners have taken in the rows. Those that start do not serve, so they may do so
+   * later.
+   */
   async whenBuilt(): Promise<void> {
     const serving = [...this.#streamed].filter((listener) => this.#listeners.get(listener) === 'synced')
     await Promise.all(serving.map((listener) => listener.build?.()))

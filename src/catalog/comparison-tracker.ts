@@ -1,5 +1,5 @@
-// Keeps which keys a verification has compared. An event for a key voids its comparison, so that in the end all results are
-// correct at one position.
+// Keeps which keys a verification has compared. An event for a key voids its comparison, so that in the end
+// all results are correct at one position.
 import { hash } from 'node:crypto'
 
 export interface Comparison {
@@ -36,8 +36,8 @@ export class FamilyDigests {
   }
 
   /**
-   * Returns for each family the sum, modulo 2^256, of the SHA-256 of `<hash> <key>` over all compared keys, as 64 hex
-   * digits. The order of the keys does not matter, and a key is taken out by subtraction.
+   * Returns for each family the sum, modulo 2^256, of the SHA-256 of `<hash> <key>` over all compared keys,
+   * as 64 hex digits. The order of the keys does not matter, and a key is taken out by subtraction.
    */
   read(): Readonly<Record<string, string>> {
     const used = [...this.#sums].filter(([, { keys }]) => keys > 0)

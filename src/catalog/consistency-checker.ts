@@ -1,5 +1,5 @@
-// Compares everything that a node serves from with the datastore, and repairs and reports differences: the cache entries
-// and projected rows of the main thread and of its workers.
+// Compares everything that a node serves from with the datastore, and repairs and reports differences: the
+// cache entries and projected rows of the main thread and of its workers.
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -82,7 +82,10 @@ const idsPerTurn = 5000
 /** The pause between batches leaves threads and datastore free for traffic. */
 const pauseMs = 1
 
-/** Each round compares the keys that changed during the previous one. Keys that are left after the last always change. */
+/**
+ * Each round compares the keys that changed during the previous one. Keys that are left after the last always
+ * change.
+ */
 const roundsMax = 8
 
 const mainThread = 'node'
@@ -99,7 +102,8 @@ export class ConsistencyChecker {
 
   /**
    * @param limitMs  how long this caller waits; the check ends when its last caller stops waiting
-   * @throws {VerifyTimeout}; {DatastoreAway} or {DatastoreError}, and then the remaining keys are left as they are
+   * @throws {VerifyTimeout}; {DatastoreAway} or {DatastoreError}, and then the remaining keys are left as
+   *   they are
    */
   async run(limitMs: number): Promise<ConsistencyReport> {
     this.#running ??= this.#start()
@@ -117,8 +121,8 @@ export class ConsistencyChecker {
   }
 
   /**
-   * Repairs the projected rows. All nodes do so at each join, so it compares only rows that one scan shows to differ from
-   * those of the main thread: usually the few that changed during the scan.
+   * Repairs the projected rows. All nodes do so at each join, so it compares only rows that one scan shows to
+   * differ from those of the main thread: usually the few that changed during the scan.
    */
   async repairRows(): Promise<void> {
     await new ConsistencyCheck(this.#catalog).run('differing rows')
@@ -146,8 +150,8 @@ export class ConsistencyChecker {
  *
  *   1. All threads hash their cached values, all at the same position.
  *   2. The datastore is read, so the result is at least as new as every cached value.
- *   3. Once the position of that read is applied, every thread must have had the datastore's value, unless an event touched
- *      the key meanwhile. Such keys are compared again.
+ *   3. Once the position of that read is applied, every thread must have had the datastore's value, unless an
+ *      event touched the key meanwhile. Such keys are compared again.
  *
  * An event also voids earlier results of its key. So all results in the report are correct at one position.
  */
@@ -276,7 +280,10 @@ class ConsistencyCheck {
     if (!this.#isReset()) this.#evaluate(batch, threads, rows)
   }
 
-  /** Posts all requests in this tick, so that all threads answer at the same position. Leaves out threads that ended. */
+  /**
+   * Posts all requests in this tick, so that all threads answer at the same position. Leaves out threads that
+   * ended.
+   */
   async #inspect(table: TableName, keys: readonly string[]): Promise<readonly ThreadHashes[]> {
     const threads = this.#catalog.threads().map(async (thread) => {
       const where = this.#nameOf(thread)
@@ -392,7 +399,9 @@ class ConsistencyCheck {
   }
 }
 
-/** Each batch has keys of one family. The grouping goes on as batches are taken: there may be a million keys. */
+/**
+ * Each batch has keys of one family. The grouping goes on as batches are taken: there may be a million keys.
+ */
 function* batchesOf(keys: readonly string[], familyOf: (key: string) => string) {
   const batches = new Map<string, string[]>()
   for (const key of keys) {

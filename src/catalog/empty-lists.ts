@@ -1,5 +1,5 @@
-// Lists that need no read: no row can refer to another before that one exists. So the event that creates a row also
-// says what the lists of rows that refer to it hold: only the rows that are in every such list.
+// Lists that need no read: no row can refer to another before that one exists. So the event that creates a
+// row also says what the lists of rows that refer to it hold: only the rows that are in every such list.
 
 import type { RowChange } from '../event-log/event.ts'
 import type { Table } from '../model/tables/define.ts'

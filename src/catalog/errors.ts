@@ -2,8 +2,8 @@ import { TroopError } from '../base/errors.ts'
 import { keyPrefix } from './keys.ts'
 
 /**
- * Becomes status 503: the row may exist. The message shows only the prefix of the key, since the rest may be a secret.
- * Without a key, the whole catalog is unavailable.
+ * Becomes status 503: the row may exist. The message shows only the prefix of the key, since the rest may be
+ * a secret. Without a key, the whole catalog is unavailable.
  */
 export class LookupUnavailable extends TroopError {
   constructor(key: string | undefined, cause?: unknown) {
@@ -18,7 +18,9 @@ export class LookupTimeout extends TroopError {
   }
 }
 
-/** Has the code of a failed connection, so that callers treat a datastore that was not asked in the same way. */
+/**
+ * Has the code of a failed connection, so that callers treat a datastore that was not asked in the same way.
+ */
 export class DatastoreMarkedDown extends TroopError {
   constructor() {
     super('datastore-away', 'the datastore does not respond')

@@ -28,8 +28,8 @@ export interface FilterOptions {
   /** With more keys than this, at 9 to 15 bytes each, the filter is off. 0 turns it off for good. */
   readonly keysMax: number
   /**
-   * Rows per read, which the unfinished tables share. More need fewer reads and block this thread longer. Default 1,000,
-   * which takes some milliseconds.
+   * Rows per read, which the unfinished tables share. More need fewer reads and block this thread longer.
+   * Default 1,000, which takes some milliseconds.
    */
   readonly pageRows?: number
   readonly clock: Clock
@@ -110,7 +110,10 @@ export class FilterProjection {
     if (this.#options.keysMax > 0 && !this.#stopped) void this.#load(this.#loads, [...entities], 0)
   }
 
-  /** Adds the keys that rows got. Must be called before workers receive the changes: they then look these keys up. */
+  /**
+   * Adds the keys that rows got. Must be called before workers receive the changes: they then look these keys
+   * up.
+   */
   add(applied: readonly AppliedChange[]): void {
     const content = this.#content
     if (!content) return
@@ -123,8 +126,8 @@ export class FilterProjection {
   }
 
   /**
-   * Removes the keys that rows lost. Must be called after the changes were posted to workers: a worker that misses a key
-   * then sees that it is behind, and does not report it as absent.
+   * Removes the keys that rows lost. Must be called after the changes were posted to workers: a worker that
+   * misses a key then sees that it is behind, and does not report it as absent.
    */
   remove(applied: readonly AppliedChange[]): void {
     const content = this.#content
@@ -161,7 +164,9 @@ export class FilterProjection {
     }
   }
 
-  /** Reads the next page of all unfinished tables at once, so that small tables take one round trip together. */
+  /**
+   * Reads the next page of all unfinished tables at once, so that small tables take one round trip together.
+   */
   async #readPages(content: Content): Promise<void> {
     const { read, pageRows = 1000 } = this.#options
     const coverages = unfinished(content)
@@ -178,8 +183,8 @@ export class FilterProjection {
   }
 
   /**
-   * Each page has a stamp of its own. Events change the keys of rows in earlier pages at once. Those that came during the
-   * read are applied to the new page afterwards, unless its snapshot has them.
+   * Each page has a stamp of its own. Events change the keys of rows in earlier pages at once. Those that
+   * came during the read are applied to the new page afterwards, unless its snapshot has them.
    */
   #addPage(
     content: Content,

@@ -1,7 +1,7 @@
 // Contains the keys of all rows, so that made-up keys of clients cost the datastore no reads.
 //
-// A thread that has applied position p reports a key as absent only if no row had it at p. A key that the filter contains
-// may have no row; it is looked up as usual.
+// A thread that has applied position p reports a key as absent only if no row had it at p. A key that the
+// filter contains may have no row; it is looked up as usual.
 import type { Lookup, Table } from '../model/tables/define.ts'
 import { KeySet } from './key-set.ts'
 import { cacheKey, type KeyValues } from './keys.ts'
@@ -29,8 +29,8 @@ export class KeyFilter {
 }
 
 /**
- * Returns the lookups by values that clients send. Ids come from other rows and lists belong to rows that were found, so
- * made-up keys don't reach either.
+ * Returns the lookups by values that clients send. Ids come from other rows and lists belong to rows that
+ * were found, so made-up keys don't reach either.
  */
 export function filteredLookups(entity: Table): readonly Lookup[] {
   if (entity.logged === false) return []

@@ -1,5 +1,5 @@
-// A set of keys in memory that threads share: one thread writes, the others read. It stores 64-bit hashes, so a key that
-// was never added is found by about one lookup in 2^60.
+// A set of keys in memory that threads share: one thread writes, the others read. It stores 64-bit hashes, so
+// a key that was never added is found by about one lookup in 2^60.
 import { type Hash, sipHash } from '../base/threads/sip-hash.ts'
 
 const headerInts = 4
@@ -10,7 +10,9 @@ const slotsMin = 1024
 const loadMax = 0.78
 /** The part of the new memory that is in use after the copy, or a little more. */
 const loadAfterCopy = 0.58
-/** Each `add` copies this many slots: that never blocks the thread, and ends before the old memory is full. */
+/**
+ * Each `add` copies this many slots: that never blocks the thread, and ends before the old memory is full.
+ */
 const slotsPerAdd = 16
 
 const empty = 0
@@ -19,8 +21,8 @@ const removed = 1
 const hashBit = 2
 
 /**
- * Open addressing with linear probing. Keys never move, and a removed key leaves a mark, so concurrent readers miss no key.
- * A set that is too full is copied to new memory. The old memory then stays as it is.
+ * Open addressing with linear probing. Keys never move, and a removed key leaves a mark, so concurrent
+ * readers miss no key. A set that is too full is copied to new memory. The old memory then stays as it is.
  */
 export class KeySet {
   #slots: Slots

@@ -23,9 +23,14 @@ export function cacheKey(lookup: Lookup, values: KeyValues): string {
   return key
 }
 
-/** Recent keys by their only value. Hashing a new string takes longer than the rest of a lookup; these are hashed already. */
+/**
+ * Recent keys by their only value. Hashing a new string takes longer than the rest of a lookup; these are
+ * hashed already.
+ */
 const recentKeys = new WeakMap<Lookup, Map<string, string>>()
-/** Bounds the keys of each lookup, to 800 kB: clients choose some of the values. Beyond it, all are forgotten. */
+/**
+ * Bounds the keys of each lookup, to 800 kB: clients choose some of the values. Beyond it, all are forgotten.
+ */
 const recentKeysMax = 2000
 
 /** Does the same as `cacheKey`, but returns undefined for values that no row can have. */
@@ -46,7 +51,8 @@ function onlyOf(values: KeyValues): string | undefined {
 }
 
 function remember(lookup: Lookup, value: string, key: string): void {
-  // `value` may be a slice of a request's head, and would keep the whole head in memory. A slice of the key does not.
+  // `value` may be a slice of a request's head, and would keep the whole head in memory. A slice of the key
+  // does not.
   const detached = key.slice(lookup.prefix.length + 1)
   if (detached !== value) return
   const keys = recentKeys.get(lookup) ?? new Map<string, string>()
@@ -65,7 +71,10 @@ export function parseKey(lookup: Lookup, key: string): KeyValues | undefined {
   return cacheKey(lookup, values) === key ? values : undefined
 }
 
-/** Returns the prefix of the key's lookup. Logs and errors show nothing else of a key: the rest can be a secret. */
+/**
+ * Returns the prefix of the key's lookup. Logs and errors show nothing else of a key: the rest can be a
+ * secret.
+ */
 export function keyPrefix(key: string): string {
   return key.split(':', 1)[0] as string
 }
@@ -86,8 +95,8 @@ export function isCachedUnder(key: string, lookup: Lookup, row: Row): boolean {
 }
 
 /**
- * False for values that no text in Postgres can equal: U+0000 and half of a surrogate pair. The driver refuses the first
- * and sends U+FFFD for the second, which could find a row of another key.
+ * False for values that no text in Postgres can equal: U+0000 and half of a surrogate pair. The driver
+ * refuses the first and sends U+FFFD for the second, which could find a row of another key.
  */
 export function isStorableKey(values: KeyValues): boolean {
   for (const value of values)

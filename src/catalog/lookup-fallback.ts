@@ -22,7 +22,9 @@ export interface LookupFallbackDeps {
   readonly logger: Logger
 }
 
-/** Time after which a lookup is late. It allows for a new connection, or a round trip to another continent. */
+/**
+ * Time after which a lookup is late. It allows for a new connection, or a round trip to another continent.
+ */
 const patienceMs = 500
 
 /** The copy gets the time to commit a large transaction first. */

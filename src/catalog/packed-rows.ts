@@ -1,4 +1,5 @@
-// Rows of one table as one text, which is written once for all workers. Most rows differ in a few columns only.
+// Rows of one table as one text, which is written once for all workers. Most rows differ in a few columns
+// only.
 import type { Json, Row } from '../base/json.ts'
 
 export interface PackedRows {
@@ -18,7 +19,9 @@ interface Content {
   readonly cells: readonly number[]
 }
 
-/** Returns one part, or more if columns differ: rows that were written after a migration may have new ones. */
+/**
+ * Returns one part, or more if columns differ: rows that were written after a migration may have new ones.
+ */
 export function packRows(entity: string, rows: readonly Row[]): PackedRows[] {
   const [first] = rows
   if (!first) return []
@@ -49,7 +52,8 @@ export function unpackRows({ text }: PackedRows, share = (value: Json) => value)
   const { first, columns, values, cells } = JSON.parse(text) as Content
   const uses = new Uint32Array(values.length)
   for (const index of cells) (uses[index] as number)++
-  // Values of a single row are rarely found, and most values are such: looking for them would take longer than all the rest.
+  // Values of a single row are rarely found, and most values are such: looking for them would take longer
+  // than all the rest.
   const shared = values.map((value, i) => (uses[i] === 1 ? value : share(value)))
   const template = mapRow(first, share)
   const rows: Row[] = []

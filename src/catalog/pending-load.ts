@@ -1,4 +1,5 @@
-// The rows of a worker's next snapshot, or of a large change. They are taken in beside the current ones, between requests.
+// The rows of a worker's next snapshot, or of a large change. They are taken in beside the current ones,
+// between requests.
 import type { Clock } from '../base/clock.ts'
 import { nextTurn } from '../base/event-loop.ts'
 import type { ProjectionBuilder } from './catalog.ts'
@@ -42,7 +43,10 @@ export class PendingLoad {
     })
   }
 
-  /** Takes in the rest, which exists only if the main thread did not wait for this worker, and commits the builders. */
+  /**
+   * Takes in the rest, which exists only if the main thread did not wait for this worker, and commits the
+   * builders.
+   */
   finish(): ProjectedTables {
     while (this.#chunks.length > 0) this.#buildNext()
     for (const builder of this.#builders.values()) builder.commit()

@@ -4,8 +4,8 @@ import type { Position } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 
 /**
- * Minimum time between two pulls that waiting requests cause: clients can name any position. A worker's requests for
- * pulls have the same gap.
+ * Minimum time between two pulls that waiting requests cause: clients can name any position. A worker's
+ * requests for pulls have the same gap.
  */
 export const pullGapMs = 100
 

@@ -43,7 +43,9 @@ export class ProjectedTables {
     for (const row of rows) table.set(idOf(row), row)
   }
 
-  /** Parses a chunk without inserting it. Its rows share equal values with these tables, which saves memory. */
+  /**
+   * Parses a chunk without inserting it. Its rows share equal values with these tables, which saves memory.
+   */
   unpack(packed: PackedRows): Row[] {
     return unpackRows(packed, this.#share)
   }

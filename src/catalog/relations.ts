@@ -1,5 +1,5 @@
-// Says which lookups follow from a row, so that one read answers them all. A request that has found a credential goes
-// on to its consumer, and then to that consumer's plugins and groups.
+// Says which lookups follow from a row, so that one read answers them all. A request that has found a
+// credential goes on to its consumer, and then to that consumer's plugins and groups.
 import type { Relation } from '../datastore/rows/store.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 

@@ -1,4 +1,5 @@
-// Lets rows share equal values: most rows of a table have the same protocols, tags or configuration as others.
+// Lets rows share equal values: most rows of a table have the same protocols, tags or configuration as
+// others.
 import QuickLRU from 'quick-lru'
 import type { Json } from '../base/json.ts'
 

@@ -1,5 +1,5 @@
-// The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the worker applies all
-// of them before it returns anything.
+// The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the
+// worker applies all of them before it returns anything.
 import type { Clock } from '../base/clock.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
@@ -7,11 +7,11 @@ import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 import { applyOperation, type CachedValue } from './apply.ts'
 import {
-  type Attempt,
   Cache,
   type CacheCounters,
   type Entry,
   type FlightResult,
+  type LoadAttempt,
   type SingleFlight,
 } from './cache/cache.ts'
 import { CacheInspector } from './cache-inspector.ts'
@@ -38,7 +38,9 @@ export interface WorkerCatalogOptions {
   readonly waitersMax?: number
 }
 
-/** A new object after every change: a view that still has the current one need not compare what it returned. */
+/**
+ * A new object after every change: a view that still has the current one need not compare what it returned.
+ */
 interface State {
   readonly position: Position
   /** Counts snapshots and purges. */
@@ -55,7 +57,7 @@ export class WorkerCatalog implements Catalog {
   readonly #link: WorkerLink
   readonly #positionWaiters: PositionWaiters
   /** Lookups without a reply of the agent yet, by id. */
-  readonly #attempts = new Map<number, Attempt<CachedValue, Query>>()
+  readonly #attempts = new Map<number, LoadAttempt<CachedValue, Query>>()
   readonly #ready = Promise.withResolvers<void>()
   readonly #clock: Clock
   /** Kept to pass the old row to `Projection.patch` as the object that the projection has. */
@@ -156,21 +158,24 @@ export class WorkerCatalog implements Catalog {
   }
 
   /**
-   * True only if no row had the key at this thread's position. The agent posts a change before it removes keys from the
-   * filter, so if a newer change removed this key, the worker is not caught up.
+   * True only if no row had the key at this thread's position. The agent posts a change before it removes
+   * keys from the filter, so if a newer change removed this key, the worker is not caught up.
    */
   #isAbsent({ lookup, values }: Query): boolean {
     return this.#filter?.isAbsent(lookup, values) === true && this.#link.isCaughtUp
   }
 
-  #send(attempt: Attempt<CachedValue, Query>): void {
+  #send(attempt: LoadAttempt<CachedValue, Query>): void {
     const { lookup, values } = attempt.query
     const id = ++this.#lastId
     this.#attempts.set(id, attempt)
     this.#link.send({ kind: 'find', id, prefix: lookup.prefix, values })
   }
 
-  /** Results are stored here, not where they are awaited: later messages could be applied before that code runs. */
+  /**
+   * Results are stored here, not where they are awaited: later messages could be applied before that code
+   * runs.
+   */
   #receive(message: CatalogMessage): void {
     switch (message.kind) {
       case 'begin':
@@ -219,7 +224,7 @@ export class WorkerCatalog implements Catalog {
   }
 
   /** Returns undefined for a lookup from before a snapshot: it was repeated since. */
-  #takeAttempt(id: number): Attempt<CachedValue, Query> | undefined {
+  #takeAttempt(id: number): LoadAttempt<CachedValue, Query> | undefined {
     const attempt = this.#attempts.get(id)
     this.#attempts.delete(id)
     return attempt

@@ -1,6 +1,6 @@
-// Carries every change from the agent to one worker, and the worker's lookups back. The agent counts its messages in
-// shared memory, and the worker reads all of them before each lookup. So once a node has acknowledged a change, every
-// later lookup on it sees the change.
+// Carries every change from the agent to one worker, and the worker's lookups back. The agent counts its
+// messages in shared memory, and the worker reads all of them before each lookup. So once a node has
+// acknowledged a change, every later lookup on it sees the change.
 import { endianness } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { codeOf, describeError } from '../base/errors.ts'
@@ -76,7 +76,10 @@ const taken = 1
 /** The index of the lower half of `posted` in 32-bit numbers. */
 const postedLow = endianness() === 'LE' ? 0 : 1
 
-/** A worker with more unread messages hangs or can't catch up, and is replaced. At 1,000 changes a second: 100 seconds. */
+/**
+ * A worker with more unread messages hangs or can't catch up, and is replaced. At 1,000 changes a second: 100
+ * seconds.
+ */
 const behindMax = 100_000
 
 export function openLink(): { readonly agent: LinkEnd; readonly worker: LinkEnd } {
@@ -125,7 +128,10 @@ export class AgentLink {
     })
   }
 
-  /** The last count is for a message that never comes: a worker that still runs finds it missing, and serves nothing. */
+  /**
+   * The last count is for a message that never comes: a worker that still runs finds it missing, and serves
+   * nothing.
+   */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -236,8 +242,8 @@ export class WorkerLink {
   }
 
   get isCaughtUp(): boolean {
-    // Every lookup calls this, and a BigInt would be allocated each time. The lower half is enough: the agent disconnects
-    // a worker long before 2^32 messages are unread.
+    // Every lookup calls this, and a BigInt would be allocated each time. The lower half is enough: the agent
+    // disconnects a worker long before 2^32 messages are unread.
     return !this.#lost && Atomics.load(this.#halves, postedLow) === this.#takenLow
   }
 

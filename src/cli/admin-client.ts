@@ -79,7 +79,9 @@ export async function askAdmin(
   }
 }
 
-/** Parses the error for a position or an entity that the log lacks. It is a regular answer of the Admin API. */
+/**
+ * Parses the error for a position or an entity that the log lacks. It is a regular answer of the Admin API.
+ */
 function absenceIn(text: string): TroopError | undefined {
   if (!/^\{"code":"(past|subject)-unknown"/.test(text)) return undefined
   const { code, message } = JSON.parse(text) as { code: string; message: string }

@@ -9,7 +9,10 @@ export class LiveLines {
     this.#terminal = terminal
   }
 
-  /** Replaces the current lines. Those that don't fit on the screen are only counted, as they could not be erased. */
+  /**
+   * Replaces the current lines. Those that don't fit on the screen are only counted, as they could not be
+   * erased.
+   */
   show(lines: readonly string[]): void {
     this.#write([], lines)
   }

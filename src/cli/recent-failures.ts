@@ -1,4 +1,5 @@
-// Adds to `troop explain` why the last requests of a route have failed, which the configuration alone cannot tell.
+// Adds to `troop explain` why the last requests of a route have failed, which the configuration alone cannot
+// tell.
 import type { RefusedRequest } from '../reports/cluster-activity.ts'
 import { adviceFor, causeOf } from '../reports/request-failure.ts'
 import { type AdminAccess, askAdmin } from './admin-client.ts'
@@ -16,7 +17,10 @@ export interface RecentFailure {
 /** An older failure says little about the next request. */
 const recentMs = 5 * 60_000
 
-/** Returns one entry for each cause of a status from 500, the newest first. @throws {AdminFailed} */
+/**
+ * Returns one entry for each cause of a status from 500, the newest first.
+ * @throws {AdminFailed}
+ */
 export async function readRecentFailures(
   admin: AdminAccess,
   route: string,

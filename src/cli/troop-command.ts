@@ -77,7 +77,10 @@ export abstract class TroopCommand extends Command {
     return loaded
   }
 
-  /** The node that runs with this configuration. @throws {NotRunning} */
+  /**
+   * The node that runs with this configuration.
+   * @throws {NotRunning}
+   */
   protected async findNode({ config }: LoadedConfig): Promise<NodeClient> {
     const node = await NodeClient.find(config.working_dir)
     if (node) return node
@@ -85,7 +88,10 @@ export abstract class TroopCommand extends Command {
     throw new NotRunning(config.working_dir, flags)
   }
 
-  /** For commands that any node of the cluster can answer. @throws {NotRunning} */
+  /**
+   * For commands that any node of the cluster can answer.
+   * @throws {NotRunning}
+   */
   protected async findAnyNode(loaded: LoadedConfig): Promise<NodeClient> {
     return (await this.lookForNode(loaded)) ?? this.findNode(loaded)
   }

@@ -1,4 +1,5 @@
-// The times that a node waits for answers of other nodes and of its workers. All follow `cluster.ack_timeout`.
+// The times that a node waits for answers of other nodes and of its workers. All follow
+// `cluster.ack_timeout`.
 
 export interface AnswerLimits {
   /** For a purge, a target mark or the question of a plugin. */

@@ -1,5 +1,6 @@
-// This node as part of the cluster: registers it, connects it to the others, and delivers its changes to them.
-// docs/internals/architecture.md explains the rules; delivery/heartbeat.ts, what the node does after SIGSTOP and SIGCONT.
+// This node as part of the cluster: registers it, connects it to the others, and delivers its changes to
+// them. docs/internals/architecture.md explains the rules; delivery/heartbeat.ts, what the node does after
+// SIGSTOP and SIGCONT.
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -98,8 +99,8 @@ export interface ClusterOptions {
   /** See `ClusterQueryDeps`. */
   readonly assumesNoLag?: boolean
   /**
-   * Time without proof of freshness after which the node logs a warning. With `deadline`, its workers also refuse
-   * requests. Undefined means no limit.
+   * Time without proof of freshness after which the node logs a warning. With `deadline`, its workers also
+   * refuse requests. Undefined means no limit.
    */
   readonly staleness?:
     | { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined }
@@ -295,8 +296,8 @@ export class Cluster {
   }
 
   /**
-   * Listens, registers, and starts to join the others. Must run before this node loads its data. Then the load
-   * contains everything before the registration, and writers know this node from then on. It can be
+   * Listens, registers, and starts to join the others. Must run before this node loads its data. Then the
+   * load contains everything before the registration, and writers know this node from then on. It can be
    * called again after {DatastoreAway}.
    * @returns the bound address
    * @throws {NameTaken} {LoopbackAdvertised} {DatastoreAway}
@@ -312,8 +313,8 @@ export class Cluster {
   }
 
   /**
-   * Goes on with the life of the last run, as after a pause. Takes the place of `start`, and must run after this node has
-   * loaded its data.
+   * Goes on with the life of the last run, as after a pause. Takes the place of `start`, and must run after
+   * this node has loaded its data.
    * @returns the bound address
    */
   async resume(
@@ -343,7 +344,10 @@ export class Cluster {
     })
   }
 
-  /** Returns the head of the log, and writes the heartbeat if it is due. @throws {DatastoreAway} */
+  /**
+   * Returns the head of the log, and writes the heartbeat if it is due.
+   * @throws {DatastoreAway}
+   */
   async head(): Promise<Stamp> {
     const sentAt = readClocks(this.#options.clock)
     try {
@@ -391,9 +395,9 @@ export class Cluster {
   }
 
   /**
-   * Records a full reload. It may have skipped the event that ended this registration, so freshness counts again only
-   * after a heartbeat. In another history, this node's `life` may be another node's registration, so it registers
-   * again.
+   * Records a full reload. It may have skipped the event that ended this registration, so freshness counts
+   * again only after a heartbeat. In another history, this node's `life` may be another node's registration,
+   * so it registers again.
    */
   onLoaded({ position }: Stamp, reason: string): void {
     this.#setLease(undefined)
@@ -407,15 +411,18 @@ export class Cluster {
   }
 
   /**
-   * Tells the connected nodes that this node is about to commit a change and push it. Between datacenters, a node may read
-   * the log long before a push can arrive, so it is not asked to wait.
+   * Tells the connected nodes that this node is about to commit a change and push it. Between datacenters, a
+   * node may read the log long before a push can arrive, so it is not asked to wait.
    */
   announcePush(): void {
     if (this.#options.profile === 'wan') return
     for (const name of this.#membership.connectedNames()) this.peer(name)?.notify(announceMethod, null)
   }
 
-  /** Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are skipped. */
+  /**
+   * Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are
+   * skipped.
+   */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
     const recipients = nodes.filter((node) => this.#roster.counts(node))
     this.arrivals.onWritten(stamp.position)
@@ -472,14 +479,19 @@ export class Cluster {
     void this.#transport.renewConnections()
   }
 
-  /** Connects to the node at `address`, which then introduces the others. @throws the errors of `Transport.dial` */
+  /**
+   * Connects to the node at `address`, which then introduces the others.
+   * @throws the errors of `Transport.dial`
+   */
   async joinAt(address: string): Promise<void> {
     const parsed = parseAddress(address)
     if (!parsed) throw new TypeError(`expected ip:port, got "${address}"`)
     await this.#transport.dial(parsed, joinTimeoutMs)
   }
 
-  /** Removes a node by force. If it still runs, it registers again. Returns false if the node does not exist. */
+  /**
+   * Removes a node by force. If it still runs, it registers again. Returns false if the node does not exist.
+   */
   async forceLeave(name: string, prune = false): Promise<boolean> {
     const registered = await this.#registry.forceLeave(name)
     const known = this.#membership.forceLeave(name, prune)
@@ -487,8 +499,8 @@ export class Cluster {
   }
 
   /**
-   * Announces that this node is leaving, unless it pauses (see departure.ts). If the datastore is unreachable, the row
-   * expires later.
+   * Announces that this node is leaving, unless it pauses (see departure.ts). If the datastore is
+   * unreachable, the row expires later.
    */
   async announceLeave(): Promise<void> {
     if ((await this.depart()) === 'paused') return
@@ -600,7 +612,8 @@ export class Cluster {
   #setLease(until: ClockReading | undefined): void {
     const { receipts, staleness } = this.#options
     this.#freshness.setLease(until)
-    // Writes stop naming a silent node that refuses stale requests, so a later run cannot rely on being counted.
+    // Writes stop naming a silent node that refuses stale requests, so a later run cannot rely on being
+    // counted.
     if (!staleness?.deadline) receipts?.setLease(until)
   }
 
@@ -708,7 +721,10 @@ export class Cluster {
     return { position, digest, ...(freshnessMs !== undefined && { freshnessMs }) }
   }
 
-  /** A member that is ahead knows of missing events. One at the same position can share its proof of freshness. */
+  /**
+   * A member that is ahead knows of missing events. One at the same position can share its proof of
+   * freshness.
+   */
   #onProgress(member: string, progress: Progress, askedAt: ClockReading): void {
     const { applier } = this.#options
     this.#progress.set(member, progress)

@@ -5,7 +5,8 @@
 //   reconnect   It replaces the connections that were made with the former key.
 //   drop        It refuses the former key, and closes what is left of these connections.
 //
-// A node that misses the steps finds the key with its next heartbeat, and drops the former one after `graceMs`.
+// A node that misses the steps finds the key with its next heartbeat, and drops the former one after
+// `graceMs`.
 import { z } from 'zod'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -88,7 +89,8 @@ export class KeyRotation {
     if (stored.secret !== secret) throw new KeyReplaced()
     this.#adopt(stored)
     const params = { keyId: idOf(secret) }
-    // Nodes before 0.5.0 know no steps. The first step then takes all its time, in which their heartbeat comes.
+    // Nodes before 0.5.0 know no steps. The first step then takes all its time, in which their heartbeat
+    // comes.
     const read = await this.#repeat(methods.read, params, graceMs)
     const hasRead = (name: string) => isAnswered(read.get(name))
     await this.#repeat(methods.reconnect, params, stepLimitMs, hasRead)
@@ -107,14 +109,17 @@ export class KeyRotation {
     if (credentials === null) return
     const { id, secret } = credentials
     const isOtherKey = id === this.#credentials?.id && secret !== this.#credentials.secret
-    // A node that has started since the rotation never knew the retired key. But the dump lacks its registration.
+    // A node that has started since the rotation never knew the retired key. But the dump lacks its
+    // registration.
     if (isOtherKey && (state === 'gone' || state === 'taken')) this.#retired.add(secret)
     this.#follow(credentials).catch((error) => {
       this.#deps.logger.warn('cluster key of the datastore not used, the former key stays', { error })
     })
   }
 
-  /** Asks again while a node is missing that may answer. A call can be lost when its connection is replaced. */
+  /**
+   * Asks again while a node is missing that may answer. A call can be lost when its connection is replaced.
+   */
   async #repeat(
     method: string,
     params: unknown,
@@ -173,7 +178,9 @@ export class KeyRotation {
     if (this.#credentials) this.#deps.transport.rekey(this.#credentials)
   }
 
-  /** A retired key is replaced by a new one, and not by this node's own, which other nodes may have retired. */
+  /**
+   * A retired key is replaced by a new one, and not by this node's own, which other nodes may have retired.
+   */
   async #follow(found: Credentials): Promise<void> {
     if (!this.#retired.has(found.secret)) return this.#adopt(found)
     const { registry, random, logger } = this.#deps

@@ -19,7 +19,10 @@ export function eventDigest(previous: string, position: Position, body: string):
   return hash('sha256', digested)
 }
 
-/** Returns true if `events` directly follow `applied`, have correct digests, and start with a whole transaction. */
+/**
+ * Returns true if `events` directly follow `applied`, have correct digests, and start with a whole
+ * transaction.
+ */
 export function extendsChain(applied: Stamp, events: readonly LogEvent[]): boolean {
   let { position, digest } = applied
   let first = position + 1

@@ -7,16 +7,16 @@ import type { Stamp } from '../base/stamp.ts'
 import type { LogEvent } from './event.ts'
 
 /**
- * How a change reached a node: its own write, a push, a notification, a read of the head, or a read from another node
- * while the datastore was unreachable.
+ * How a change reached a node: its own write, a push, a notification, a read of the head, or a read from
+ * another node while the datastore was unreachable.
  */
 export const deliveryPaths = ['write', 'push', 'notify', 'pull', 'peer'] as const
 export type DeliveryPath = (typeof deliveryPaths)[number]
 
 export type Page =
   /**
-   * Whole transactions in order, possibly none. `more` means that the log continues; `path` overrides the path of the
-   * request.
+   * Whole transactions in order, possibly none. `more` means that the log continues; `path` overrides the
+   * path of the request.
    */
   | {
       readonly kind: 'events'
@@ -30,7 +30,10 @@ export type Page =
   | { readonly kind: 'other-history' }
 
 export interface EventLog {
-  /** Reads the newest event from the primary. @throws {DatastoreAway} */
+  /**
+   * Reads the newest event from the primary.
+   * @throws {DatastoreAway}
+   */
   head(): Promise<Stamp>
   /**
    * Returns a page of whole transactions after `applied`.
@@ -38,13 +41,19 @@ export interface EventLog {
    * @throws {DatastoreAway}
    */
   read(applied: Stamp, eventsMax?: number): Promise<Page>
-  /** Returns true if the log of the primary contains both, in one snapshot. @throws {DatastoreAway} */
+  /**
+   * Returns true if the log of the primary contains both, in one snapshot.
+   * @throws {DatastoreAway}
+   */
   hasBoth(one: Stamp, other: Stamp): Promise<boolean>
 }
 
 /** Receives every transaction once and in order. */
 export interface Subscriber {
-  /** Applies a transaction synchronously. Afterwards, no older data is served. @throws {OtherHistory} */
+  /**
+   * Applies a transaction synchronously. Afterwards, no older data is served.
+   * @throws {OtherHistory}
+   */
   apply(events: readonly LogEvent[], path: DeliveryPath): void
   /** Called with events before `apply`, if there is time: pushed ones are applied at once. */
   prepare?(events: readonly LogEvent[]): Promise<void>

@@ -40,7 +40,10 @@ export interface PageLimits {
   readonly pageBytes: number
 }
 
-/** Measured: 2 µs per body without the search word, 12 µs with it. A page takes the server 0.1 to 0.6 s at most. */
+/**
+ * Measured: 2 µs per body without the search word, 12 µs with it. A page takes the server 0.1 to 0.6 s at
+ * most.
+ */
 export const pageLimits: PageLimits = Object.freeze({ searchedMax: 50_000, pageBytes: 2 ** 20 })
 
 /** Every row repeats the ends of the log. Without events, one row has a null position. */
@@ -65,7 +68,10 @@ export class EventPages {
     this.#limits = limits
   }
 
-  /** Reads a page from the primary, in one snapshot. @throws {DatastoreAway} {DatastoreError} */
+  /**
+   * Reads a page from the primary, in one snapshot.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
   async read(request: LogRequest): Promise<LogPage> {
     const rows = await this.#select(request)
     const [ends] = rows

@@ -1,4 +1,5 @@
-// Follows the log: applies every transaction once and in order, or performs a full reload if that is impossible.
+// Follows the log: applies every transaction once and in order, or performs a full reload if that is
+// impossible.
 
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
@@ -35,7 +36,10 @@ const beforeFirstLoad: Stamp = Object.freeze({ position: -1, digest: '' })
 /** Stands for the end of the log, wherever it is. */
 const logEnd: Position = Number.POSITIVE_INFINITY
 
-/** Backoff while the datastore is unreachable. Any sign of its return, such as a successful heartbeat, ends the wait. */
+/**
+ * Backoff while the datastore is unreachable. Any sign of its return, such as a successful heartbeat, ends
+ * the wait.
+ */
 const retry: BackoffOptions = { initialMs: 50, maxMs: 5000 }
 
 /** Backoff between full reloads that a busy datastore has not finished. */
@@ -44,7 +48,9 @@ const busyRetry: BackoffOptions = { initialMs: 1000, maxMs: 5000 }
 /** Limit of known heads beyond `applied`. Few reads are ahead at a time, and the newest heads are enough. */
 const aheadMax = 64
 
-/** Limit of known digests. Pushes arrive seconds late at most, during which a thousand changes per second fit. */
+/**
+ * Limit of known digests. Pushes arrive seconds late at most, during which a thousand changes per second fit.
+ */
 const pastMax = 4096
 
 export class Follower {
@@ -54,7 +60,9 @@ export class Follower {
   /** Set while a full reload is due. */
   #loadReason: string | undefined
   #loading = false
-  /** Highest position requested since the last read began. The log is read again unless it is applied by then. */
+  /**
+   * Highest position requested since the last read began. The log is read again unless it is applied by then.
+   */
   #wanted: Position = beforeFirstLoad.position
   /** Reason for the next read; the first request sets it. */
   #pullPath: DeliveryPath = 'pull'
@@ -110,8 +118,9 @@ export class Follower {
   }
 
   /**
-   * Returns true if this node has applied the transaction that ends at `stamp`. After a full reload, only the log can
-   * tell, since a restore may have removed the transaction and kept later positions. False if it cannot tell either.
+   * Returns true if this node has applied the transaction that ends at `stamp`. After a full reload, only the
+   * log can tell, since a restore may have removed the transaction and kept later positions. False if it
+   * cannot tell either.
    */
   contains(stamp: Stamp): boolean | Promise<boolean> {
     const { position, digest } = stamp
@@ -126,8 +135,8 @@ export class Follower {
   }
 
   /**
-   * Reads the log, unless `position` is applied. Requests during a read are combined into one more read, which is
-   * skipped if that read or a push brings their positions.
+   * Reads the log, unless `position` is applied. Requests during a read are combined into one more read,
+   * which is skipped if that read or a push brings their positions.
    * @param path  source of the information
    */
   requestPull(position: Position = logEnd, path: DeliveryPath = 'pull'): void {
@@ -138,7 +147,10 @@ export class Follower {
     this.#activate()
   }
 
-  /** Reads the log unless a read or load is under way. A slow read must not cause the next one, or it would never catch up. */
+  /**
+   * Reads the log unless a read or load is under way. A slow read must not cause the next one, or it would
+   * never catch up.
+   */
   pullIfIdle(): void {
     if (!this.#active) this.requestPull(logEnd, 'notify')
   }
@@ -167,8 +179,8 @@ export class Follower {
   }
 
   /**
-   * Compares a head read from the primary (never a replica) with the applied position. Reads the log if it is behind,
-   * and performs a full reload if the histories differ.
+   * Compares a head read from the primary (never a replica) with the applied position. Reads the log if it is
+   * behind, and performs a full reload if the histories differ.
    *
    * @param sentAt    `applied()` when the read was sent. A late answer is not below it, and is ignored.
    * @param answered  the head in the answer
@@ -191,8 +203,8 @@ export class Follower {
    * Applies events pushed by another node. Wrong digests cause a full reload.
    *
    * @param events  whole transactions, in order
-   * @returns `known` if all of them were applied before; `gap` if earlier events are missing or a reload is running.
-   *          Then the log must be read.
+   * @returns `known` if all of them were applied before; `gap` if earlier events are missing or a reload is
+   *   running. Then the log must be read.
    */
   applyPushed(events: readonly LogEvent[]): 'applied' | 'known' | 'gap' | 'other-history' {
     const last = events.at(-1)
@@ -274,7 +286,8 @@ export class Follower {
       } catch (error) {
         this.#failure = error
         this.#report(error, setbacks)
-        // Every push and notification ends a pause, and would make a busy datastore repeat its most expensive read.
+        // Every push and notification ends a pause, and would make a busy datastore repeat its most expensive
+        // read.
         if (this.#loadReason !== undefined && isBusy(error)) await this.#rest(setbacks++)
         else await this.#pause(setbacks++)
       }
@@ -340,8 +353,8 @@ export class Follower {
 
   #apply(events: readonly LogEvent[], more: boolean, path: DeliveryPath): void {
     for (const transaction of transactionsOf(events)) {
-      // The reload reads the primary after the reset, so it contains the rest of this page or is followed by another
-      // read.
+      // The reload reads the primary after the reset, so it contains the rest of this page or is followed by
+      // another read.
       if (transaction.some(isReset)) this.#loadReason = 'reset'
       else this.#applyTransaction(transaction, path)
       if (this.#loadReason !== undefined) return
@@ -427,8 +440,8 @@ export class Follower {
 }
 
 /**
- * Returns true if the log ends before a head that was read from it earlier. Then it has lost events. Pages of other
- * nodes prove nothing.
+ * Returns true if the log ends before a head that was read from it earlier. Then it has lost events. Pages of
+ * other nodes prove nothing.
  */
 function endsBefore(
   seen: Position,

@@ -1,4 +1,5 @@
-// Reads the head of the log from the primary regularly, which finds changes that no push or notification reported.
+// Reads the head of the log from the primary regularly, which finds changes that no push or notification
+// reported.
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'

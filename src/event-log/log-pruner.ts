@@ -37,8 +37,9 @@ const intervalMs = 60_000
 const stepEvents = 5000
 
 /**
- * Waits this many times as long as the last step took, so pruning takes a tenth of one connection's time at most. A
- * step that meets another node's step deletes nothing and ends the round, so parallel rounds soon become one.
+ * Waits this many times as long as the last step took, so pruning takes a tenth of one connection's time at
+ * most. A step that meets another node's step deletes nothing and ends the round, so parallel rounds soon
+ * become one.
  */
 const restFactor = 9
 

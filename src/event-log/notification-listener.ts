@@ -9,7 +9,10 @@ import type { Position } from '../base/stamp.ts'
 export interface Subscription {
   /** Resolves when all further notifications will be received; rejects if that fails. */
   readonly listening: Promise<void>
-  /** Rejects with the reason when the connection is lost. Resolves if this node has closed it, to open another one. */
+  /**
+   * Rejects with the reason when the connection is lost. Resolves if this node has closed it, to open another
+   * one.
+   */
   readonly ended: Promise<void>
   /** Ends the subscription in any state. The connection closes when no statement uses it. */
   close(): Promise<void>
@@ -26,7 +29,10 @@ export interface NotificationListenerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /** Called with the first position of a transaction. Without one, a connection was opened, and notifications may be lost. */
+  /**
+   * Called with the first position of a transaction. Without one, a connection was opened, and notifications
+   * may be lost.
+   */
   readonly onNotify: (position?: Position) => void
   /** Called regularly while a slow statement holds notifications back. They arrive when it ends. */
   readonly onDelayed: () => void

@@ -19,8 +19,8 @@ export interface PageLimits {
 }
 
 /**
- * A page is applied synchronously, so it must take about ten milliseconds. Transactions cannot be split. One of
- * 20,000 events takes 100 ms in each thread, so it is read only if a reload takes much longer (see
+ * A page is applied synchronously, so it must take about ten milliseconds. Transactions cannot be split. One
+ * of 20,000 events takes 100 ms in each thread, so it is read only if a reload takes much longer (see
  * `Subscriber.eventsMax`).
  */
 export const pageLimits: PageLimits = Object.freeze({
@@ -76,17 +76,18 @@ export class PostgresEventLog implements EventLog, PrunableLog {
   }
 
   /**
-   * Deletes events in one statement, so that no client can hold its locks. The advisory lock, which excludes other
-   * pruning nodes, is not the log's own, and writers never lock the deleted rows. The snapshot is older than the
-   * lock, so rows deleted in between are skipped.
+   * Deletes events in one statement, so that no client can hold its locks. The advisory lock, which excludes
+   * other pruning nodes, is not the log's own, and writers never lock the deleted rows. The snapshot is older
+   * than the lock, so rows deleted in between are skipped.
    *
-   * The statement first finds the oldest event to keep, and extends that to the whole transaction. Kept are events
-   * within the limits, the newest event (the next one is chained to it), and those from the lowest applied position
-   * of a node on. A node compares the digest at that position. A node without a known position needs all events.
+   * The statement first finds the oldest event to keep, and extends that to the whole transaction. Kept are
+   * events within the limits, the newest event (the next one is chained to it), and those from the lowest
+   * applied position of a node on. A node compares the digest at that position. A node without a known
+   * position needs all events.
    *
-   * A step covers `eventsMax` positions, or the oldest transaction if that is longer. A transaction too large to be
-   * read is deleted in parts. Scans run from the oldest event to the first kept one, so they are short if nothing is
-   * due.
+   * A step covers `eventsMax` positions, or the oldest transaction if that is longer. A transaction too large
+   * to be read is deleted in parts. Scans run from the oldest event to the first kept one, so they are short
+   * if nothing is due.
    */
   async prune({ keepDays, keepEvents }: Retention, eventsMax: number): Promise<number> {
     const keepPositions = Math.min(keepEvents, Number.MAX_SAFE_INTEGER)
@@ -129,9 +130,9 @@ export class PostgresEventLog implements EventLog, PrunableLog {
   }
 
   /**
-   * Returns the events from `position` on, with one more than a page to see whether the log continues. Bodies beyond
-   * the page's bytes are not transferred. The last row counts as not ending its transaction, since the next row is
-   * unknown.
+   * Returns the events from `position` on, with one more than a page to see whether the log continues. Bodies
+   * beyond the page's bytes are not transferred. The last row counts as not ending its transaction, since the
+   * next row is unknown.
    */
   async #slice(position: Position): Promise<Row[]> {
     const { pageEvents, pageBytes } = this.#limits
@@ -154,8 +155,8 @@ export class PostgresEventLog implements EventLog, PrunableLog {
   async #transaction(first: Position, eventsMax: number): Promise<Page> {
     const { transactionBytesMax } = this.#limits
     const transactionEventsMax = Math.min(this.#limits.transactionEventsMax, Math.ceil(eventsMax))
-    // Reads one event beyond the limit to detect larger transactions. The position range uses the index; `first` has
-    // none.
+    // Reads one event beyond the limit to detect larger transactions. The position range uses the index;
+    // `first` has none.
     const whole = sql`first = ${first} and position between ${first} and ${first + transactionEventsMax}`
     const size = await sql<{ events: number; bytes: number }>`
       select count(*) as events, coalesce(sum(octet_length(body)), 0)::bigint as bytes

@@ -12,11 +12,11 @@ import type { Subscription } from './notification-listener.ts'
 const checkIntervalMs = 2000
 
 /**
- * Disables pg-listen's reconnects by `retryLimit: 1`: they give up after seconds, continue after `close`, and do not
- * report lost notifications. Any error ends the subscription.
+ * Disables pg-listen's reconnects by `retryLimit: 1`: they give up after seconds, continue after `close`, and
+ * do not report lost notifications. Any error ends the subscription.
  *
- * Behind a pooler in transaction mode the subscription stays silent, since LISTEN would remain in a session that other
- * clients use.
+ * Behind a pooler in transaction mode the subscription stays silent, since LISTEN would remain in a session
+ * that other clients use.
  */
 export function postgresSubscription(
   database: Database,
@@ -61,7 +61,10 @@ export function postgresSubscription(
   }
 }
 
-/** pg-listen takes no client, but calls `new pg.Client` at once. So that class is replaced during this one call. */
+/**
+ * pg-listen takes no client, but calls `new pg.Client` at once. So that class is replaced during this one
+ * call.
+ */
 function subscriberOn(client: ListeningClient): Subscriber {
   const { Client } = pg
   let isTaken = false

@@ -1,5 +1,6 @@
-// Maps the plugin keys of Kong 0.8 to Troop's. Kong has an entry per plugin and API, `plugins:<name>:<api>[:<consumer>]`;
-// Troop has one per API, `plugins:<api>`, and one per consumer, `consumer_plugins:<consumer>`.
+// Maps the plugin keys of Kong 0.8 to Troop's. Kong has an entry per plugin and API,
+// `plugins:<name>:<api>[:<consumer>]`; Troop has one per API, `plugins:<api>`, and one per consumer,
+// `consumer_plugins:<consumer>`.
 import type { Json, Row } from '../base/json.ts'
 
 export interface PluginKey {

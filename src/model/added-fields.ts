@@ -1,5 +1,6 @@
-// A node refuses to change a plugin whose stored `config` has a field that the node does not know, even with the value null.
-// So a field that was added to a released plugin is stored only while it differs from its default.
+// A node refuses to change a plugin whose stored `config` has a field that the node does not know, even with
+// the value null. So a field that was added to a released plugin is stored only while it differs from its
+// default.
 import { isObject, type Json, mapObject, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Fields } from './schema.ts'
@@ -12,7 +13,10 @@ export function withoutAddedDefaults(fields: Fields, row: Row): Row {
   return { ...row, config }
 }
 
-/** Returns a stored row as replies show it: with each field of its schema, which tools compare with their files. */
+/**
+ * Returns a stored row as replies show it: with each field of its schema, which tools compare with their
+ * files.
+ */
 export function withAddedDefaults(fields: Fields, row: Row): Row {
   const defaults = addedDefaults(fields)
   if (defaults.size === 0 || !isObject(row.config)) return row

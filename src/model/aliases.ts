@@ -1,4 +1,5 @@
-// Former names of fields: accepted in place of the present ones, and shown beside them. Rows have the present ones alone.
+// Former names of fields: accepted in place of the present ones, and shown beside them. Rows have the present
+// ones alone.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
@@ -16,7 +17,8 @@ export function replaceAliases(fields: Fields, input: JsonObject, faults: Record
       if (!Object.hasOwn(moved, alias)) continue
       const { [alias]: former = null, ...others } = moved
       const present = valueAt(others, path)
-      // Clients send back both names of a reply, unset ones as null. Only two different values contradict each other.
+      // Clients send back both names of a reply, unset ones as null. Only two different values contradict
+      // each other.
       const areBothSet = former !== null && present !== null && present !== undefined
       if (areBothSet && !isDeepStrictEqual(former, present))
         faults.set(alias, new Fault('alias', alias, former, path.join('.'), present))

@@ -14,7 +14,9 @@ function printFields(fields: Fields): Json {
     .map(([name, field]) => ({ [name]: print(withoutAuto(field)) ?? null }))
 }
 
-/** @returns  undefined for what documents leave out: functions, and the faults that are told instead of others */
+/**
+ * @returns  undefined for what documents leave out: functions, and the faults that are told instead of others
+ */
 function print(value: unknown): Json | undefined {
   if (typeof value === 'function' || value instanceof Fault) return undefined
   if (value instanceof LuaPattern) return value.source

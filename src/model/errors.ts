@@ -1,4 +1,5 @@
-// The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong tells them.
+// The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong
+// tells them.
 
 import type { Json, JsonObject } from '../base/json.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
@@ -162,13 +163,19 @@ export function stillReferenced(entity: string, by: string): ErrorResponse {
   return entityError(400, 4, 'foreign key violation', message, { '@referenced_by': by })
 }
 
-/** Code 5. @param values  of the fields that are unique together */
+/**
+ * Code 5.
+ * @param values  of the fields that are unique together
+ */
 export function uniqueViolation(values: JsonObject): ErrorResponse {
   const message = `UNIQUE violation detected on '${keyText(values)}'`
   return entityError(409, 5, 'unique constraint violation', message, values)
 }
 
-/** Code 6. @param key  the id, or the unique field that was asked for */
+/**
+ * Code 6.
+ * @param key  the id, or the unique field that was asked for
+ */
 export function notFound(key: JsonObject): ErrorResponse {
   const by = 'id' in key ? 'primary key ' : ''
   return entityError(404, 6, 'not found', `could not find the entity with ${by}'${keyText(key)}'`, key)

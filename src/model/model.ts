@@ -1,5 +1,5 @@
-// Kong 3's entities, and the passes that turn the input of a write into the row to store. Nothing here asks a database:
-// what only it knows, ids of names, is a `References`, and what it refuses is told by errors.ts.
+// Kong 3's entities, and the passes that turn the input of a write into the row to store. Nothing here asks a
+// database: what only it knows, ids of names, is a `References`, and what it refuses is told by errors.ts.
 
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
@@ -60,7 +60,10 @@ export class GatewayModel {
     this.entities = new Map(all.map((entity) => [entity.name, entity]))
   }
 
-  /** Returns the same model without the checks that read files of this machine. Their messages can quote a file. */
+  /**
+   * Returns the same model without the checks that read files of this machine. Their messages can quote a
+   * file.
+   */
   withoutFileChecks(): GatewayModel {
     const plugins = this.#options.plugins.map(({ checkFiles: _, ...type }) => type)
     return new GatewayModel({ ...this.#options, plugins })
@@ -146,7 +149,10 @@ export class GatewayModel {
     return updated_at ? { updated_at: this.#generate(updated_at) } : {}
   }
 
-  /** decK replaces a plugin at each sync if its file leaves the secret out. A new secret would end all sessions. */
+  /**
+   * decK replaces a plugin at each sync if its file leaves the secret out. A new secret would end all
+   * sessions.
+   */
   #keepOrGenerate(entity: Entity, replaced: Row): Generate {
     const shape = chooseShape(entity, replaced, undefined)
     const kept = new Map(

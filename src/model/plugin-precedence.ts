@@ -13,7 +13,10 @@ export function precedenceOf({ route, service, consumer, consumer_group }: Row):
   return callers[(service ? 1 : 0) + (route ? 2 : 0)] as number
 }
 
-/** Returns the id of the consumer or the group that a configuration is limited to, or null if it is for all callers. */
+/**
+ * Returns the id of the consumer or the group that a configuration is limited to, or null if it is for all
+ * callers.
+ */
 export function callersOf({ consumer, consumer_group }: Row): Json {
   return consumer ?? consumer_group ?? null
 }

@@ -63,7 +63,9 @@ export type Generate = (field: Field) => Json
 
 const blankRow = memoize((fields: Fields) => blankObject(Object.keys(fields)))
 
-/** All fields, absent ones by their defaults or as null, records within records included. Unknown names stay. */
+/**
+ * All fields, absent ones by their defaults or as null, records within records included. Unknown names stay.
+ */
 export function fillRow(fields: Fields, input: JsonObject, generate: Generate): Row {
   // Loops and assignments: imports make many thousand rows.
   const row = { ...blankRow(fields) }
@@ -77,12 +79,18 @@ export function fillRow(fields: Fields, input: JsonObject, generate: Generate): 
   return row
 }
 
-/** The default of a generated field only stands for its value. Tools send it back, and it must not become a secret. */
+/**
+ * The default of a generated field only stands for its value. Tools send it back, and it must not become a
+ * secret.
+ */
 export function isPlaceholder(field: Field, given: Json | undefined): boolean {
   return field.auto === true && given !== undefined && given === field.default
 }
 
-/** Returns the values that a row has for fields whose default is a placeholder, records within records included. */
+/**
+ * Returns the values that a row has for fields whose default is a placeholder, records within records
+ * included.
+ */
 export function valuesBehindPlaceholders(fields: Fields, row: Row): (readonly [Field, Json])[] {
   return Object.entries(fields).flatMap(([name, field]) => {
     const value = row[name] ?? null

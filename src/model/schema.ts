@@ -1,5 +1,5 @@
-// The language of the entities' tables. Attributes have the names, values and meaning that Kong's schema documents give
-// them, so a document is its table, printed. Functions, formats and faults are left out there.
+// The language of the entities' tables. Attributes have the names, values and meaning that Kong's schema
+// documents give them, so a document is its table, printed. Functions, formats and faults are left out there.
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
@@ -60,7 +60,9 @@ export type Format = (value: string) => Fault | undefined
 
 export interface Field extends Constraints {
   readonly type: FieldType
-  /** The help that schema documents, OpenAPI, the page's forms and the manual show. Code stands in backticks. */
+  /**
+   * The help that schema documents, OpenAPI, the page's forms and the manual show. Code stands in backticks.
+   */
   readonly description?: string
   /** Of a field that is absent when a row is made; null is kept. */
   readonly default?: Json
@@ -82,11 +84,13 @@ export interface Field extends Constraints {
   /** Replies leave it out while it is null, since Kong has the field only with certain settings. */
   readonly isShownIfSet?: boolean
   /**
-   * Of a field at the top of a plugin's `config` that a released version of the plugin lacks. Its default is not stored
-   * (added-fields.ts), and must not be a list or a record.
+   * Of a field at the top of a plugin's `config` that a released version of the plugin lacks. Its default is
+   * not stored (added-fields.ts), and must not be a list or a record.
    */
   readonly isAdded?: boolean
-  /** True if the field has no effect in Troop. The Admin UI hides it, and the manual lists it below its table. */
+  /**
+   * True if the field has no effect in Troop. The Admin UI hides it, and the manual lists it below its table.
+   */
   readonly isWithoutEffect?: boolean
   /** Its fields come from the variant. */
   readonly abstract?: boolean
@@ -98,11 +102,14 @@ export interface Field extends Constraints {
   readonly shorthand_fields?: Readonly<Record<string, Alias>>
   /** Masks the secret parts of a value for events, `troop explain` and tokens that can only read. */
   readonly redact?: (value: Json) => Json
-  /** Of a list, a map or a record as a whole. A method, so that a check can name the type that its field has. */
+  /**
+   * Of a list, a map or a record as a whole. A method, so that a check can name the type that its field has.
+   */
   check?(value: Json): Faults | undefined
   /**
-   * Says why a valid value will not do what its author means, and how to write it. For input that a released version
-   * accepted: it must stay accepted, unless it opens a guard. Not called for null or a reference to a vault.
+   * Says why a valid value will not do what its author means, and how to write it. For input that a released
+   * version accepted: it must stay accepted, unless it opens a guard. Not called for null or a reference to a
+   * vault.
    */
   warn?(value: Json, nowMs: number): string | undefined
   /** The entity that a foreign field refers to. */
@@ -115,8 +122,8 @@ export type Fields = Readonly<Record<string, Field>>
 /** A former name of a field, accepted and returned beside the new one; only accepted if it has `replace`. */
 export interface Alias extends Field {
   /**
-   * Returns the present fields in its place, which count more than those given beside it. If it returns the alias itself,
-   * the value is refused with `fault`.
+   * Returns the present fields in its place, which count more than those given beside it. If it returns the
+   * alias itself, the value is refused with `fault`.
    */
   readonly replace?: (value: Json) => JsonObject
   readonly deprecation?: {
@@ -173,21 +180,31 @@ export interface Entity extends Shape {
   readonly name: string
   /** What the entity is for, in a sentence or two. OpenAPI and docs/reference/entities.md show it. */
   readonly description?: string
-  /** The table that a custom plugin has declared. Default: `gateway_<name>`, with a column for each field (stored.ts). */
+  /**
+   * The table that a custom plugin has declared. Default: `gateway_<name>`, with a column for each field
+   * (stored.ts).
+   */
   readonly table?: Table
   /** The unique field that addresses a row besides its id. */
   readonly key?: string
   /** In place of `key` where the path names the row that they belong to. */
   readonly keyWithin?: string
-  /** Whether they exist only under the row that they belong to. PUT changes them there like PATCH, and adds none. */
+  /**
+   * Whether they exist only under the row that they belong to. PUT changes them there like PATCH, and adds
+   * none.
+   */
   readonly isPart?: boolean
   /** Last parts of their paths if these are not `name`: of all rows, and of those of one consumer. */
   readonly paths?: { readonly all: string; readonly owned: string }
   /** Groups of fields that are unique together, besides the fields that are `unique` alone. */
   readonly uniqueTogether?: readonly (readonly string[])[]
-  /** Whether rows may have a `ttl`, the seconds until they expire. It is an option of a write, and no field. */
+  /**
+   * Whether rows may have a `ttl`, the seconds until they expire. It is an option of a write, and no field.
+   */
   readonly expires?: boolean
-  /** Whether plugins make the rows for callers. They are no configuration: files neither have nor delete them. */
+  /**
+   * Whether plugins make the rows for callers. They are no configuration: files neither have nor delete them.
+   */
   readonly isIssued?: boolean
   /** Marks single rows that a plugin has made. Files have and delete these only if they select this tag. */
   readonly issuedTag?: string
@@ -201,11 +218,13 @@ export interface Entity extends Shape {
   readonly hashed?: HashedField
   /** Fields by which requests look other rows up: one row if the field is unique, else a list. */
   readonly lookups?: readonly string[]
-  /** A `whole` entity that each row refers to. While that one has no rows, requests pay nothing for this one. */
+  /**
+   * A `whole` entity that each row refers to. While that one has no rows, requests pay nothing for this one.
+   */
   readonly needs?: string
   /**
-   * Of rows that only link two others, by the field that refers to one end: the `list` in which a file names the `other`
-   * ends.
+   * Of rows that only link two others, by the field that refers to one end: the `list` in which a file names
+   * the `other` ends.
    */
   readonly links?: Readonly<Record<string, { readonly list: string; readonly other: string }>>
   /** Replaces write-only fields by those that they stand for. */
@@ -213,7 +232,10 @@ export interface Entity extends Shape {
   /** Adds what the fields of the input mean for others. */
   readonly settle?: (input: JsonObject) => JsonObject
   readonly variants?: Variants
-  /** Checks what depends on other rows, or on what was given: `given` has no defaults yet. `stored` is the row that it changes. */
+  /**
+   * Checks what depends on other rows, or on what was given: `given` has no defaults yet. `stored` is the row
+   * that it changes.
+   */
   readonly checkOthers?: (
     given: JsonObject,
     references: References | undefined,

@@ -1,5 +1,5 @@
-// The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A reference is
-// the id of the other row, and a credential that expires has the time when it does.
+// The rows of Kong 3's entities as Postgres, caches and events have them: flat, a column for each field. A
+// reference is the id of the other row, and a credential that expires has the time when it does.
 
 import type { Json, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
@@ -29,7 +29,10 @@ export const gatewayTables = Object.fromEntries(
   Object.entries(entities).map(([name, entity]) => [name, tableOf(entity)]),
 ) as Readonly<Record<keyof typeof entities, Table>>
 
-/** Returns the names of the entities that are configuration, and so can stand in files, in the order that references need. */
+/**
+ * Returns the names of the entities that are configuration, and so can stand in files, in the order that
+ * references need.
+ */
 export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): readonly string[] =>
   [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )

@@ -1,9 +1,12 @@
-// Decides which configurations of plugins concern the connections of stream routes, and which of them close these routes.
-// Workers, `troop status` and the checks of files all ask here.
+// Decides which configurations of plugins concern the connections of stream routes, and which of them close
+// these routes. Workers, `troop status` and the checks of files all ask here.
 import type { JsonObject, Row } from '../base/json.ts'
 import { isStreamProtocol } from './fields.ts'
 
-/** See `Plugin.streams`. Undefined for a plugin that says nothing about connections or is not installed: it may be a guard. */
+/**
+ * See `Plugin.streams`. Undefined for a plugin that says nothing about connections or is not installed: it
+ * may be a guard.
+ */
 export type StreamRole = 'guards' | 'logs' | 'skips' | undefined
 
 export interface StreamFault {
@@ -19,8 +22,8 @@ export function isStreamRoute({ protocols }: Row): boolean {
 }
 
 /**
- * A guard on a route or a service concerns their connections regardless of its `protocols`, because most guards can list only
- * the protocols of HTTP. Connections have no consumer.
+ * A guard on a route or a service concerns their connections regardless of its `protocols`, because most
+ * guards can list only the protocols of HTTP. Connections have no consumer.
  */
 export function concernsStreams(
   { enabled, protocols, route, service, consumer, consumer_group }: Row,
@@ -44,7 +47,10 @@ export function runsOnStreams(role: StreamRole): boolean {
   return role === 'guards' || role === 'logs'
 }
 
-/** For a configuration that concerns connections and can't run on them. A limit with `fault_tolerant` is no guard. */
+/**
+ * For a configuration that concerns connections and can't run on them. A limit with `fault_tolerant` is no
+ * guard.
+ */
 export function closesStreams({ config }: Row): boolean {
   return (config as JsonObject | null)?.fault_tolerant !== true
 }

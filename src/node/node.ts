@@ -1,5 +1,6 @@
-// Starts a node. Each step takes the parts that earlier steps have returned and adds its own, so the compiler checks the order.
-// A step registers the release of each part that it opens, and a stop releases them in reverse.
+// Starts a node. Each step takes the parts that earlier steps have returned and adds its own, so the compiler
+// checks the order. A step registers the release of each part that it opens, and a stop releases them in
+// reverse.
 
 import { systemClock } from '../base/clock.ts'
 import { releaseStartGarbage } from '../base/os/start-garbage.ts'
@@ -75,7 +76,8 @@ async function runSteps(options: NodeOptions, life: NodeLife) {
   // A job can make another server call the proxy's ports.
   const withJobs = startJobs(withProxy)
   const node = await step(openAdmin(withJobs))
-  // Commands reach a node that serves. Only a node that has to wait for Postgres has opened this port earlier.
+  // Commands reach a node that serves. Only a node that has to wait for Postgres has opened this port
+  // earlier.
   await step(openControl(node))
   return node
 }

@@ -1,5 +1,6 @@
-// Connects the parts of one worker's data plane. Each request is resolved (request-resolver.ts), sent upstream or
-// answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor outbound/.
+// Connects the parts of one worker's data plane. Each request is resolved (request-resolver.ts), sent
+// upstream or answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor
+// outbound/.
 
 import type { Clock } from '../base/clock.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
@@ -117,7 +118,10 @@ export interface Gateway {
   readonly refusalPage: RefusalPage
   /** Ends the open requests and connections of a consumer or a route, and resolves when they are closed. */
   endRequests(owner: RequestOwner): Promise<EndedCounts>
-  /** Waits for open requests and the connections of stream routes, then closes upstream connections and plugins. */
+  /**
+   * Waits for open requests and the connections of stream routes, then closes upstream connections and
+   * plugins.
+   */
   stop(): Promise<void>
 }
 

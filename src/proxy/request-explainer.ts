@@ -1,5 +1,5 @@
-// Says what the gateway would do with a request. It is resolved like all others, but plugins only tell what they would
-// answer: nothing is sent or counted.
+// Says what the gateway would do with a request. It is resolved like all others, but plugins only tell what
+// they would answer: nothing is sent or counted.
 
 import { Readable } from 'node:stream'
 import { http } from '../base/http/http.ts'
@@ -141,7 +141,10 @@ class AdmissionForecast implements Admission {
 class Forecasts {
   /** Each attempt to resolve a request has its own. */
   readonly #forecasts = new WeakMap<PluginRequest, Map<string, Forecast>>()
-  /** Requests whose consumer only the real request would show. Plugins that ask for it can't tell their answer. */
+  /**
+   * Requests whose consumer only the real request would show. Plugins that ask for it can't tell their
+   * answer.
+   */
   readonly #unidentified = new WeakSet<PluginRequest>()
   readonly #host: PluginHost
   readonly #isForReader: boolean
@@ -211,7 +214,10 @@ class Forecasts {
   }
 }
 
-/** The answer of such a plugin could tell whether a guess is right, and its changes of the request could show a secret. */
+/**
+ * The answer of such a plugin could tell whether a guess is right, and its changes of the request could show
+ * a secret.
+ */
 function usesSecrets(plugin: Plugin, config: JsonObject): boolean {
   const storesSecrets = plugin.entities.some((table) =>
     Object.values(readersColumns(table)).some(holdsSecret),

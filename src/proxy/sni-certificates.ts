@@ -1,5 +1,5 @@
-// Chooses the certificate for a TLS client's server name, as of one position of the log: that of its match, else the
-// listener's own.
+// Chooses the certificate for a TLS client's server name, as of one position of the log: that of its match,
+// else the listener's own.
 import QuickLRU from 'quick-lru'
 import { certificateName } from '../base/net/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -29,7 +29,8 @@ export class SniCertificates {
   }
 
   /**
-   * Returns undefined for the listener's own certificate. Synchronous when the catalog has all rows in memory.
+   * Returns undefined for the listener's own certificate. Synchronous when the catalog has all rows in
+   * memory.
    * @throws {LookupUnavailable} when the catalog can't tell which certificate applies; or rejects so
    */
   contextFor(serverName: string): Context | Promise<Context> {

@@ -1,5 +1,5 @@
-// Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added. Times are
-// milliseconds since 1970.
+// Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added.
+// Times are milliseconds since 1970.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { RowProblem } from './row-problem.ts'
@@ -146,7 +146,9 @@ export type Responses = {
   readonly unrouted: number
   /** By id, for the busiest routes. */
   readonly routes: Readonly<Record<string, ResponseCounts>>
-  /** The requests that the plugin canary has sent on, by the id of the route. Missing without such requests. */
+  /**
+   * The requests that the plugin canary has sent on, by the id of the route. Missing without such requests.
+   */
   readonly variants?: Variants<Responses['routes']>
 }
 
@@ -170,7 +172,10 @@ export const serviceError = 'service-error'
 /** The reason of a request that was beyond the fair share of its service. */
 export const shed = 'shed'
 
-/** A request to which the gateway or a plugin has responded with a status from 400, or a service with one from 500. */
+/**
+ * A request to which the gateway or a plugin has responded with a status from 400, or a service with one from
+ * 500.
+ */
 export type RefusedRequest = {
   readonly at: number
   /** As in `X-Kong-Request-Id`; null for requests to APIs. */
@@ -184,14 +189,18 @@ export type RefusedRequest = {
   readonly status: number
   readonly plugin: string | null
   /**
-   * Why an upstream failed, such as `refused`; `service-error`; `shed`; or the code of an error in the gateway. Null for a request that
-   * was refused as configured. Nodes of 0.2.0 report neither this member nor the next two.
+   * Why an upstream failed, such as `refused`; `service-error`; `shed`; or the code of an error in the
+   * gateway. Null for a request that was refused as configured. Nodes of 0.2.0 report neither this member nor
+   * the next two.
    */
   readonly reason: string | null
   /** Host and port of the last attempt; null if the request was sent nowhere. */
   readonly address: string | null
   readonly consumer: { readonly id: string; readonly name: string | null } | null
-  /** Only with the reason `shed`: the service, API or route with the most open requests in the worker, as in `service orders`. */
+  /**
+   * Only with the reason `shed`: the service, API or route with the most open requests in the worker, as in
+   * `service orders`.
+   */
   readonly crowded_by?: string
 }
 
@@ -235,7 +244,10 @@ export type TargetState = {
   readonly unhealthy_on: readonly string[]
   /** Those of the last hour, as the first of these nodes saw them, or else the node that answers. */
   readonly outages: readonly Outage[]
-  /** The newest one that these nodes know, or else that any node knows. It stays after the address has recovered. */
+  /**
+   * The newest one that these nodes know, or else that any node knows. It stays after the address has
+   * recovered.
+   */
   readonly last_failure?: AddressFailure & { readonly node: string }
   /** Each attempt counts, and one without a response is an error. Probes and nodes of 0.2.0 are left out. */
   readonly recent: RecentTraffic

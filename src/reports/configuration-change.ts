@@ -1,5 +1,5 @@
-// Files that a gateway is to be like, and what that changes, as the Admin API and the command line tell it. Members are
-// only ever added.
+// Files that a gateway is to be like, and what that changes, as the Admin API and the command line tell it.
+// Members are only ever added.
 import { z } from 'zod'
 import type { Json } from '../base/json.ts'
 

@@ -6,7 +6,10 @@ export const copyState = z.object({
   state: z.enum(['off', 'filling', 'complete', 'failed']),
   /** Why the copy or its receipt has failed. */
   reason: z.string().exactOptional(),
-  /** Time since the node started from its copy. Missing after a start from Postgres, and once Postgres is back. */
+  /**
+   * Time since the node started from its copy. Missing after a start from Postgres, and once Postgres is
+   * back.
+   */
   resumedMs: z.number().exactOptional(),
 })
 export type CopyState = z.infer<typeof copyState>

@@ -3,7 +3,10 @@ import { z } from 'zod'
 
 export const ownerKinds = ['consumer', 'route'] as const
 
-/** The owner whose requests end. One name can stand for several rows, for example a deleted one and its successor. */
+/**
+ * The owner whose requests end. One name can stand for several rows, for example a deleted one and its
+ * successor.
+ */
 export const requestOwner = z.object({ kind: z.enum(ownerKinds), ids: z.array(z.string()) })
 export type RequestOwner = z.infer<typeof requestOwner>
 

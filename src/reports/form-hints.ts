@@ -1,4 +1,5 @@
-// The facts from the declarations that forms need, and that Kong's schema documents have no place for. Members are only ever added.
+// The facts from the declarations that forms need, and that Kong's schema documents have no place for.
+// Members are only ever added.
 
 export type FormHint = {
   readonly purpose?: string

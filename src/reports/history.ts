@@ -1,4 +1,5 @@
-// Past changes of the configuration, as the Admin API and the command line tell them. Members are only ever added.
+// Past changes of the configuration, as the Admin API and the command line tell them. Members are only ever
+// added.
 import { z } from 'zod'
 import { reportedChange } from './configuration-change.ts'
 

@@ -43,8 +43,9 @@ export type MemberPosition = z.infer<typeof memberPosition>
 const confirmedWithinMs = 3000
 
 /**
- * Returns the number of events that a node has not applied, or null if that is unknown. Without the datastore, `head`
- * is only the newest position among the nodes that answer. It shows that a node lags, but never that it has everything.
+ * Returns the number of events that a node has not applied, or null if that is unknown. Without the
+ * datastore, `head` is only the newest position among the nodes that answer. It shows that a node lags, but
+ * never that it has everything.
  */
 export function lagOf(
   applied: number | null,
@@ -102,7 +103,10 @@ export const consistencyReport = z.object({
   unsettled: z.int().exactOptional(),
   /** Mismatches that were gone at the next comparison. */
   repaired: z.int(),
-  /** Hash of the datastore's rows under the checked keys, by family: equal on nodes that checked the same keys. */
+  /**
+   * Hash of the datastore's rows under the checked keys, by family: equal on nodes that checked the same
+   * keys.
+   */
   digests: z.record(z.string(), z.string()),
 })
 export type ConsistencyReport = z.infer<typeof consistencyReport>

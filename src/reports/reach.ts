@@ -4,7 +4,10 @@ import { z } from 'zod'
 export const reach = z.object({
   /** Time of the oldest event that is kept. */
   oldestAtMs: z.number(),
-  /** The setting by which older events were deleted; null if the log has all events, or if no present limit explains its length. */
+  /**
+   * The setting by which older events were deleted; null if the log has all events, or if no present limit
+   * explains its length.
+   */
   limit: z.string().nullable(),
 })
 export type Reach = z.infer<typeof reach>

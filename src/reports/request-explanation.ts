@@ -1,4 +1,5 @@
-// What the gateway would do with a request, as the Admin API and the command line tell it. Members are only ever added.
+// What the gateway would do with a request, as the Admin API and the command line tell it. Members are only
+// ever added.
 import { z } from 'zod'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 
@@ -67,7 +68,10 @@ export const requestExplanation = z.object({
   /** Of the gateway's own response. */
   status: z.int().nullable(),
   message: z.string().nullable(),
-  /** Only if the request would be shed: the service, API or route with the most open requests, as in `service orders`. */
+  /**
+   * Only if the request would be shed: the service, API or route with the most open requests, as in
+   * `service orders`.
+   */
   crowded_by: z.string().exactOptional(),
   /** What the request and its route or API have in common. */
   reason: z.string().nullable(),

@@ -2,13 +2,19 @@
 import { z } from 'zod'
 
 export const rowProblem = z.object({
-  /** The name of one of Kong 3's entities, `api_…` for a table of Kong 0.8, `settings` for a file of the node, or `datastore`. */
+  /**
+   * The name of one of Kong 3's entities, `api_…` for a table of Kong 0.8, `settings` for a file of the node,
+   * or `datastore`.
+   */
   entity: z.string(),
   /** Of the row, or the name of the setting or of the report of lost changes. */
   id: z.string(),
   name: z.string().nullable(),
   field: z.string().nullable(),
-  /** True if the requests that the row concerns get 503, or if a credential lets nobody in. False for a warning. */
+  /**
+   * True if the requests that the row concerns get 503, or if a credential lets nobody in. False for a
+   * warning.
+   */
   closes: z.boolean(),
   reason: z.string(),
 })

@@ -1,4 +1,5 @@
-// Says in one line which connections a stream route takes. The page uses this file, so it imports nothing of Node.
+// Says in one line which connections a stream route takes. The page uses this file, so it imports nothing of
+// Node.
 import type { Json, Row } from '../base/json.ts'
 
 /** For example `tls db.example on port 5432 from 10.0.0.0/8`. Returns undefined for a route of requests. */

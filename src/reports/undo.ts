@@ -1,5 +1,5 @@
-// Changes that are to be taken back, and the effect, as the Admin API and the command line report them. Members are only
-// ever added.
+// Changes that are to be taken back, and the effect, as the Admin API and the command line report them.
+// Members are only ever added.
 import { z } from 'zod'
 import { isStorable } from '../base/text.ts'
 import { configurationReport, configurationRequest, moment } from './configuration-change.ts'

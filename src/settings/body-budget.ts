@@ -1,10 +1,16 @@
 // The default of the setting `proxy.body_budget`.
 import { totalmem } from 'node:os'
 
-/** The memory of a node under load, without bodies, but with the garbage that they leave between two collections. */
+/**
+ * The memory of a node under load, without bodies, but with the garbage that they leave between two
+ * collections.
+ */
 const nodeBytes = 384 * 2 ** 20
 
-/** A body that is joined, changed and collected late takes up to three times its size, and connections need memory too. */
+/**
+ * A body that is joined, changed and collected late takes up to three times its size, and connections need
+ * memory too.
+ */
 const bodiesPart = 1 / 4
 
 /** One body of the default `proxy.held_body_max`, and its changed copy. */

@@ -161,7 +161,10 @@ export function reloadedConfig(before: Config, after: Config): Config {
   return Object.freeze({ ...before, ...Object.fromEntries(reloaded) })
 }
 
-/** The configuration with the present content of its secret files. A file with a fault leaves its secret as it is. */
+/**
+ * The configuration with the present content of its secret files. A file with a fault leaves its secret as it
+ * is.
+ */
 export async function rotatedConfig(before: Config): Promise<{
   config: Config
   rotated: SettingName[]
@@ -310,7 +313,9 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
   return notices
 }
 
-/** The URL is masked as a whole, so reports show its first server and its login under the separate settings. */
+/**
+ * The URL is masked as a whole, so reports show its first server and its login under the separate settings.
+ */
 function shownParts(text: string | undefined): Partial<Values> {
   if (text === undefined) return {}
   const { servers, user, dbname } = parsePostgresUrl(text)
@@ -338,7 +343,9 @@ function replacedByUrl(text: string | undefined): SettingName[] {
   return (Object.keys(parts) as SettingName[]).filter((name) => parts[name])
 }
 
-/** Warns if there are not enough file descriptors for `proxy.connections_max`, or if their limit makes it low. */
+/**
+ * Warns if there are not enough file descriptors for `proxy.connections_max`, or if their limit makes it low.
+ */
 function shortOfFiles(config: Config, filesMax: number | undefined): ConfigIssue[] {
   const { workers, 'proxy.connections_max': connectionsMax } = config
   const room = roomForConnections(filesMax, workers, config['postgres.pool_size'])

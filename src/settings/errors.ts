@@ -43,7 +43,9 @@ export class ConfigurationInvalid extends TroopError {
 
 /** An issue as printed by commands. */
 export interface FaultReport {
-  /** For example `workers: must be a number (got "two", troop.yml:3)`. Several reasons are joined by a comma. */
+  /**
+   * For example `workers: must be a number (got "two", troop.yml:3)`. Several reasons are joined by a comma.
+   */
   readonly cause: string
   readonly remedies: readonly string[]
 }

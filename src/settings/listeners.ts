@@ -1,4 +1,5 @@
-// The listeners of a node: the defaults that depend on other listeners, and the ports that two settings share.
+// The listeners of a node: the defaults that depend on other listeners, and the ports that two settings
+// share.
 import { isIPv4, isIPv6 } from 'node:net'
 import { formatAddress } from '../base/net/address.ts'
 import { type Listener, overlap } from '../base/net/listener.ts'

@@ -1,4 +1,5 @@
-// Reads a configuration. The environment overrides the file, which overrides Kong's variables and the defaults.
+// Reads a configuration. The environment overrides the file, which overrides Kong's variables and the
+// defaults.
 import { existsSync } from 'node:fs'
 import { access, constants, readFile } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
@@ -145,7 +146,10 @@ async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'w
   return { ...loaded, values, places, faults: [...loaded.faults, ...placed], warnings: read.warnings }
 }
 
-/** Kong starts with a template that it cannot use, so a file that one of its variables names gets only a warning. */
+/**
+ * Kong starts with a template that it cannot use, so a file that one of its variables names gets only a
+ * warning.
+ */
 async function checkTemplates(
   { values, places }: Merged,
   fromKong: readonly SettingName[],

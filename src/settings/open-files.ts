@@ -1,5 +1,5 @@
-// Divides the file descriptors of a process. Each client connection needs two, one of them for the upstream. The node
-// needs the rest for the datastore, other nodes, the Admin API and files.
+// Divides the file descriptors of a process. Each client connection needs two, one of them for the upstream.
+// The node needs the rest for the datastore, other nodes, the Admin API and files.
 
 /** With more connections, CPU time runs out before descriptors do. */
 export const connectionsMost = 16_384
@@ -11,8 +11,9 @@ export const connectionsFew = 1024
 const reserveMost = 8192
 
 /**
- * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. Few of these connections
- * need a descriptor for an upstream. If no descriptors are unused, an eighth of the limit comes from the node's own descriptors.
+ * Number of connections that a worker accepts beyond `connectionsMax`, until others have made room. Few of
+ * these connections need a descriptor for an upstream. If no descriptors are unused, an eighth of the limit
+ * comes from the node's own descriptors.
  * @param room  the result of `roomForConnections`
  */
 export function reserveForConnections(room: number, connectionsMax: number): number {

@@ -78,7 +78,10 @@ function isMissing(node: unknown): boolean {
   return !node || (loadYaml().isScalar(node) && (node.value === null || node.tag?.startsWith('!') === true))
 }
 
-/** Normalizes white space outside of quotes: copied text has no-break spaces, and some editors indent with tabs. */
+/**
+ * Normalizes white space outside of quotes: copied text has no-break spaces, and some editors indent with
+ * tabs.
+ */
 function withPlainBlanks(text: string): string {
   const places = /"[^"\n]*"|'[^'\n]*'|(?<=^|[:,[{-])[^\S\n]+|[^\S\n]+(?=#|$)/gm
   return text
@@ -166,8 +169,8 @@ function repeated(given: readonly RawSetting[]): ConfigIssue[] {
 }
 
 /**
- * Kubernetes sets such variables for each service in the namespace. Those of a service called `troop` look like
- * settings.
+ * Kubernetes sets such variables for each service in the namespace. Those of a service called `troop` look
+ * like settings.
  */
 export function isServiceLink(variable: string, text: string): boolean {
   return (

@@ -1,4 +1,5 @@
-// All settings. The parser, environment variables, masking, `troop check` and docs/reference/configuration.md use this table.
+// All settings. The parser, environment variables, masking, `troop check` and docs/reference/configuration.md
+// use this table.
 import type { Address } from '../base/net/address.ts'
 import type { Listener } from '../base/net/listener.ts'
 
@@ -35,11 +36,16 @@ export type Setting = Common &
     | { type: 'boolean'; default: boolean }
     /** A number with its unit (`250ms`, `1s`, `2m`, `1h`), parsed to ms. */
     | { type: 'duration'; default?: string; minimum: string }
-    /** A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries take HTTPS. */
+    /**
+     * A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries take
+     * HTTPS.
+     */
     | { type: 'listeners'; default?: string; ssl?: true }
     /** `IPv4:port` or `[IPv6]:port`. */
     | { type: 'ip-address'; default?: string }
-    /** A file or directory. `~/` is the home directory; other relative paths start at the current directory. */
+    /**
+     * A file or directory. `~/` is the home directory; other relative paths start at the current directory.
+     */
     | { type: 'path'; default?: string }
     | { type: 'paths'; default: readonly string[] }
     /** Where lines are written: a path, `/dev/stdout`, `/dev/stderr`, or `off`. */

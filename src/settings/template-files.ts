@@ -12,7 +12,10 @@ export const templateSettings = [
   ['error_template_plain', 'text/plain'],
 ] as const
 
-/** Each refused client gets a copy, also during an overload. This size leaves room for a page with an inline logo. */
+/**
+ * Each refused client gets a copy, also during an overload. This size leaves room for a page with an inline
+ * logo.
+ */
 const templateKibMax = 256
 
 export interface TemplateFiles {

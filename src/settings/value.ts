@@ -267,15 +267,13 @@ const forms: Readonly<
     reason: () => 'must be visible ASCII characters without blanks',
   },
   'response-header': wordForm([
-    ...[
-      'off',
-      'server_tokens',
-      'latency_tokens',
-      'Server',
-      'Via',
-      'X-Kong-Request-Id',
-      'X-Kong-Upstream-Status',
-    ],
+    'off',
+    'server_tokens',
+    'latency_tokens',
+    'Server',
+    'Via',
+    'X-Kong-Request-Id',
+    'X-Kong-Upstream-Status',
     ...['Proxy', 'Upstream', 'Response', 'Admin'].map((part) => `X-Kong-${part}-Latency`),
   ]),
   'media-type': {

@@ -273,7 +273,10 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   }
 }
 
-/** Returns the columns of unique constraints by the end of their names. Lookups of one row need unique columns, too. */
+/**
+ * Returns the columns of unique constraints by the end of their names. Lookups of one row need unique
+ * columns, too.
+ */
 function uniqueRules({ fields, lookups, once }: Table): Readonly<Record<string, readonly string[]>> {
   const unique = Object.keys(fields).filter((column) => fields[column]?.unique)
   const columns = [

@@ -1,6 +1,6 @@
-// A catalog over plain rows that can delay lookups, so that a test decides what changes while a request waits. Like the
-// real
-// one, it returns the same objects while they are unchanged, and its views notice changes.
+// A catalog over plain rows that can delay lookups, so that a test decides what changes while a request
+// waits. Like the real one, it returns the same objects while they are unchanged, and its views notice
+// changes.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../base/json.ts'
 import type { Catalog, Lookup, Projection, Table, View } from '../catalog/catalog.ts'

@@ -1,5 +1,5 @@
-// A bench for plugin tests, in this process. Requests pass through a real gateway and Admin API, over sockets; only the
-// datastore is replaced by memory.
+// A bench for plugin tests, in this process. Requests pass through a real gateway and Admin API, over
+// sockets; only the datastore is replaced by memory.
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -28,8 +28,9 @@ export interface BenchOptions {
   /** Plugins to test, in addition to the shipped ones. */
   readonly plugins?: readonly Plugin[]
   /**
-   * True gives the bench Kong 3's Admin API, with a service and a route named `bench`. Default: false, which gives it the
-   * Admin API of Kong 0.8, with an API of that name. Either takes every path that nothing else matches.
+   * True gives the bench Kong 3's Admin API, with a service and a route named `bench`. Default: false, which
+   * gives it the Admin API of Kong 0.8, with an API of that name. Either takes every path that nothing else
+   * matches.
    */
   readonly routes?: boolean
   /** Proxies whose forwarding headers are trusted. Default: none. */
@@ -158,7 +159,9 @@ export class Bench {
     return `http://127.0.0.1:${(this.#admin.address() as AddressInfo).port}`
   }
 
-  /** Sends a request through the gateway, e.g. to `/hello?x=1`. Like `fetch`, but does not follow redirects. */
+  /**
+   * Sends a request through the gateway, e.g. to `/hello?x=1`. Like `fetch`, but does not follow redirects.
+   */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
     return fetch(`${this.proxyUrl}${path}`, { redirect: 'manual', ...init })
   }
@@ -172,7 +175,8 @@ export class Bench {
   }
 
   /**
-   * Configures a plugin for the route or API `bench`, or for one consumer on it, and replaces the previous configuration.
+   * Configures a plugin for the route or API `bench`, or for one consumer on it, and replaces the previous
+   * configuration.
    * @throws {Error} with the error of the Admin API
    */
   async configure(plugin: string, config: JsonObject = {}, consumer?: Row): Promise<Row> {
@@ -185,7 +189,10 @@ export class Bench {
     return this.#made(pluginsPath, { name: plugin, config, ...scope })
   }
 
-  /** Creates a consumer. @throws {Error} as `configure` */
+  /**
+   * Creates a consumer.
+   * @throws {Error} as `configure`
+   */
   consumer(username: string): Promise<Row> {
     return this.#made('/consumers', { username })
   }
@@ -201,8 +208,8 @@ export class Bench {
   }
 
   /**
-   * Makes lookups fail as if Postgres were unreachable and nothing cached, until the returned function is called.
-   * Writes through the Admin API still work.
+   * Makes lookups fail as if Postgres were unreachable and nothing cached, until the returned function is
+   * called. Writes through the Admin API still work.
    */
   forget(): () => void {
     return this.#plane.catalog.away()

@@ -1,5 +1,6 @@
-// What a line in the access log adds to a request: processor time of whole nodes with one worker, whose agents write the lines.
-// The nodes are asked in short blocks that take turns, so that a slow moment of the machine hits all of them.
+// What a line in the access log adds to a request: processor time of whole nodes with one worker, whose
+// agents write the lines. The nodes are asked in short blocks that take turns, so that a slow moment of the
+// machine hits all of them.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

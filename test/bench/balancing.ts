@@ -1,4 +1,5 @@
-// Several servers behind a service: what that costs a request, how many fail when one server does, beside HAProxy, and what many take.
+// Several servers behind a service: what that costs a request, how many fail when one server does, beside
+// HAProxy, and what many take.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -4,8 +4,9 @@ import { root } from '../support/sources.ts'
 import { benchmarks, runBenchmark } from './bench.ts'
 
 /**
- * Those that are not run here: each starts many nodes or other programs, or loads a machine with all that it has for most of a minute. They
- * are to be run at toy size by whoever changes them; `memory` has one size, and is a test of the cache as it is.
+ * Those that are not run here: each starts many nodes or other programs, or loads a machine with all that it
+ * has for most of a minute. They are to be run at toy size by whoever changes them; `memory` has one size,
+ * and is a test of the cache as it is.
  */
 const left = [
   'access-log',

@@ -1,5 +1,6 @@
-// Runs one benchmark: `npm run bench -- <name> [--toy | --quick | --long] [--nodes 3] [--only cost] [--against ../other]`. Each lies beside this
-// file under its name, its parts in a folder of that name, and exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
+// Runs one benchmark: `npm run bench -- <name> [--toy | --quick | --long] [--nodes 3] [--only cost]
+// [--against ../other]`. Each lies beside this file under its name, its parts in a folder of that name, and
+// exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
 import { readdir } from 'node:fs/promises'
 import { removeServers } from '../support/datastore/postgres.ts'
 import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
@@ -18,7 +19,9 @@ export interface BenchOptions {
   readonly against?: readonly string[] | undefined
   /** Other proxies to compare with, where a benchmark can; default: all that are installed. */
   readonly peers?: readonly string[] | undefined
-  /** A directory for CPU profiles, which a benchmark then takes in place of its measurements, where it can. */
+  /**
+   * A directory for CPU profiles, which a benchmark then takes in place of its measurements, where it can.
+   */
   readonly profile?: string | undefined
   /** Told what is measured as soon as it is, where that takes long. */
   readonly report?: (line: string) => void

@@ -1,6 +1,6 @@
-// What a change does to traffic: a node with two workers is asked at a fixed rate while its Admin API is told, again and again, to
-// change what the requests go by. How long after the commit an answer was still by the old state, and how long requests took
-// around a change, beside the moments before it.
+// What a change does to traffic: a node with two workers is asked at a fixed rate while its Admin API is
+// told, again and again, to change what the requests go by. How long after the commit an answer was still by
+// the old state, and how long requests took around a change, beside the moments before it.
 import { availableParallelism, loadavg } from 'node:os'
 import { type TestDatabase, testServer } from '../support/datastore/postgres.ts'
 import { inMs, markdownTable, median, p50p99, quantile } from '../support/measure.ts'
@@ -124,7 +124,10 @@ function cellsOf(effects: readonly Effect[]): string[] {
   ]
 }
 
-/** The longest waits of all windows before a change and of all with one, and the middle of what lies between the two of one change. */
+/**
+ * The longest waits of all windows before a change and of all with one, and the middle of what lies between
+ * the two of one change.
+ */
 function latencyCellsOf(effects: readonly Effect[]): string[] {
   const before = effects.map(({ longestBeforeMs }) => longestBeforeMs)
   const after = effects.map(({ longestAfterMs }) => longestAfterMs)

@@ -1,5 +1,5 @@
-// What a cluster of real nodes takes to make a change known and to see that one of them is gone, and what it takes to
-// sit idle. The nodes, their Postgres and what asks them share one machine.
+// What a cluster of real nodes takes to make a change known and to see that one of them is gone, and what it
+// takes to sit idle. The nodes, their Postgres and what asks them share one machine.
 import { availableParallelism, loadavg } from 'node:os'
 import { systemClock } from '../../src/base/clock.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'

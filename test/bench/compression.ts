@@ -1,5 +1,6 @@
-// The processor time that gzip adds to a response, in a whole node and in nginx, at the same level. Both proxies also have a path without
-// compression. The paths are asked in short blocks that take turns, so that a slow moment of the machine hits all of them.
+// The processor time that gzip adds to a response, in a whole node and in nginx, at the same level. Both
+// proxies also have a path without compression. The paths are asked in short blocks that take turns, so that
+// a slow moment of the machine hits all of them.
 import assert from 'node:assert'
 import { hash } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'

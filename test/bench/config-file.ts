@@ -1,4 +1,5 @@
-// What it takes to apply a large file: the time, the memory, and how long requests and other writes wait meanwhile.
+// What it takes to apply a large file: the time, the memory, and how long requests and other writes wait
+// meanwhile.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -67,7 +68,10 @@ export async function bench({ toy, quick, only, report = () => {} }: BenchOption
   return markdownTable([[`${services * 5} entities`, ...columns], ...rows])
 }
 
-/** Returns the figures of `columns`. The usual latency is that right before the work, since it drifts on shared machines. */
+/**
+ * Returns the figures of `columns`. The usual latency is that right before the work, since it drifts on
+ * shared machines.
+ */
 async function measure(node: NodeProcess, work: () => Promise<unknown>, quietMs: number): Promise<number[]> {
   const timed = timeAfter(quietMs, work)
   const port = Number(new URL(node.proxy).port)

@@ -1,4 +1,5 @@
-// 100,000 consumers in three groups, on three nodes: the time of a new limit for one group, and of the calls that grow with it.
+// 100,000 consumers in three groups, on three nodes: the time of a new limit for one group, and of the calls
+// that grow with it.
 import assert from 'node:assert/strict'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'

@@ -1,7 +1,9 @@
-// What the local copy costs for N and 10 N credentials: the time and the disk of the fill, the memory of the process,
-// and a lookup while Postgres is away. The key filter is off, since its memory grows with the keys and has its own limit.
+// What the local copy costs for N and 10 N credentials: the time and the disk of the fill, the memory of the
+// process, and a lookup while Postgres is away. The key filter is off, since its memory grows with the keys
+// and has its own limit.
 //
-// The peak includes garbage, for which V8 grows its young generation up to a fixed size. Only the retained heap is data.
+// The peak includes garbage, for which V8 grows its young generation up to a fixed size. Only the retained
+// heap is data.
 import { hash } from 'node:crypto'
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,6 @@
-// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik and Caddy: TLS, HTTP/2, a browser's headers, 2 kB of JSON,
-// metrics and a log. README.md in this folder describes the method and the options.
+// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik and Caddy: TLS, HTTP/2,
+// a browser's headers, 2 kB of JSON, metrics and a log. README.md in this folder describes the method and the
+// options.
 import { join, resolve } from 'node:path'
 import { markdownTable } from '../support/measure.ts'
 import { findProgram } from '../support/programs/program.ts'
@@ -57,7 +58,10 @@ async function profile(stage: SplitStage, chosen: readonly Traffic[], plan: Plan
   return tables.join('\n\n')
 }
 
-/** A handshake takes as long as ten other requests, and most of that time passes in OpenSSL, which needs no warming up. */
+/**
+ * A handshake takes as long as ten other requests, and most of that time passes in OpenSSL, which needs no
+ * warming up.
+ */
 function planFor({ isClosing }: Traffic, plan: Plan): Plan {
   return isClosing ? { ...plan, warmUps: plan.warmUps / 5 } : plan
 }

@@ -1,5 +1,5 @@
-// Two datacenters 80 ms apart, with Postgres in the first: the round trips to Postgres that a node in the second waits for,
-// and a cut between them.
+// Two datacenters 80 ms apart, with Postgres in the first: the round trips to Postgres that a node in the
+// second waits for, and a cut between them.
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { markdownTable, median } from '../support/measure.ts'

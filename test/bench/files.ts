@@ -100,13 +100,11 @@ async function countRows({ database }: NodeGroup): Promise<number> {
  */
 function fileOf(count: number, first: JsonObject = {}, last: JsonObject = {}): JsonObject {
   const services = Array.from({ length: count }, (_, i) => ({
-    ...{
-      name: `shop-${i}`,
-      protocol: 'http',
-      host: `shop-${i}.example.com`,
-      port: 80,
-      ...(i === 0 && first),
-    },
+    name: `shop-${i}`,
+    protocol: 'http',
+    host: `shop-${i}.example.com`,
+    port: 80,
+    ...(i === 0 && first),
     routes: [{ name: `shelf-${i}`, paths: [`/shop/${i}`] }],
     plugins: [{ name: 'key-auth', config: i === count - 1 ? last : {} }],
   }))

@@ -1,5 +1,5 @@
-// What up to a hundred real nodes cost on a small Postgres, and whether they keep their promise through faults.
-// README.md describes the method.
+// What up to a hundred real nodes cost on a small Postgres, and whether they keep their promise through
+// faults. README.md describes the method.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'

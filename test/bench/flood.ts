@@ -1,5 +1,6 @@
-// What a flood of made-up keys costs: reads of the datastore and CPU for each, and how long requests with valid keys take
-// meanwhile. Two nodes on one datastore, one that knows all keys and one that does not, take turns.
+// What a flood of made-up keys costs: reads of the datastore and CPU for each, and how long requests with
+// valid keys take meanwhile. Two nodes on one datastore, one that knows all keys and one that does not, take
+// turns.
 import { Agent } from 'node:http'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
@@ -13,8 +14,9 @@ import { until } from '../support/wait.ts'
 import type { BenchOptions } from './bench.ts'
 
 /**
- * Connections that the flood comes by, and the pause of each after an answer: as fast as both nodes can take it, so that it is
- * the same for both. Clients that don't pause would send the faster node more, and wait for themselves.
+ * Connections that the flood comes by, and the pause of each after an answer: as fast as both nodes can take
+ * it, so that it is the same for both. Clients that don't pause would send the faster node more, and wait for
+ * themselves.
  */
 const floodClients = 16
 const pauseMs = 60
@@ -94,7 +96,10 @@ async function startBoth(group: NodeGroup, credentials: number): Promise<readonl
   return [first, second]
 }
 
-/** So many requests with made-up keys, and one client with valid ones that asks a hundred times a second meanwhile. */
+/**
+ * So many requests with made-up keys, and one client with valid ones that asks a hundred times a second
+ * meanwhile.
+ */
 async function flood(node: NodeProcess, requests: number): Promise<Turn> {
   const agent = new Agent({ keepAlive: true })
   const port = Number(new URL(node.proxy).port)

@@ -1,5 +1,5 @@
-// The size of the compiled program, and the CPU time and the memory that a node with one worker takes on Linux. The node
-// runs as in the image, without a cache of compiled code. Postgres is not counted.
+// The size of the compiled program, and the CPU time and the memory that a node with one worker takes on
+// Linux. The node runs as in the image, without a cache of compiled code. Postgres is not counted.
 import { execFile } from 'node:child_process'
 import { mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

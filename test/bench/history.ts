@@ -1,4 +1,5 @@
-// The time of a page of history from the Admin API, with 1,000,000 events in the log, and the price of the index that it needs.
+// The time of a page of history from the Admin API, with 1,000,000 events in the log, and the price of the
+// index that it needs.
 import { type Kysely, sql } from 'kysely'
 import * as migration from '../../migrations/datastore/0003_history.ts'
 import { ChangeLog } from '../../src/admin/history/change-log.ts'
@@ -56,7 +57,10 @@ export async function bench({ toy, report }: BenchOptions): Promise<string> {
   }
 }
 
-/** Creates the routes, and appends changes of one route each. They are not chained, as no node follows this log. */
+/**
+ * Creates the routes, and appends changes of one route each. They are not chained, as no node follows this
+ * log.
+ */
 async function fill(test: TestDatabase, events: number, routes: number): Promise<void> {
   await test.query(`
     set local troop.bulk = on;

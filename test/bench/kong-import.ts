@@ -1,4 +1,5 @@
-// Three nodes start at once beside Kong's tables with 100,000 consumers: the time, the memory, and whether callers get in.
+// Three nodes start at once beside Kong's tables with 100,000 consumers: the time, the memory, and whether
+// callers get in.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { systemClock } from '../../src/base/clock.ts'
@@ -16,7 +17,10 @@ const secrets = {
   oauth2_tokens: 'access_token',
 }
 
-/** With `long`, every consumer logs in. That takes an hour, since each first login replaces a hash by argon2id. */
+/**
+ * With `long`, every consumer logs in. That takes an hour, since each first login replaces a hash by
+ * argon2id.
+ */
 export async function bench({ toy, quick, long }: BenchOptions): Promise<string> {
   const consumers = toy ? 10 : quick ? 20_000 : 100_000
   await using releases = new AsyncDisposableStack()

@@ -1,5 +1,5 @@
-// What the log costs a write: transactions per second on a table under the log, beside the same on a table that is
-// not, by 1, 8 and 32 writers. Both kinds take turns in one run, so that a slow moment hits both.
+// What the log costs a write: transactions per second on a table under the log, beside the same on a table
+// that is not, by 1, 8 and 32 writers. Both kinds take turns in one run, so that a slow moment hits both.
 import { type Kysely, sql } from 'kysely'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'

@@ -1,5 +1,5 @@
-// What a sick service or a crowd does to a node with one worker, beside nginx and HAProxy with the same limit of connections.
-// README.md in this folder describes the method.
+// What a sick service or a crowd does to a node with one worker, beside nginx and HAProxy with the same limit
+// of connections. README.md in this folder describes the method.
 import { resolve } from 'node:path'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'

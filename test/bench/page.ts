@@ -1,4 +1,5 @@
-// The page in Chromium on three nodes with 10,000 routes: its size, how soon it shows things, and the memory of a node's samples.
+// The page in Chromium on three nodes with 10,000 routes: its size, how soon it shows things, and the memory
+// of a node's samples.
 import { randomUUID } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'

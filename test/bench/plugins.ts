@@ -1,6 +1,7 @@
-// What each plugin for routes adds to a request: processor time of a node with one worker (its agent left out), in the fast
-// lane, beside that of the same request without it. They are asked in short blocks that take turns, so that a slow moment of
-// the machine hits both. Left out are plugins that respond themselves, and syslog, whose program writes to the machine's log.
+// What each plugin for routes adds to a request: processor time of a node with one worker (its agent left
+// out), in the fast lane, beside that of the same request without it. They are asked in short blocks that
+// take turns, so that a slow moment of the machine hits both. Left out are plugins that respond themselves,
+// and syslog, whose program writes to the machine's log.
 import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,6 +1,7 @@
-// What a proxied request costs a node with one worker, plain and with plugins, in each lane, beside what it costs nginx, haproxy and
-// other gateways: all on the same core, the upstream and what asks on another one, taking turns. Three parts: `cost` of the smallest
-// request, `bodies` of larger ones and by HTTPS, and `latency` at fixed rates. With `--against` it compares two checkouts instead.
+// What a proxied request costs a node with one worker, plain and with plugins, in each lane, beside what it
+// costs nginx, haproxy and other gateways: all on the same core, the upstream and what asks on another one,
+// taking turns. Three parts: `cost` of the smallest request, `bodies` of larger ones and by HTTPS, and
+// `latency` at fixed rates. With `--against` it compares two checkouts instead.
 import { markdownTable } from '../support/measure.ts'
 import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'

@@ -1,4 +1,5 @@
-// Time to find the route of a request, and to change one route, by the number of routes and by how they differ.
+// Time to find the route of a request, and to change one route, by the number of routes and by how they
+// differ.
 import { availableParallelism, loadavg } from 'node:os'
 import { clientAddressRule } from '../../src/proxy/http/client-address.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'

@@ -1,5 +1,5 @@
-// What many APIs, credentials and bytes take: a node with 10 APIs and one with 100,000 and a million credentials take turns, so
-// that a slow moment hits both.
+// What many APIs, credentials and bytes take: a node with 10 APIs and one with 100,000 and a million
+// credentials take turns, so that a slow moment hits both.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'
@@ -41,7 +41,10 @@ const spread = 10 * kilo
 /** The least that there may be. */
 const cacheMB = 32
 const passedBytes = 1024 ** 2
-/** Before anything is measured, each route is asked for that often, and some are if these are few: code is compiled then. */
+/**
+ * Before anything is measured, each route is asked for that often, and some are if these are few: code is
+ * compiled then.
+ */
 const warmUpTimes = 3
 const warmUpRequests = 20 * kilo
 
@@ -49,8 +52,15 @@ function sizesOf({ toy, quick = false, long = false }: BenchOptions): Sizes {
   const full = { apis: 100 * kilo, credentials: 1000 * kilo, seconds: 4, warmUp: warmUpRequests }
   if (toy)
     return {
-      ...{ apis: 300, credentials: 500, rounds: 1, seconds: 1, warmUp: 0 },
-      ...{ changes: 3, keys: 100, bodyBytes: 10 * passedBytes, connections: 200 },
+      apis: 300,
+      credentials: 500,
+      rounds: 1,
+      seconds: 1,
+      warmUp: 0,
+      changes: 3,
+      keys: 100,
+      bodyBytes: 10 * passedBytes,
+      connections: 200,
     }
   if (quick) return { ...full, rounds: 3, changes: 50, keys: 20 * kilo, bodyBytes: giga, connections: kilo }
   const asked = long ? { keys: 1000 * kilo, bodyBytes: 10 * giga } : { keys: 100 * kilo, bodyBytes: 2 * giga }
@@ -120,7 +130,8 @@ function upstreamConfig({ port, files }: NginxPlace): string {
 async function startedOn(database: TestDatabase, apis: number, credentials: number): Promise<Contender> {
   const { host, port, user, password, database: name } = database
   const node = await NodeProcess.prepare(database, {
-    ...{ workers: 1, memory_cache_size: cacheMB },
+    workers: 1,
+    memory_cache_size: cacheMB,
     postgres: { host, port, user, password, database: name },
   })
   const began = systemClock.monotonic()
@@ -129,8 +140,13 @@ async function startedOn(database: TestDatabase, apis: number, credentials: numb
   await until(async () => (await scrape(node)).value('troop_filter_in_use') === 1)
   const { residentBytes } = await usageOf(node.pid)
   return {
-    ...{ name: `${apis} APIs, ${credentials} credentials`, apis, credentials },
-    ...{ database, node, startedMs, startedBytes: residentBytes },
+    name: `${apis} APIs, ${credentials} credentials`,
+    apis,
+    credentials,
+    database,
+    node,
+    startedMs,
+    startedBytes: residentBytes,
   }
 }
 
@@ -188,7 +204,10 @@ async function requests(
     const { routes, contender } = one
     const before = asked.get(one) ?? 0
     const taken = await wrk(contender.node.pid, {
-      ...{ url: contender.node.proxy, script: asking(routes, before), connections: 50, seconds },
+      url: contender.node.proxy,
+      script: asking(routes, before),
+      connections: 50,
+      seconds,
       prefix: besides,
     })
     asked.set(one, before + taken.requests)
@@ -214,7 +233,9 @@ async function requests(
   return table([['requests', 'CPU µs', '× few', 'least', 'most'], ...rows])
 }
 
-/** One API changed at a time, with requests beside it: each that begins after the answer must meet the change. */
+/**
+ * One API changed at a time, with requests beside it: each that begins after the answer must meet the change.
+ */
 async function changes(
   contenders: readonly Contender[],
   { changes: count, rounds }: Sizes,
@@ -283,12 +304,10 @@ async function distinctKeys(
   for (let asked = 0; asked < wanted; ) {
     // Those that wrk had sent when its time was over are asked with again.
     const { requests } = await wrk(node.pid, {
-      ...{
-        url: node.proxy,
-        script: askingWithKeys(path, asked, credentials),
-        connections: 50,
-        prefix: besides,
-      },
+      url: node.proxy,
+      script: askingWithKeys(path, asked, credentials),
+      connections: 50,
+      prefix: besides,
       seconds: Math.min(seconds, 1 + Math.floor((wanted - asked) / kilo)),
     })
     asked += requests
@@ -312,7 +331,9 @@ async function bodies(
     report(rows.at(-1)?.join(' ') ?? '')
   }
   await node.ask('POST', '/apis', {
-    ...{ name: 'bodies', request_path: '/big', strip_request_path: false },
+    name: 'bodies',
+    request_path: '/big',
+    strip_request_path: false,
     upstream_url: (await node.ask('GET', '/apis/api-0')).body.upstream_url.replace(/(:\d+).*/, '$1'),
   })
   await look(0)
@@ -320,7 +341,11 @@ async function bodies(
   for (let passed = 0; passed < bodyBytes; ) {
     const script = passingBodies('/big/file', passedBytes)
     const { requests, bytesRead } = await wrk(node.pid, {
-      ...{ url: node.proxy, script, connections: 16, seconds, prefix: besides },
+      url: node.proxy,
+      script,
+      connections: 16,
+      seconds,
+      prefix: besides,
     })
     passed += bytesRead + (requests / 2) * passedBytes
     if (passed < next && passed < bodyBytes) continue

@@ -1,5 +1,6 @@
-// Whether a node stays as it is: ten minutes of everyday traffic at a modest rate, half of it on connections that last and half on
-// connections that come and go. nginx gets the same traffic in turns, which tells a slower node from a slower machine.
+// Whether a node stays as it is: ten minutes of everyday traffic at a modest rate, half of it on connections
+// that last and half on connections that come and go. nginx gets the same traffic in turns, which tells a
+// slower node from a slower machine.
 import { systemClock } from '../../src/base/clock.ts'
 import { markdownTable } from '../support/measure.ts'
 import { Exposition } from '../support/node/exposition.ts'

@@ -1,4 +1,5 @@
-// Whether a node uses all cores: `rate` by the number of workers, the `spread` of a few connections, and the shared `counter` of rate-limiting.
+// Whether a node uses all cores: `rate` by the number of workers, the `spread` of a few connections, and the
+// shared `counter` of rate-limiting.
 import { findProgram } from '../support/programs/program.ts'
 import type { BenchOptions } from './bench.ts'
 import { Cores } from './proxy/cores.ts'

@@ -91,7 +91,8 @@ describe('browser as client', () => {
   it('keeps its HTTP/2 connection while it cancels 1,200 requests', async () => {
     await browser.open(`https://localhost:${gateway.tlsPort}/`)
     const told = await browser.run(async () => {
-      // This response would break with the connection, which the browser replaces silently for other requests.
+      // This response would break with the connection, which the browser replaces silently for other
+      // requests.
       const witness = await fetch('/events')
       for (let round = 0; round < 15; round++) {
         const controller = new AbortController()
@@ -161,7 +162,8 @@ describe('browser as client', () => {
           await new Promise<void>((resolve) => {
             source.addEventListener('message', ({ data }) => {
               heard.push(data)
-              // Broken before anything was heard, it would be answered 502, after which no browser comes again.
+              // Broken before anything was heard, it would be answered 502, after which no browser comes
+              // again.
               if (heard.length === 1) void fetch('/break')
               else resolve()
             })

@@ -35,11 +35,17 @@ describe('decK', () => {
     _format_version: format,
     services: [
       {
-        ...{ name: 'shop', url: `${group.upstream.url}/base`, retries: 0, tags: ['sold', 'old'] },
+        name: 'shop',
+        url: `${group.upstream.url}/base`,
+        retries: 0,
+        tags: ['sold', 'old'],
         plugins: [{ name: 'file-log', config: { path: join(first.dir, 'requests.log') } }],
         routes: [
           {
-            ...{ name: 'goods', paths: ['/goods'], methods: ['GET'], strip_path: true },
+            name: 'goods',
+            paths: ['/goods'],
+            methods: ['GET'],
+            strip_path: true,
             plugins: [
               { name: 'key-auth', config: { key_names: ['key'] } },
               { name: 'acl', config: { allow: ['buyers'] } },
@@ -48,7 +54,9 @@ describe('decK', () => {
             ],
           },
           {
-            ...{ name: 'closed', paths: ['/closed'], headers: { 'x-door': ['1', '2'] } },
+            name: 'closed',
+            paths: ['/closed'],
+            headers: { 'x-door': ['1', '2'] },
             plugins: [{ name: 'request-termination', config: { status_code: 410, message: 'closed' } }],
           },
         ],
@@ -56,14 +64,18 @@ describe('decK', () => {
     ],
     consumers: [
       {
-        ...{ username: 'anna', custom_id: '1', tags: ['old'] },
+        username: 'anna',
+        custom_id: '1',
+        tags: ['old'],
         keyauth_credentials: [{ key: 'key of anna' }, { key: 'second key' }],
         basicauth_credentials: [{ username: 'anna', password: 'sesame' }],
         hmacauth_credentials: [{ username: 'anna', secret: 'shared' }],
         jwt_secrets: [{ key: 'anna', algorithm: 'HS512', secret: 'shared' }],
         oauth2_credentials: [
           {
-            ...{ name: 'app', client_id: 'app', client_secret: 'shared' },
+            name: 'app',
+            client_id: 'app',
+            client_secret: 'shared',
             redirect_uris: ['https://app.example.com/'],
             ...(format === '3.0' && { hash_secret: false, client_type: 'confidential' }),
           },
@@ -78,14 +90,18 @@ describe('decK', () => {
     plugins: [{ name: 'correlation-id', config: { header_name: 'X-Id', echo_downstream: true } }],
     certificates: [
       {
-        ...{ id: '5b1f3c1e-8a2d-4f7e-9c3b-0d1e2f3a4b5c', cert: certificate, key: certificateKey },
+        id: '5b1f3c1e-8a2d-4f7e-9c3b-0d1e2f3a4b5c',
+        cert: certificate,
+        key: certificateKey,
         snis: [{ name: 'shop.example.com' }, { name: '*.shop.example.com' }],
       },
     ],
     ca_certificates: [authority],
     upstreams: [
       {
-        ...{ name: 'pool', tags: ['old'], healthchecks: { active: { healthy: { interval: 5 } } } },
+        name: 'pool',
+        tags: ['old'],
+        healthchecks: { active: { healthy: { interval: 5 } } },
         targets: [{ target: 'a.example.com:80' }, { target: 'b.example.com:8080', weight: 0, tags: ['old'] }],
       },
     ],
@@ -401,7 +417,9 @@ describe('decK', () => {
       const file = (n: number) => ({
         services: [
           {
-            ...{ id: id(n), name: 'shop', url: group.upstream.url },
+            id: id(n),
+            name: 'shop',
+            url: group.upstream.url,
             routes: [{ id: id(n), name: 'goods', paths: ['/goods'] }],
           },
         ],
@@ -433,7 +451,8 @@ describe('decK', () => {
       })
     }
 
-    // Each kind of entity fills more than one page of a list. The 15,000 rows of all consumers would take minutes.
+    // Each kind of entity fills more than one page of a list. The 15,000 rows of all consumers would take
+    // minutes.
     for (const [list, { lines, rows }] of Object.entries({
       routes: { lines: undefined, rows: 2200 },
       consumers: { lines: 2 + 3 * 1100, rows: 3300 },

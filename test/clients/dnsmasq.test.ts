@@ -28,8 +28,16 @@ describe('dnsmasq', () => {
       '--local=/ns.test/',
     ]
     server = await ServerProcess.start(program, (port) => [
-      ...['--keep-in-foreground', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--bind-interfaces'],
-      ...['--listen-address=127.0.0.1', `--port=${port}`, '--pid-file=', '--user=', ...records],
+      '--keep-in-foreground',
+      '--conf-file=/dev/null',
+      '--no-resolv',
+      '--no-hosts',
+      '--bind-interfaces',
+      '--listen-address=127.0.0.1',
+      `--port=${port}`,
+      '--pid-file=',
+      '--user=',
+      ...records,
     ])
     await writeFile(join(dir, 'resolv.conf'), 'search ns.test corp.test\noptions ndots:5\n')
     const files = { hostsFile: join(dir, 'hosts'), resolvFile: join(dir, 'resolv.conf') }

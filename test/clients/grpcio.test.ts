@@ -1,4 +1,5 @@
-// grpcio at both ends: a server that renews its connections and limits their streams, as those behind load balancers do.
+// grpcio at both ends: a server that renews its connections and limits their streams, as those behind load
+// balancers do.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

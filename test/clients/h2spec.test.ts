@@ -1,4 +1,5 @@
-// h2spec, the conformance test of HTTP/2 servers, against both ports. It follows RFC 7540, which RFC 9113 has replaced.
+// h2spec, the conformance test of HTTP/2 servers, against both ports. It follows RFC 7540, which RFC 9113 has
+// replaced.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,13 +12,19 @@ import { TestGateway } from '../support/proxy/gateway.ts'
 
 type Result = readonly [id: string, description: string, fault: string]
 
-/** The plain port also serves HTTP/1.1, so it answers an invalid preface with 400, which h2spec reads as a frame. */
+/**
+ * The plain port also serves HTTP/1.1, so it answers an invalid preface with 400, which h2spec reads as a
+ * frame.
+ */
 const invalidPreface = 'http2/3.5/2'
 
 /** These cases send a frame to a stream that must still be open, so their upstream never responds. */
 const needOpenStream = ['http2/5.1/5', 'http2/5.1/6', 'http2/6.1/2']
 
-/** Some cases skip frames while they wait for another, so an unusual order fails them. A real fault fails every try. */
+/**
+ * Some cases skip frames while they wait for another, so an unusual order fails them. A real fault fails
+ * every try.
+ */
 const tries = 4
 
 describe('h2spec', () => {

@@ -1,4 +1,5 @@
-// HAProxy on either side of the gateway: in front it ends TLS, behind it refuses uploads before they have come.
+// HAProxy on either side of the gateway: in front it ends TLS, behind it refuses uploads before they have
+// come.
 
 import { writeFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

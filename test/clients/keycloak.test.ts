@@ -1,4 +1,5 @@
-// Sign-in with the real Keycloak. Its start takes most of the time, so all suites that need it run from this file.
+// Sign-in with the real Keycloak. Its start takes most of the time, so all suites that need it run from this
+// file.
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { bearerSuite } from './keycloak/bearer-suite.ts'

@@ -30,8 +30,13 @@ describe('resty.redis', () => {
       return red:set("text", "\\255"), red:get "text" == "\\255", red:get "missing", red:incrby("count", 4 / 2),
         red:hgetall "hash", red:incr "text"`
     expect(await run(source)).to.deep.equal([
-      ...['OK', true, null, 2, ['field', 'ä']],
-      ...[false, 'ERR value is not an integer or out of range'],
+      'OK',
+      true,
+      null,
+      2,
+      ['field', 'ä'],
+      false,
+      'ERR value is not an integer or out of range',
     ])
   })
 

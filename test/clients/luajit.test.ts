@@ -1,4 +1,5 @@
-// Gives the same expressions to Debian's LuaJIT with its cjson and to Troop's runtime, and compares the results.
+// Gives the same expressions to Debian's LuaJIT with its cjson and to Troop's runtime, and compares the
+// results.
 import { execFileSync } from 'node:child_process'
 import { expect } from 'chai'
 import fc from 'fast-check'

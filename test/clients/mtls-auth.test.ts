@@ -1,4 +1,5 @@
-// curl and openssl as clients of mtls-auth: which handshakes ask for a certificate, and which sessions are resumed.
+// curl and openssl as clients of mtls-auth: which handshakes ask for a certificate, and which sessions are
+// resumed.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'

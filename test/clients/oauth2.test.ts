@@ -28,9 +28,13 @@ describe('oauth2 with a client library', () => {
       ])
         gateway.add('oauth2_credentials', { ...common, ...client })
       const plugin = await setup.add('oauth2', {
-        ...{ scopes: ['mail'], mandatory_scope: true, provision_key: 'provision' },
-        ...{ enable_authorization_code: true, enable_implicit_grant: true },
-        ...{ enable_client_credentials: true, enable_password_grant: true },
+        scopes: ['mail'],
+        mandatory_scope: true,
+        provision_key: 'provision',
+        enable_authorization_code: true,
+        enable_implicit_grant: true,
+        enable_client_credentials: true,
+        enable_password_grant: true,
       })
       setup.put('plugins', { ...plugin, route: null, service })
       const url = `https://localhost:${gateway.tlsPort}`
@@ -42,8 +46,12 @@ describe('oauth2 with a client library', () => {
       )
       const user = Buffer.from('käthe').toString('latin1')
       expect(JSON.parse(results)).deep.equal({
-        ...{ code: [200, user], refresh: [200, user], old: 401 },
-        ...{ implicit: [200, user], client: [200, null], password: [200, user] },
+        code: [200, user],
+        refresh: [200, user],
+        old: 401,
+        implicit: [200, user],
+        client: [200, null],
+        password: [200, user],
       })
     } finally {
       await gateway.stop()

@@ -73,11 +73,9 @@ describe('openid-connect with oidc-provider', () => {
     const made = new Provider(issuer, {
       clients: [
         {
-          ...{
-            client_id: 'gateway',
-            client_secret: secret,
-            redirect_uris: [`${nodes[0].proxy}/wiki/callback`],
-          },
+          client_id: 'gateway',
+          client_secret: secret,
+          redirect_uris: [`${nodes[0].proxy}/wiki/callback`],
           grant_types: ['authorization_code', 'refresh_token', 'client_credentials'],
         },
       ],

@@ -37,7 +37,8 @@ describe('views of the page', () => {
       ],
       services: [
         {
-          ...{ name: 'orders', host: 'pool' },
+          name: 'orders',
+          host: 'pool',
           routes: [
             { name: 'orders', paths: ['/v1/orders'], tags: ['shop'] },
             {

@@ -1,6 +1,7 @@
-// Runs the files and commands of docs/start/production.md with Postgres, three nodes and HAProxy, and then the commands of
-// docs/start/first-gateway.md on that cluster. Addresses, ports and folders are mapped to this machine. The test takes
-// the place of systemd, of the installation and of postgresql.conf, and HAProxy keeps the user of the test.
+// Runs the files and commands of docs/start/production.md with Postgres, three nodes and HAProxy, and then
+// the commands of docs/start/first-gateway.md on that cluster. Addresses, ports and folders are mapped to
+// this machine. The test takes the place of systemd, of the installation and of postgresql.conf, and HAProxy
+// keeps the user of the test.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'

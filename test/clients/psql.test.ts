@@ -22,7 +22,9 @@ const session = `select concat_ws(' ', current_user, current_database(), current
   nullif(nullif(current_setting('application_name'), 'psql'), 'troop')) as session
   from pg_stat_ssl where pid = pg_backend_pid()`
 
-/** With the words that the session must have. PORT, STANDBY, CLOSED and DIR stand for the values of this run. */
+/**
+ * With the words that the session must have. PORT, STANDBY, CLOSED and DIR stand for the values of this run.
+ */
 const strings: Readonly<Record<string, string>> = {
   'postgres://troop:secret@127.0.0.1:PORT/postgres': 'troop postgres PORT 4MB tls',
   'postgresql://a%40b:p%40%3A%2F%3F%23%25+%20%C3%A4@localhost:PORT/my%20db': 'a@b my db',

@@ -236,7 +236,8 @@ describe('policy redis', () => {
         expect((await get(0)).status).equal(500)
         proxy.onRequest = () => {}
         clock.hold(pauseMs)
-        // A connection that is ready starts the timer that closes it. Before that, its login has a shorter one.
+        // A connection that is ready starts the timer that closes it. Before that, its login has a shorter
+        // one.
         if (pause === 'short') await until(() => clock.hasTimerIn(60_000))
         expect(told(await get(0))).deep.equal([200, '4'])
         await proxy.stop()
@@ -277,9 +278,29 @@ describe('policy redis', () => {
     await writeFile(cert, certificate)
     await writeFile(key, certificateKey)
     const safe = await ServerProcess.start(program, (port) => [
-      ...['--port', '0', '--tls-port', `${port}`, '--save', '', '--bind', '127.0.0.1'],
-      ...['--tls-cert-file', cert, '--tls-key-file', key, '--tls-auth-clients', 'no'],
-      ...['--user', 'troop', 'on', '>secret', '~*', '+@all', '--user', 'default', 'off'],
+      '--port',
+      '0',
+      '--tls-port',
+      `${port}`,
+      '--save',
+      '',
+      '--bind',
+      '127.0.0.1',
+      '--tls-cert-file',
+      cert,
+      '--tls-key-file',
+      key,
+      '--tls-auth-clients',
+      'no',
+      '--user',
+      'troop',
+      'on',
+      '>secret',
+      '~*',
+      '+@all',
+      '--user',
+      'default',
+      'off',
     ])
     process.env.TEST_REDIS_PASSWORD = 'secret'
     try {

@@ -1,5 +1,5 @@
-// Restores by Postgres' own programs under three running nodes. Each restore stops before the rows of the plugins, when the
-// log and the keys are there and the guards are not.
+// Restores by Postgres' own programs under three running nodes. Each restore stops before the rows of the
+// plugins, when the log and the keys are there and the guards are not.
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,10 @@ import type { NodeProcess } from '../support/node/node-process.ts'
 import { checkOutRelease } from '../support/node/released-checkout.ts'
 import { until } from '../support/wait.ts'
 
-/** Makes a restore wait for the advisory lock 1 when it copies the plugins, or disables their triggers for that. */
+/**
+ * Makes a restore wait for the advisory lock 1 when it copies the plugins, or disables their triggers for
+ * that.
+ */
 const pauseInPlugins = `
   create schema test; grant usage on schema test to public;
   create function test.pause() returns trigger language plpgsql as $$

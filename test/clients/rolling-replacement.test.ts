@@ -1,5 +1,6 @@
-// Three nodes behind HAProxy are replaced one by one. HAProxy repeats no request, so it hides no failure. The test ends
-// each drain delay by a second signal once HAProxy has noticed it, since no fixed delay suits a busy machine.
+// Three nodes behind HAProxy are replaced one by one. HAProxy repeats no request, so it hides no failure. The
+// test ends each drain delay by a second signal once HAProxy has noticed it, since no fixed delay suits a
+// busy machine.
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -189,7 +190,10 @@ async function openWebSocket(port: number, headers = {}): Promise<WebSocket> {
   return socket
 }
 
-/** Sends a message and closes the WebSocket. Returns the answer, or undefined if the connection ends without one. */
+/**
+ * Sends a message and closes the WebSocket. Returns the answer, or undefined if the connection ends without
+ * one.
+ */
 async function lastEcho(socket: WebSocket): Promise<string | undefined> {
   if (socket.readyState !== WebSocket.OPEN) return undefined
   let answer: string | undefined

@@ -1,4 +1,5 @@
-// Postgres falls ill in one way after another, under three nodes with complete copies, cold caches and traffic.
+// Postgres falls ill in one way after another, under three nodes with complete copies, cold caches and
+// traffic.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'

@@ -1,4 +1,5 @@
-// The manual's examples of opentelemetry and zipkin, with the OTLP receiver of the OpenTelemetry Collector and with Zipkin.
+// The manual's examples of opentelemetry and zipkin, with the OTLP receiver of the OpenTelemetry Collector
+// and with Zipkin.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -45,7 +46,10 @@ describe('receivers of spans', () => {
   })
   after(() => resources.release())
 
-  /** Applies the plugin's example with the real ports, beside a route for gRPC and one whose first attempt fails. */
+  /**
+   * Applies the plugin's example with the real ports, beside a route for gRPC and one whose first attempt
+   * fails.
+   */
   async function applyExample(plugin: string, receiverPort: number): Promise<void> {
     const flaky = resources.use(`flaky service of ${plugin}`, await new Upstream().start())
     flaky.answer = (request) => {

@@ -1,4 +1,5 @@
-// Postgres answers, but takes no registration or has lost everything. Nodes start from their copies, and say why.
+// Postgres answers, but takes no registration or has lost everything. Nodes start from their copies, and say
+// why.
 import { randomUUID } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// The Helm chart against a real API server and its controllers, in a namespace that admits only restricted pods.
+// The Helm chart against a real API server and its controllers, in a namespace that admits only restricted
+// pods.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

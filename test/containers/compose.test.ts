@@ -63,7 +63,10 @@ describe('the compose file', () => {
     for (const command of commands) await sandbox.run('containers', 'ip', ...command.split(' '))
   }
 
-  /** The server of the tests has the login already, and gets the database that the image of Postgres would create. */
+  /**
+   * The server of the tests has the login already, and gets the database that the image of Postgres would
+   * create.
+   */
   async function standInForPostgres(server: TestDatabase, { environment }: Service): Promise<void> {
     expect(environment).to.include({ POSTGRES_USER: server.user, POSTGRES_PASSWORD: server.password })
     await server.query(`create database ${environment.POSTGRES_DB}`)

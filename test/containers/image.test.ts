@@ -1,5 +1,5 @@
-// The image, built from the Dockerfile by buildah and run by runc. The environments have the shapes of public compose
-// files with Kong.
+// The image, built from the Dockerfile by buildah and run by runc. The environments have the shapes of public
+// compose files with Kong.
 import { chmod, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

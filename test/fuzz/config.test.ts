@@ -1,4 +1,5 @@
-// Whatever stands in a configuration file or in the environment: a configuration, or faults that name the settings.
+// Whatever stands in a configuration file or in the environment: a configuration, or faults that name the
+// settings.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,20 +14,27 @@ import { anyJson, isUnpolluted, runs } from './runs.ts'
 
 const names = settingsList.map(([name]) => name)
 const likely = fc.constantFrom(
-  ...[
-    '127.0.0.1:80',
-    '0.0.0.0:0',
-    '[::1]:443',
-    ':::',
-    '1s',
-    '250ms',
-    '-1s',
-    '1e9s',
-    'true',
-    'lan',
-    'postgres',
-  ],
-  ...['~', '~/x', '/', '10.0.0.0/8', 'http://a', 'AAAAAAAAAAAAAAAAAAAAAA==', '\0', '0', '65536', 'off'],
+  '127.0.0.1:80',
+  '0.0.0.0:0',
+  '[::1]:443',
+  ':::',
+  '1s',
+  '250ms',
+  '-1s',
+  '1e9s',
+  'true',
+  'lan',
+  'postgres',
+  '~',
+  '~/x',
+  '/',
+  '10.0.0.0/8',
+  'http://a',
+  'AAAAAAAAAAAAAAAAAAAAAA==',
+  '\0',
+  '0',
+  '65536',
+  'off',
 )
 const setting = fc.tuple(fc.constantFrom(...names), fc.oneof(likely, anyJson))
 

@@ -1,5 +1,6 @@
-// `npm run fuzz -- --minutes 10`: the claims of this folder again and again, each round with other seeds, until the time
-// is up or one breaks. Default 5 minutes. `npm run fuzz -- lanes …`: see lanes/lanes.ts. `-- http2 …`: see http2/http2.ts.
+// `npm run fuzz -- --minutes 10`: the claims of this folder again and again, each round with other seeds,
+// until the time is up or one breaks. Default 5 minutes. `npm run fuzz -- lanes …`: see lanes/lanes.ts.
+// `-- http2 …`: see http2/http2.ts.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'

@@ -1,5 +1,6 @@
-// The two lanes in which requests are read are one gateway: what the fast one takes the ordinary one takes as well, and
-// a client can't tell by which of them it was answered. Over HTTP/2 the same request is the same, too.
+// The two lanes in which requests are read are one gateway: what the fast one takes the ordinary one takes as
+// well, and a client can't tell by which of them it was answered. Over HTTP/2 the same request is the same,
+// too.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
@@ -78,7 +79,10 @@ interface Told {
   readonly seen: readonly Record<string, unknown>[]
 }
 
-/** An answer that ends the connection before the whole body has come leaves as much of it unread as it happens to. */
+/**
+ * An answer that ends the connection before the whole body has come leaves as much of it unread as it happens
+ * to.
+ */
 function alike(told: readonly Told[]): readonly Told[] {
   const isRead = (i: number) => told.every(({ seen }) => seen[i]?.body !== undefined)
   return told.map(({ said, seen }) => ({
@@ -139,23 +143,17 @@ const script: fc.Arbitrary<Script> = fc
     headers: fc
       .array(
         fc.constantFrom(
-          ...[
-            ['Server', 'x'],
-            ['X', ''],
-            ['X', beyondAscii],
-            ['Date', 'never'],
-          ],
-          ...[
-            ['Trailer', 'X-Sum'],
-            ['Keep-Alive', 'timeout=1'],
-            ['transfer-encoding', 'gzip'],
-          ],
-          ...[
-            ['Set-Cookie', 'a=b'],
-            ['Set-Cookie', 'c=d'],
-            ['X y', 'z'],
-            ['X', 'a\r\nb'],
-          ],
+          ['Server', 'x'],
+          ['X', ''],
+          ['X', beyondAscii],
+          ['Date', 'never'],
+          ['Trailer', 'X-Sum'],
+          ['Keep-Alive', 'timeout=1'],
+          ['transfer-encoding', 'gzip'],
+          ['Set-Cookie', 'a=b'],
+          ['Set-Cookie', 'c=d'],
+          ['X y', 'z'],
+          ['X', 'a\r\nb'],
         ),
         { maxLength: 3 },
       )
@@ -196,7 +194,9 @@ const requests = fc
     return `${lines.map(escaped).join('\r\n')}\r\n\r\n${isCounted ? content : chunks}`
   })
 
-/** Its last request ends the connection: had the client more to say by then, it might lose what it was told. */
+/**
+ * Its last request ends the connection: had the client more to say by then, it might lose what it was told.
+ */
 const conversation = fc
   .tuple(
     fc.array(requests, { maxLength: 4 }),
@@ -262,7 +262,8 @@ class ScriptedInbound {
     socket.write(text.slice(from), 'latin1')
     await closed
     const said = Buffer.concat(chunks).toString('latin1')
-    // Informational heads are not waited for, and which of them find room in the system's buffers is up to that.
+    // Informational heads are not waited for, and which of them find room in the system's buffers is up to
+    // that.
     const alike = said.replace(informed, '').replace(/\r\nDate: \w{3}, .*? GMT\r\n/g, '\r\nDate: now\r\n')
     return { said: alike, seen: this.#seen }
   }
@@ -297,7 +298,13 @@ class ScriptedInbound {
 }
 
 const plain: Script = {
-  ...{ when: 'now', status: 200, reason: null, headers: [], pieces: [3], isCounted: true, trailers: [] },
+  when: 'now',
+  status: 200,
+  reason: null,
+  headers: [],
+  pieces: [3],
+  isCounted: true,
+  trailers: [],
   isInformed: false,
 }
 

@@ -1,4 +1,5 @@
-// Random bytes and half handshakes on the ports that others can reach: cut off, nothing left behind, still at work.
+// Random bytes and half handshakes on the ports that others can reach: cut off, nothing left behind, still at
+// work.
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import fc from 'fast-check'

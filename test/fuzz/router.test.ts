@@ -1,4 +1,5 @@
-// Routing and request targets, held against what docs/reference/kong-0.8.md says in its own words and in no hurry.
+// Routing and request targets, held against what docs/reference/kong-0.8.md says in its own words and in no
+// hurry.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { Row } from '../../src/base/json.ts'
@@ -77,7 +78,10 @@ describe('request target', () => {
 
 type Found = { readonly id: unknown; readonly by: string } | null
 
-/** Hosts in their order, each exact before wildcard (the longest literal first); then the longest path of whole segments. */
+/**
+ * Hosts in their order, each exact before wildcard (the longest literal first); then the longest path of
+ * whole segments.
+ */
 function slowly(rows: readonly Row[], hosts: readonly string[], path: string): Found {
   const first = (fits: readonly Row[], by: string): Found => (fits[0] ? { id: fits[0].id, by } : null)
   const longest = (column: string) => (a: Row, b: Row) => String(b[column]).length - String(a[column]).length

@@ -1,5 +1,6 @@
-// The protocols of delivery and of filling caches, searched through in every order of their steps: no claim breaks, and
-// every mistake that the models know is found, so that the search is worth something. README.md explains.
+// The protocols of delivery and of filling caches, searched through in every order of their steps: no claim
+// breaks, and every mistake that the models know is found, so that the search is worth something. README.md
+// explains.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Mocha's reporter in the jobs of a run. It sends the runner a line of JSON for each test, and prints only the failures.
+// Mocha's reporter in the jobs of a run. It sends the runner a line of JSON for each test, and prints only
+// the failures.
 import { writeSync } from 'node:fs'
 import Mocha from 'mocha'
 
@@ -29,7 +30,8 @@ export default class JobReporter extends Mocha.reporters.Base {
     runner.on(EVENT_TEST_PASS, (test) => this.#send(test, 'passed'))
     runner.on(EVENT_TEST_FAIL, (test) => this.#send(test, 'failed'))
     runner.on(EVENT_TEST_PENDING, (test) => this.#send(test, 'skipped'))
-    // Code that calls `process.exit(0)` would otherwise drop the remaining tests, and the job would count as passed.
+    // Code that calls `process.exit(0)` would otherwise drop the remaining tests, and the job would count as
+    // passed.
     const fail = () => {
       process.exitCode ||= 1
     }

@@ -1,4 +1,5 @@
-// Which tests run in which command, and which of them share a process. `everyday` and `full` have each test exactly once.
+// Which tests run in which command, and which of them share a process. `everyday` and `full` have each test
+// exactly once.
 import { globSync } from 'node:fs'
 import { root } from '../support/sources.ts'
 
@@ -11,7 +12,10 @@ export interface Job {
 /** In the title of a test or of its `describe`, this moves the test from `npm test` to the full run. */
 export const slowTag = '@slow'
 
-/** Files outside test/system that `npm test` does not load, as all their tests take long and few changes bear on them. */
+/**
+ * Files outside test/system that `npm test` does not load, as all their tests take long and few changes bear
+ * on them.
+ */
 const slowFiles = [
   'test/model/model.test.ts',
   'test/bench/bench.test.ts',
@@ -22,7 +26,9 @@ const slowFiles = [
   'test/simulation/crew.test.ts',
 ]
 
-/** These files take more than a minute. Their jobs come first, so that a run does not end with one of them. */
+/**
+ * These files take more than a minute. Their jobs come first, so that a run does not end with one of them.
+ */
 const longest = [
   'test/containers/image.test.ts',
   'test/clients/sick-postgres.test.ts',

@@ -27,7 +27,10 @@ export class RunReport {
     this.#jobs.push({ name, ...outcome })
   }
 
-  /** Returns the times of the jobs, advice if they have used more than `cpuSecondsMax`, the failures, and the totals. */
+  /**
+   * Returns the times of the jobs, advice if they have used more than `cpuSecondsMax`, the failures, and the
+   * totals.
+   */
   summary(seconds: number, cpuSecondsMax = Number.POSITIVE_INFINITY): string {
     const cpuSeconds = this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
     const failed = this.#jobs.filter(({ code }) => code !== 0)

@@ -1,5 +1,6 @@
-// Runs the checks and the everyday tests, or the suite that the argument names (jobs.ts). Several mocha processes run at
-// once, from one queue. The end of the output has the times of the jobs, the failures and the totals.
+// Runs the checks and the everyday tests, or the suite that the argument names (jobs.ts). Several mocha
+// processes run at once, from one queue. The end of the output has the times of the jobs, the failures and
+// the totals.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,7 +21,10 @@ const everydayCpuSecondsMax = 400
 /** A line of progress appears this often. */
 const progressEveryMs = 10_000
 
-/** The tests of the other suites compile and download programs, so they get more time than .mocharc.json gives. */
+/**
+ * The tests of the other suites compile and download programs, so they get more time than .mocharc.json
+ * gives.
+ */
 const patience = ['--timeout', '900000']
 
 const selections = { all: [], tagged: ['--fgrep', slowTag], untagged: ['--fgrep', slowTag, '--invert'] }
@@ -68,7 +72,8 @@ async function run(name: string, words: readonly string[], env: NodeJS.ProcessEn
   const outcome = await runTimed(words, env, takeResult)
   report.addJob(name, outcome)
   print(`${outcome.code === 0 ? 'done' : 'FAILED'}: ${name}`)
-  // The output of a job that passes has the notices of skipped tests. That of a failed one is part of the summary.
+  // The output of a job that passes has the notices of skipped tests. That of a failed one is part of the
+  // summary.
   if (outcome.code === 0 && words[0] !== 'npm') process.stdout.write(outcome.output)
 }
 
@@ -79,8 +84,10 @@ function takeResult(result: TestResult): void {
 
 function mochaWords({ files, tests }: Job): string[] {
   return [
-    ...[process.execPath, join(root, 'node_modules', 'mocha', 'bin', 'mocha.js')],
-    ...['--reporter', join(import.meta.dirname, 'job-reporter.ts')],
+    process.execPath,
+    join(root, 'node_modules', 'mocha', 'bin', 'mocha.js'),
+    '--reporter',
+    join(import.meta.dirname, 'job-reporter.ts'),
     ...(isEveryday ? [] : patience),
     ...selections[tests],
     ...files,

@@ -1,4 +1,5 @@
-// Runs a program, and measures its processor time together with that of the servers and commands that it starts.
+// Runs a program, and measures its processor time together with that of the servers and commands that it
+// starts.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -38,8 +39,8 @@ export async function runTimed(
     cwd: root,
     env,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
-    // Linux can share the cores by session (autogroup), and a browser and each process of Postgres have their own. In one
-    // session, the nodes of all tests would get a single share together.
+    // Linux can share the cores by session (autogroup), and a browser and each process of Postgres have their
+    // own. In one session, the nodes of all tests would get a single share together.
     detached: true,
   })
   groups.add(child.pid as number)

@@ -1,5 +1,5 @@
-// Things that go wrong one upon the other, in the order in which they do most harm: chance alone would bring each of these
-// about once in hundreds of seeds.
+// Things that go wrong one upon the other, in the order in which they do most harm: chance alone would bring
+// each of these about once in hundreds of seeds.
 import {
   askAll,
   askForEverything,
@@ -63,8 +63,8 @@ export const ambushes = {
     },
   },
   /**
-   * A process that nobody reaches loses its name to a copy of it, and then is back, whether the copy is there or not. It
-   * may reach the datastore all the time, which alone can tell it.
+   * A process that nobody reaches loses its name to a copy of it, and then is back, whether the copy is there
+   * or not. It may reach the datastore all the time, which alone can tell it.
    */
   takeover: {
     forMs: [3500, 9000],
@@ -96,8 +96,9 @@ export const ambushes = {
     },
   },
   /**
-   * Another server takes over that never had the two newest changes, and goes on nearly as far, or as far. One node
-   * learns of what the second one was only then, from who wrote it, who may not know yet that it is lost.
+   * Another server takes over that never had the two newest changes, and goes on nearly as far, or as far.
+   * One node learns of what the second one was only then, from who wrote it, who may not know yet that it is
+   * lost.
    */
   'late push after a failover': {
     forMs: [1500, 5000],
@@ -169,7 +170,10 @@ export const ambushes = {
       return ends.call
     },
   },
-  /** A key changes twice, of which nobody is told, and is read then: what is held is newer than what is heard next. */
+  /**
+   * A key changes twice, of which nobody is told, and is read then: what is held is newer than what is heard
+   * next.
+   */
   'read ahead': {
     forMs: [500, 3000],
     begin(world, [, one, other]) {
@@ -190,7 +194,9 @@ export const ambushes = {
       return ends.call
     },
   },
-  /** A worker that has much to do takes what it has asked for, and what has become of that since, in one go. */
+  /**
+   * A worker that has much to do takes what it has asked for, and what has become of that since, in one go.
+   */
   'busy worker': {
     forMs: [500, 3000],
     begin(world, [who, one, other]) {
@@ -224,7 +230,9 @@ function deafen(world: World, hosts: readonly string[], ends: Ends): void {
   }
 }
 
-/** For a moment there is no server; then there is one whose log has other events after `position`, up to `as`. */
+/**
+ * For a moment there is no server; then there is one whose log has other events after `position`, up to `as`.
+ */
 function failOver(world: World, position: number, as: number, ends: Ends, isUp = () => {}): void {
   const { datastore, server, oracle, scheduler, workload } = world
   server.mode = 'down'

@@ -1,4 +1,5 @@
-// Many seeds, dealt out in blocks to as many hands as there are, and what is said of them meanwhile and at the end.
+// Many seeds, dealt out in blocks to as many hands as there are, and what is said of them meanwhile and at
+// the end.
 import { availableParallelism } from 'node:os'
 import { type Hand, HiredHand, ownHand, usedHere } from './crew.ts'
 import { soakSeedsMin } from './marks.ts'

@@ -88,7 +88,10 @@ export const copyFaults = {
       return ends.call
     },
   },
-  /** The disk is in trouble, a write is answered, the power fails at once, and the node starts without the datastore. */
+  /**
+   * The disk is in trouble, a write is answered, the power fails at once, and the node starts without the
+   * datastore.
+   */
   'power loss after a write': {
     forMs: [1500, 9000],
     begin(world, [who, how, by]) {
@@ -111,7 +114,10 @@ export const copyFaults = {
       return ends.call
     },
   },
-  /** A leave commits, its answer is lost, and the node starts again without the datastore. Its disk may be in trouble. */
+  /**
+   * A leave commits, its answer is lost, and the node starts again without the datastore. Its disk may be in
+   * trouble.
+   */
   'leave unanswered': {
     forMs: [2000, 9000],
     begin(world, [who, how]) {
@@ -145,7 +151,10 @@ export const copyFaults = {
       return ends.call
     },
   },
-  /** A node is cut off until writers have given it up. It restarts twice meanwhile, and is down for a moment only. */
+  /**
+   * A node is cut off until writers have given it up. It restarts twice meanwhile, and is down for a moment
+   * only.
+   */
   'cut off beyond the ttl': {
     forMs: [110_000, 115_000],
     isLong: true,

@@ -8,7 +8,10 @@ import type { World } from './world.ts'
 /** A disk that has stalled has worked off its queue after this. */
 const backlogMs = 200
 
-/** In every committed state, a complete entity has exactly the rows that the datastore had at the state's stamp. */
+/**
+ * In every committed state, a complete entity has exactly the rows that the datastore had at the state's
+ * stamp.
+ */
 export function checkCommit(world: World, { label }: SimulatedNode, { state, tables }: CopyFile): undefined {
   const { position, digest } = state.stamp
   const truth = world.datastore.state(digest)
@@ -23,7 +26,9 @@ export function checkCommit(world: World, { label }: SimulatedNode, { state, tab
   }
 }
 
-/** Returns a function that tells whether the node's copy has been complete and readable ever since this call. */
+/**
+ * Returns a function that tells whether the node's copy has been complete and readable ever since this call.
+ */
 export function watchCopy({ scheduler }: World, { agent, directory, process }: SimulatedNode): () => boolean {
   const [id, startMs] = [agent.copy?.completeId, scheduler.now]
   return () =>

@@ -28,8 +28,8 @@ export function usedHere(): Used {
 export const ownHand: Hand = { run: runBlock, used: usedHere, stop() {} }
 
 /**
- * What a world makes is mostly garbage once its seed is done: with a nursery that holds more of it, a tenth less time goes
- * into copying what is still in use.
+ * What a world makes is mostly garbage once its seed is done: with a nursery that holds more of it, a tenth
+ * less time goes into copying what is still in use.
  */
 const nursery = ['--max-semi-space-size=64', '--min-semi-space-size=64']
 
@@ -40,7 +40,8 @@ export class HiredHand implements Hand {
 
   constructor() {
     this.#child = fork(fileURLToPath(new URL('hand.ts', import.meta.url)), {
-      ...{ stdio: 'inherit', execArgv: nursery },
+      stdio: 'inherit',
+      execArgv: nursery,
     })
   }
 

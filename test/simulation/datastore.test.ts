@@ -1,4 +1,5 @@
-// The simulated datastore does what the real one does: test/integration/datastore/datastore.test.ts runs the same suite on Postgres.
+// The simulated datastore does what the real one does: test/integration/datastore/datastore.test.ts runs the
+// same suite on Postgres.
 import { type DatastoreWorld, datastoreSuite } from '../support/datastore/datastore-suite.ts'
 import { storeSuite } from '../support/datastore/store-suite.ts'
 import { chanceFor } from './chance.ts'

@@ -1,5 +1,5 @@
-// The datastore of a simulated world, as its server sees it: the log, the tables, the nodes, and who listens. Every call
-// here happens at one instant; sessions.ts brings nodes here, late or never.
+// The datastore of a simulated world, as its server sees it: the log, the tables, the nodes, and who listens.
+// Every call here happens at one instant; sessions.ts brings nodes here, late or never.
 import type { Row } from '../../src/base/json.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
@@ -12,7 +12,10 @@ import { epochMs } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 import { Changes, type RowChange, type Tables } from './tables.ts'
 
-/** What was true from one transaction to the next. States of lost histories hang on the one that they branched off. */
+/**
+ * What was true from one transaction to the next. States of lost histories hang on the one that they branched
+ * off.
+ */
 export interface State extends Stamp {
   /** Its first event. */
   readonly first: Position
@@ -145,7 +148,10 @@ export class Datastore {
     this.#become('no-tables')
   }
 
-  /** Replaces the datastore by the log of the dump and some of its tables. The triggers come with `endRestore`. */
+  /**
+   * Replaces the datastore by the log of the dump and some of its tables. The triggers come with
+   * `endRestore`.
+   */
   beginRestore(dump: Dump, isFilled: (table: string) => boolean): void {
     this.#load(dump)
     this.#isAgreed = false
@@ -224,7 +230,10 @@ export class Datastore {
     return this.#history.findLast(({ at }) => at <= asOf) ?? (this.#history[0] as State)
   }
 
-  /** Positions, digests, what is to be told and who must acknowledge: all at one instant, as under the log's lock. */
+  /**
+   * Positions, digests, what is to be told and who must acknowledge: all at one instant, as under the log's
+   * lock.
+   */
   commit(actor: string | null, work: (changes: Changes) => void): Committed {
     if (this.#condition !== 'whole') return this.#unlogged()
     const changes = new Changes(this.head.tables)
@@ -232,7 +241,10 @@ export class Datastore {
     return this.#append(changes.list, actor, changes.tables)
   }
 
-  /** A transaction on `nodes`. `change` says what becomes of a row: null when it goes, undefined when nothing is said. */
+  /**
+   * A transaction on `nodes`. `change` says what becomes of a row: null when it goes, undefined when nothing
+   * is said.
+   */
   commitNodes(
     change: (rows: ReadonlyMap<string, NodeRow>) => readonly (readonly [string, NodeRow | null])[],
   ): {
@@ -334,7 +346,10 @@ export class Datastore {
     this.#generation++
   }
 
-  /** Without triggers, a write leaves no event. Its rows are not kept here, since the oracle fails at its commit. */
+  /**
+   * Without triggers, a write leaves no event. Its rows are not kept here, since the oracle fails at its
+   * commit.
+   */
   #unlogged(): Committed {
     return { stamp: this.head, nodes: [] }
   }
@@ -369,7 +384,15 @@ export class Datastore {
     const rows = [...this.#nodes.values()].filter(({ life, status }) => life !== null && status !== 'left')
     const registered = new Map(rows.map(({ name, life }) => [name, life as Position]))
     const state: State = {
-      ...{ position, first, digest, at: this.#scheduler.now, tables, changes, before, registered, cluster },
+      position,
+      first,
+      digest,
+      at: this.#scheduler.now,
+      tables,
+      changes,
+      before,
+      registered,
+      cluster,
     }
     if (hasRoutes(tables)) this.#wanted.add(cluster)
     this.#states.set(digest, state)

@@ -1,5 +1,5 @@
-// The disk of a simulated machine. A write reaches the page cache first and is durable only after its flush, so it
-// survives a kill sooner than a power loss.
+// The disk of a simulated machine. A write reaches the page cache first and is durable only after its flush,
+// so it survives a kill sooner than a power loss.
 import type { Random } from '../../src/base/random.ts'
 import { pick } from './chance.ts'
 import type { Process } from './process.ts'
@@ -23,7 +23,10 @@ export class Disk {
   readonly aside: unknown[] = []
   readonly #scheduler: Scheduler
   readonly #random: Random
-  /** The durable content of each file comes first, then its unflushed versions. Undefined stands for no content. */
+  /**
+   * The durable content of each file comes first, then its unflushed versions. Undefined stands for no
+   * content.
+   */
   readonly #versions: Record<FileName, unknown[]> = { receipt: [undefined], copy: [undefined] }
   readonly #troubles = new Set<Trouble>()
   readonly #stalled: (() => void)[] = []
@@ -91,7 +94,9 @@ export class Disk {
     return this.#troubles.size === 0 && this.#troubledUntilMs < atMs
   }
 
-  /** Takes the time of one operation, and meets the troubles. Never settles for a process that dies meanwhile. */
+  /**
+   * Takes the time of one operation, and meets the troubles. Never settles for a process that dies meanwhile.
+   */
   access(process: Process, file: FileName, access: 'read' | 'write'): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const has = (kind: Trouble['kind']) =>

@@ -1,4 +1,5 @@
-// What can go wrong. Each begins at a time, hits whom its draws say, and ends when the call that it returns is made.
+// What can go wrong. Each begins at a time, hits whom its draws say, and ends when the call that it returns
+// is made.
 
 import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'

@@ -1,4 +1,5 @@
-// Runs seeds until a claim does not hold, and prints how many that took and which it was; `none` when all hold.
+// Runs seeds until a claim does not hold, and prints how many that took and which it was; `none` when all
+// hold.
 import { planOf } from './plan.ts'
 import { runPlan } from './run.ts'
 

@@ -408,8 +408,11 @@ export class SimulatedRegistry implements Registry {
             ? 'forced-out'
             : 'taken'
       return {
-        ...{ head: stampOf(datastore.head), state: holding, now: datastore.now() },
-        ...{ credentials: datastore.credentials(''), instance: 'simulated' },
+        head: stampOf(datastore.head),
+        state: holding,
+        now: datastore.now(),
+        credentials: datastore.credentials(''),
+        instance: 'simulated',
       }
     })
     this.#session.watcher.beat(life, standing)

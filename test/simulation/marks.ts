@@ -1,5 +1,6 @@
-// Situations that are worth having been in, counted over all seeds. What a world sees from outside tells of them: lines of
-// nodes' logs, their counts, answers. A soak that never was in one of these says so, and fails.
+// Situations that are worth having been in, counted over all seeds. What a world sees from outside tells of
+// them: lines of nodes' logs, their counts, answers. A soak that never was in one of these says so, and
+// fails.
 import { faultKinds } from './faults.ts'
 
 export const situations: readonly string[] = [

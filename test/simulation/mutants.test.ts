@@ -1,4 +1,5 @@
-// That the oracle sees what it is there to see: some mistakes here, all of them with npm run simulate:mutants.
+// That the oracle sees what it is there to see: some mistakes here, all of them with npm run
+// simulate:mutants.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'

@@ -1,5 +1,5 @@
-// Mistakes that could be made in the protocol, each of which the simulation must find. A text that is not in its file any
-// more stops the run: the mistake is then to be made anew, in what stands there now.
+// Mistakes that could be made in the protocol, each of which the simulation must find. A text that is not in
+// its file any more stops the run: the mistake is then to be made anew, in what stands there now.
 
 export interface Mutation {
   /** What is wrong, as a sentence. */
@@ -149,7 +149,8 @@ export const mutations: readonly Mutation[] = [
       },
     ],
   },
-  // What gives positions out is SQL (integration/event-log/log.test.ts holds it against Postgres); this is its model.
+  // What gives positions out is SQL (integration/event-log/log.test.ts holds it against Postgres); this is
+  // its model.
   one(
     'positions are assigned before the commit, so readers miss events',
     'test/simulation/datastore.ts',

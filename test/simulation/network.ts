@@ -1,5 +1,5 @@
-// Machines, and TCP between them: late, stalled, cut in one direction or both, broken off. What is sent on one connection
-// arrives in order or not at all; connections overtake each other.
+// Machines, and TCP between them: late, stalled, cut in one direction or both, broken off. What is sent on
+// one connection arrives in order or not at all; connections overtake each other.
 import { EventEmitter } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { type Address, formatAddress } from '../../src/base/net/address.ts'
@@ -133,7 +133,9 @@ export class Network {
       const ours = new SimulatedStream(this, { process, host, peerHost: address.host, pipe: there })
       const theirs = new SimulatedStream(this, {
         process: listening.process,
-        ...{ host: address.host, peerHost: host, pipe: back },
+        host: address.host,
+        peerHost: host,
+        pipe: back,
       })
       ours.join(theirs)
       // Until it is opened nobody hears what becomes of it.

@@ -1,5 +1,5 @@
-// One node of a simulated world: the real agent and the real data plane of each of its workers, on simulated sockets,
-// threads and clocks, with the simulated forms of what the datastore is to it.
+// One node of a simulated world: the real agent and the real data plane of each of its workers, on simulated
+// sockets, threads and clocks, with the simulated forms of what the datastore is to it.
 
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import type { Logger } from '../../src/base/logs/logger.ts'
@@ -161,8 +161,11 @@ export class SimulatedNode {
     this.#deadline = maxStalenessMs !== undefined && onStale === 'refuse' ? deadlineBuffer() : undefined
     this.#upstreams = new HealthMonitor({
       // Targets are addresses, and nobody checks them.
-      ...{ resolver: {} as never, tlsFor: () => ({}) },
-      ...{ workers: settings.workers, clock, logger: logger.scope('balancing') },
+      resolver: {} as never,
+      tlsFor: () => ({}),
+      workers: settings.workers,
+      clock,
+      logger: logger.scope('balancing'),
     })
     this.process.onDeath(() => this.close())
     this.#session = new Session(server, this.process, host, options.watcher)
@@ -175,10 +178,13 @@ export class SimulatedNode {
           watchAcknowledgements(
             new MeshTransport({
               streams: new SimulatedWire({
-                ...{ network: server.network, process: this.process },
+                network: server.network,
+                process: this.process,
                 listen: { host, port: listenPort },
               }),
-              ...{ urgent, clock, logger: logger.scope('cluster') },
+              urgent,
+              clock,
+              logger: logger.scope('cluster'),
             }),
             options.onAcknowledge,
           ),
@@ -244,7 +250,9 @@ export class SimulatedNode {
     this.process.kill()
   }
 
-  /** Frees what the event loop holds: the ports between the threads are real ones, which workers read at once. */
+  /**
+   * Frees what the event loop holds: the ports between the threads are real ones, which workers read at once.
+   */
   close(): void {
     this.#upstreams.stop()
   }
@@ -297,11 +305,9 @@ export class SimulatedNode {
     const routes = new RouteTables()
     const catalog = new WorkerCatalog({
       end: { port: theirs.link, counts, takeNext: () => theirs.takeNext() as never },
-      ...{
-        projections: { apis: router, ...(hasGateway(this.settings) && routes.projections) },
-        clock,
-        maxBytes: cacheBytes,
-      },
+      projections: { apis: router, ...(hasGateway(this.settings) && routes.projections) },
+      clock,
+      maxBytes: cacheBytes,
     })
     await catalog.ready
     const freshness = this.#deadline && new Deadline(this.#deadline, clock)
@@ -328,15 +334,19 @@ export class SimulatedNode {
       routePlugins,
       kong08: (chains, product) => new ApiRouting(router, chains, product),
       host: {
-        ...{ logger, clock, random },
+        logger,
+        clock,
+        random,
         hasUpstream: (name) => balancing?.find(name) !== undefined,
         // What no plugin of a simulation asks for.
-        ...{ counters: new ProxyCounters() as never, writer: {} as never },
+        counters: new ProxyCounters() as never,
+        writer: {} as never,
       },
       freshness,
       version: 'simulated',
       counters: new Float64Array(counterCount),
-      ...{ logger, clock },
+      logger,
+      clock,
     })
     this.workers.push({ number, outbound, catalog, gateway, link, port: theirs })
   }

@@ -1,4 +1,5 @@
-// Knows every committed write, sees every node from outside, and says as soon as one of the claims does not hold.
+// Knows every committed write, sees every node from outside, and says as soon as one of the claims does not
+// hold.
 
 import type { LogWatcher } from '../../src/admin/server/log-view.ts'
 import type { Row } from '../../src/base/json.ts'
@@ -60,7 +61,10 @@ interface Record {
   readonly reads: Map<string, State>
   /** The same, of the history that was lost last, where the key was read again since. */
   readonly lostReads: Map<string, State>
-  /** How often it began to load everything, and how often it had: what is answered in between is answered from what it drops. */
+  /**
+   * How often it began to load everything, and how often it had: what is answered in between is answered from
+   * what it drops.
+   */
   loads: number
   lastJump?: { readonly from: State | undefined; readonly atMs: number }
   /** Whether it has found that a history was lost, and has not registered since: then its life is over. */
@@ -71,7 +75,10 @@ interface Record {
   pulledAtMs: number
 }
 
-/** A change is everywhere after this, where nothing is wrong: notified, pulled and applied, a page after the other. */
+/**
+ * A change is everywhere after this, where nothing is wrong: notified, pulled and applied, a page after the
+ * other.
+ */
 const spreadMs = 900
 /** As soon as a node listens again, it asks for what it has not heard of. */
 const catchUpMs = 200
@@ -84,7 +91,10 @@ const batchMs = (members: number) => (members > 8 ? 10_000 + 100 * members : 0)
 const reloadMs = 3000
 /** Nodes that can reach each other have met after this. */
 const calmMs = 3000
-/** As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given up. */
+/**
+ * As src/proxy/pipeline/request-resolver.ts has it: a request that meets another change each time is given
+ * up.
+ */
 const attemptsMax = 5
 /** As in src/proxy/balancing/health-monitor.ts. */
 const lingerMs = 100
@@ -135,7 +145,12 @@ export class Oracle {
   watch(node: SimulatedNode): void {
     this.restores.onStart(node)
     const record: Record = {
-      ...{ states: [], lives: [], joined: undefined, reads: new Map(), lostReads: new Map(), loads: 0 },
+      states: [],
+      lives: [],
+      joined: undefined,
+      reads: new Map(),
+      lostReads: new Map(),
+      loads: 0,
       isOutlived: false,
       listensSinceMs: undefined,
       pulledAtMs: Number.NEGATIVE_INFINITY,
@@ -248,8 +263,8 @@ export class Oracle {
     if (isResumed) this.restarts.checkResumed(node, name, life, state)
     // Such a node needs no lease, and so may lack any write that it has not acknowledged.
     if (isResumed && node.settings.copy?.start === 'always') return
-    // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew, and catches up.
-    // Its new registration can have the position of the lost one.
+    // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew,
+    // and catches up. Its new registration can have the position of the lost one.
     const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)
     const isFirst = lives.length === 1 && isKept && this.#world.datastore.nodes.get(name)?.life === life
     if (isFirst && position < life)
@@ -315,7 +330,10 @@ export class Oracle {
     this.fail('targets', `${what}; ${complete.state.position}, without it, was complete ${agoMs} ms before`)
   }
 
-  /** A removed upstream serves the requests that were matched before it for a moment. Only a lost history removes it here. */
+  /**
+   * A removed upstream serves the requests that were matched before it for a moment. Only a lost history
+   * removes it here.
+   */
   #lingers(node: SimulatedNode, applied: State, target: string): boolean {
     const { lastJump } = this.#recordOf(node)
     if (!lastJump?.from || !hasTarget(lastJump.from.tables, target)) return false
@@ -334,7 +352,10 @@ export class Oracle {
     return false
   }
 
-  /** Servers stop as soon as the write that removes them is complete: these nodes must not wait for their answers. */
+  /**
+   * Servers stop as soon as the write that removes them is complete: these nodes must not wait for their
+   * answers.
+   */
   #checkOpenRequests(state: State, recipients: WriteResult['nodes'], what: string): void {
     for (const node of this.#world.nodes) {
       const held = this.#recordOf(node).lives.at(-1)
@@ -394,8 +415,8 @@ export class Oracle {
         return this.fail('C9', `${what}; somebody is left out after ${elapsedMs} ms, not ${dueMs}`)
       }
     }
-    // Whose directory was lost leaves a row that nobody speaks for until it expires; and nobody speaks for a life that has
-    // ended since, whoever has the name by now.
+    // Whose directory was lost leaves a row that nobody speaks for until it expires; and nobody speaks for a
+    // life that has ended since, whoever has the name by now.
     const isMissing = (one: SimulatedNode) => {
       // One that waits for an answer which got lost has not got its next one yet.
       if (this.#world.isDisturbed(one.host)) return false
@@ -696,7 +717,10 @@ export class Oracle {
     this.fail(claim, `${node.label} holds ${text} under ${key} at ${state.position}`)
   }
 
-  /** What a read has brought that is newer than a state which is about to be applied, and other than what was true then. */
+  /**
+   * What a read has brought that is newer than a state which is about to be applied, and other than what was
+   * true then.
+   */
   #heldNewer(node: SimulatedNode, { reads }: Record, state: State): { key: string; text: string }[] {
     return [...this.#touched(state)].flatMap((key) => {
       const read = reads.get(key)
@@ -762,7 +786,10 @@ function pluginKeys({ api_id, consumer_id }: Row, tables: Tables): string[] {
   return apis.map((id) => `plugins:${id}`)
 }
 
-/** By the keys that there are, all of which were read since the join; what has become of the key since, the log says. */
+/**
+ * By the keys that there are, all of which were read since the join; what has become of the key since, the
+ * log says.
+ */
 function wasKnownAbsent(record: Record, key: string): boolean {
   const { states, joined } = record
   if (!joined || !isReadSince(record, keysOf(tableOf(key)))) return false

@@ -1,4 +1,5 @@
-// The upstream side of a worker: the real balancer, attempts and exchanges, on simulated connections to the targets.
+// The upstream side of a worker: the real balancer, attempts and exchanges, on simulated connections to the
+// targets.
 
 import { formatAddress } from '../../src/base/net/address.ts'
 import type { Random } from '../../src/base/random.ts'
@@ -63,15 +64,22 @@ export class SimulatedOutbound implements Outbound {
       add: (one) => void this.#after(iterationMs * random.fraction(), () => one.flush()),
     }
     const http = {
-      ...{ clock, heldBytesMax: 0, counters: new ProxyCounters(), writes: writes as WriteBatch },
+      clock,
+      heldBytesMax: 0,
+      counters: new ProxyCounters(),
+      writes: writes as WriteBatch,
       onExhausted() {},
     }
     this.#context = {
-      ...{ timeouts: defaultTimeouts, freshness: options.freshness, counters: http.counters },
+      timeouts: defaultTimeouts,
+      freshness: options.freshness,
+      counters: http.counters,
       balancing: {
         find: ({ host }) => balancing.find(host),
         lookUpRecords: () => undefined,
-        ...{ upstreams: new TargetUpstreams(), clock, random },
+        upstreams: new TargetUpstreams(),
+        clock,
+        random,
       },
       tlsFault: () => undefined,
       isAskingAgain: () => false,
@@ -103,7 +111,11 @@ export class SimulatedOutbound implements Outbound {
     const isOpen = random.fraction() < 0.5
     let user: ConnectionUser | undefined
     const connection = {
-      ...{ isOpen, isReused: isOpen, address: host, hasLogin: false, sharesBuffer: true },
+      isOpen,
+      isReused: isOpen,
+      address: host,
+      hasLogin: false,
+      sharesBuffer: true,
       parser: { isHttp10: false, isUntouched: true, hasStatus: false },
       begin: (next: ConnectionUser) => {
         user = next
@@ -127,7 +139,10 @@ export class SimulatedOutbound implements Outbound {
       },
     }
     const pool = {
-      ...{ openRequests: 0, traits: { isHttp10: false }, cancel: () => undefined, onFailure() {} },
+      openRequests: 0,
+      traits: { isHttp10: false },
+      cancel: () => undefined,
+      onFailure() {},
       acquire: (waiter: ConnectionWaiter) => waiter.onConnection(connection as unknown as UpstreamConnection),
     }
     return pool as unknown as Pool

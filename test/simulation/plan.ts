@@ -1,4 +1,5 @@
-// What a seed means: a world, and what is to happen in it and when. Plain data, so that a part of it can be left out.
+// What a seed means: a world, and what is to happen in it and when. Plain data, so that a part of it can be
+// left out.
 import type { Random } from '../../src/base/random.ts'
 import { ambushes } from './ambushes.ts'
 import { between, chanceFor, pick, whole } from './chance.ts'
@@ -13,7 +14,9 @@ import { type OperationKind, operationWeights } from './workload.ts'
 /** A fifth of the seeds have this fault. It is drawn apart, so that it does not change the other seeds. */
 const refusedConnections: FaultKind = 'datastore refuses further connections'
 
-/** Something that goes wrong for a while. What is drawn decides whom it hits, by whoever is there at the time. */
+/**
+ * Something that goes wrong for a while. What is drawn decides whom it hits, by whoever is there at the time.
+ */
 export interface Fault {
   readonly id: number
   readonly atMs: number
@@ -81,7 +84,15 @@ export function planOf(options: PlanOptions): Plan {
   const operations = operationsOf(chanceFor(seed, 'operations'), unrestMs, settings)
   const faults = faultsOf(chanceFor(seed, 'faults'), allowed, unrestMs, operations)
   return {
-    ...{ seed, nodes, settings, clockRates, replicaLagMs, warmUpMs, unrestMs, faults, operations },
+    seed,
+    nodes,
+    settings,
+    clockRates,
+    replicaLagMs,
+    warmUpMs,
+    unrestMs,
+    faults,
+    operations,
   }
 }
 
@@ -106,7 +117,10 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
   }
 }
 
-/** Some kinds of faults and not others, so that what they do together is seen, and what each does alone as well. */
+/**
+ * Some kinds of faults and not others, so that what they do together is seen, and what each does alone as
+ * well.
+ */
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
   const possible = possibleFaults(isRefusing).filter(

@@ -70,7 +70,9 @@ export class SimulatedPort extends EventEmitter {
 
 type Copies = Map<object, object>
 
-/** As `structuredClone`, at a fifth of what that takes for what is plain: nearly everything that is posted. */
+/**
+ * As `structuredClone`, at a fifth of what that takes for what is plain: nearly everything that is posted.
+ */
 function copyOf(value: unknown, copies: Copies): unknown {
   if (typeof value !== 'object' || value === null) return value
   const known = copies.get(value)

@@ -1,5 +1,5 @@
-// A process of a simulated machine: it runs when something comes to it, unless it is paused or dead, and it has clocks of
-// its own, which are wrong in the ways in which real ones are.
+// A process of a simulated machine: it runs when something comes to it, unless it is paused or dead, and it
+// has clocks of its own, which are wrong in the ways in which real ones are.
 import type { Clock, Timer } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Scheduler } from './scheduler.ts'

@@ -61,8 +61,17 @@ export function sendTo(
   const reply = new Ear(told)
   const headers = Headers.from(rawHeaders)
   const incoming: IncomingRequest = {
-    ...{ method: 'GET', target: path, httpVersion: '1.1', headers, body: null, trailers: () => [] },
-    ...{ remoteAddress: clientAddress, localPort: 8000, encrypted: false, upgrade: null, receivedAt },
+    method: 'GET',
+    target: path,
+    httpVersion: '1.1',
+    headers,
+    body: null,
+    trailers: () => [],
+    remoteAddress: clientAddress,
+    localPort: 8000,
+    encrypted: false,
+    upgrade: null,
+    receivedAt,
   }
   gateway.handle(incoming, reply)
 }

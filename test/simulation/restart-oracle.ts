@@ -1,5 +1,5 @@
-// The claims that outlive a process: a node that starts from its copy is bound by the acknowledgements of all earlier
-// processes in its directory, and by the writes that were reported as complete.
+// The claims that outlive a process: a node that starts from its copy is bound by the acknowledgements of all
+// earlier processes in its directory, and by the writes that were reported as complete.
 import type { Position } from '../../src/base/stamp.ts'
 import type { NodeRow, State } from './datastore.ts'
 import type { Directory, SimulatedNode } from './node.ts'
@@ -16,7 +16,9 @@ export class RestartOracle {
     this.#world = world
   }
 
-  /** After a clock is set or a row of `nodes` is lost, a lease no longer proves that writers count its node. */
+  /**
+   * After a clock is set or a row of `nodes` is lost, a lease no longer proves that writers count its node.
+   */
   breakLeases(): void {
     this.#areLeasesBroken = true
   }
@@ -65,7 +67,9 @@ export class RestartOracle {
     return !isAtOrAfter(this.#world.datastore.head, state)
   }
 
-  /** Returns true if the node was forced out, or another machine took its name. Its disk cannot know of that. */
+  /**
+   * Returns true if the node was forced out, or another machine took its name. Its disk cannot know of that.
+   */
   #wasOusted(name: string, life: Position, { host }: SimulatedNode): boolean {
     for (
       let state = this.#world.datastore.head;

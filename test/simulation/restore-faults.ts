@@ -1,12 +1,14 @@
-// Faults of a datastore that answers but must not be used: it is half restored, emptied, or refuses writes. Nodes restart
-// meanwhile.
+// Faults of a datastore that answers but must not be used: it is half restored, emptied, or refuses writes.
+// Nodes restart meanwhile.
 import { askForEverything, Ends, once, servingBut, when } from './ambush-steps.ts'
 import { refuse, restart, withCopy } from './copy-faults.ts'
 import type { Dump } from './datastore.ts'
 import type { FaultSpec } from './faults.ts'
 import type { World } from './world.ts'
 
-/** Restarts are spread over this time, so that some nodes have noticed the fault before and others have not. */
+/**
+ * Restarts are spread over this time, so that some nodes have noticed the fault before and others have not.
+ */
 const restartsMs = 1200
 
 export const restoreFaults = {
@@ -33,7 +35,10 @@ export const restoreFaults = {
         restartSome(world, ends, how, many)
       }),
   },
-  /** A new node may make a new cluster. Then the dump is restored, or a person agrees and applies a configuration. */
+  /**
+   * A new node may make a new cluster. Then the dump is restored, or a person agrees and applies a
+   * configuration.
+   */
   emptied: {
     forMs: [1000, 9000],
     losesWrites: true,
@@ -59,7 +64,10 @@ export const restoreFaults = {
       return ends.call
     },
   },
-  /** The trial write of a start passes and the receipt is voided. The node may fail again while it writes it back. */
+  /**
+   * The trial write of a start passes and the receipt is voided. The node may fail again while it writes it
+   * back.
+   */
   'registration refused': {
     forMs: [1000, 6000],
     begin(world, [who, why, again]) {
@@ -107,7 +115,9 @@ export const restoreFaults = {
   },
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
-/** Begins a fault that replaces the datastore, unless another one lasts. Requests and a write meet it at once. */
+/**
+ * Begins a fault that replaces the datastore, unless another one lasts. Requests and a write meet it at once.
+ */
 function replacing(world: World, begin: (ends: Ends) => void): (() => void) | undefined {
   if (world.isRestoring) return undefined
   const ends = new Ends()

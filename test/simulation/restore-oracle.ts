@@ -1,4 +1,5 @@
-// The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of half-filled tables.
+// The claims about a datastore that is half restored, emptied, or refuses writes. C2 covers the reads of
+// half-filled tables.
 
 import type { Receipt } from '../../src/catalog/local-copy/receipt.ts'
 import { DatastoreAway, DatastoreError } from '../../src/datastore/postgres/errors.ts'

@@ -1,4 +1,5 @@
-// Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at each state.
+// Services, routes and what belongs to them: how people change them meanwhile, and what a request must get at
+// each state.
 import type { Json, Row } from '../../src/base/json.ts'
 import type { StoreTransaction } from '../../src/datastore/rows/store.ts'
 import { gatewayTables, tableOf } from '../../src/model/stored.ts'
@@ -186,16 +187,26 @@ const guard = {
   ...forAll,
   name: 'key-auth',
   config: {
-    ...{ key_names: ['apikey'], key_in_header: true, key_in_query: false, key_in_body: false },
-    ...{ anonymous: null, hide_credentials: false, realm: null, run_on_preflight: true },
+    key_names: ['apikey'],
+    key_in_header: true,
+    key_in_query: false,
+    key_in_body: false,
+    anonymous: null,
+    hide_credentials: false,
+    realm: null,
+    run_on_preflight: true,
   },
 }
 const stop = {
   ...forAll,
   name: 'request-termination',
   config: {
-    ...{ status_code: stopStatus, message: null, body: null, content_type: null },
-    ...{ echo: false, trigger: null },
+    status_code: stopStatus,
+    message: null,
+    body: null,
+    content_type: null,
+    echo: false,
+    trigger: null,
   },
 }
 

@@ -1,11 +1,11 @@
-// Simulated time: what is to happen, in order, and nothing else. Between two happenings everything that was resolved runs
-// to its end, so no code under test ever sees time pass while it has work to do.
+// Simulated time: what is to happen, in order, and nothing else. Between two happenings everything that was
+// resolved runs to its end, so no code under test ever sees time pass while it has work to do.
 import { setFlagsFromString } from 'node:v8'
 import { type Appointment, Queue } from './queue.ts'
 
 /**
- * Runs all microtasks that there are, and those that they make. A turn of the real event loop would do the same for a
- * hundred times as much; V8 has no other name for it than the one that its own tests use.
+ * Runs all microtasks that there are, and those that they make. A turn of the real event loop would do the
+ * same for a hundred times as much; V8 has no other name for it than the one that its own tests use.
  */
 const drain = microtaskCheckpoint()
 
@@ -62,7 +62,9 @@ export class Scheduler {
     this.#isHalted = true
   }
 
-  /** Runs until `isDone`, looked at every `stepMs`. Returns how long that took; undefined when it never was. */
+  /**
+   * Runs until `isDone`, looked at every `stepMs`. Returns how long that took; undefined when it never was.
+   */
   runUntil(isDone: () => boolean, limitMs: number, stepMs = 10): number | undefined {
     const from = this.now
     while (!isDone()) {

@@ -1,5 +1,5 @@
-// What we did not think of: a fixed set of seeds, so that a failure comes from the change at hand. `npm run simulate` tries
-// new ones.
+// What we did not think of: a fixed set of seeds, so that a failure comes from the change at hand.
+// `npm run simulate` tries new ones.
 import { expect } from 'chai'
 import { planOf } from './plan.ts'
 import { failureOf } from './report.ts'

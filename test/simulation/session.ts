@@ -1,5 +1,5 @@
-// One process's way to the simulated datastore: questions that may come late, twice as late, or not at all, and answers
-// that get lost after what they answer has happened.
+// One process's way to the simulated datastore: questions that may come late, twice as late, or not at all,
+// and answers that get lost after what they answer has happened.
 import { withTimeout } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position } from '../../src/base/stamp.ts'
@@ -20,7 +20,9 @@ import type { Scheduler } from './scheduler.ts'
 /** The datastore's machine. */
 export const datastoreHost = '10.0.0.200'
 
-/** As src/datastore/postgres/database.ts has them by default, with the grace for the server's own time-out. */
+/**
+ * As src/datastore/postgres/database.ts has them by default, with the grace for the server's own time-out.
+ */
 const queryTimeoutMs = 6000
 /** What a statement takes the server. */
 const serviceMs = { least: 0.05, most: 1.5 } as const
@@ -93,7 +95,10 @@ export class Server {
     }
   }
 
-  /** From what a statement sees to its answer's leaving: mostly nothing, now and then long enough for a change to overtake. */
+  /**
+   * From what a statement sees to its answer's leaving: mostly nothing, now and then long enough for a change
+   * to overtake.
+   */
   answerMs(): number {
     return this.random.fraction() < 0.15 ? slowAnswerMs * this.random.fraction() : 0
   }
@@ -102,7 +107,10 @@ export class Server {
     return serviceMs.least + (serviceMs.most - serviceMs.least) * this.random.fraction()
   }
 
-  /** Takes the lock for `holder`. @returns false when another has it: `again` is called once it is given back */
+  /**
+   * Takes the lock for `holder`.
+   * @returns false when another has it: `again` is called once it is given back
+   */
   lock(key: string, holder: object, again: () => void): boolean {
     const lock = this.#locks.get(key)
     if (lock) lock.waiting.push(again)
@@ -133,7 +141,10 @@ export interface SessionWatcher {
   listens(isListening: boolean): void
   /** The log. */
   pulls(): void
-  /** It has an answer to its heartbeat in this life; `standing` was the life under its name then, undefined if none. */
+  /**
+   * It has an answer to its heartbeat in this life; `standing` was the life under its name then, undefined if
+   * none.
+   */
   beat(life: Position, standing: Position | undefined): void
   /** The server carries out a write. */
   commits(): void
@@ -176,7 +187,10 @@ export class Session {
     return this.#pass<T>(this.#replicaGate, 'read', (reply) => reply.resolve(execute(this.server.datastore)))
   }
 
-  /** As `migrateDatastore`. Its lock is not simulated, so the tables are created only if the inspection still holds. */
+  /**
+   * As `migrateDatastore`. Its lock is not simulated, so the tables are created only if the inspection still
+   * holds.
+   */
   async migrate(): Promise<void> {
     const { datastore } = this.server
     const inspection = await this.#inspect()
@@ -189,8 +203,8 @@ export class Session {
   }
 
   /**
-   * Runs the statements of `work`, then the commit that it returns. Locks are held until then, or until the server ends
-   * the transaction because its client stands still or is cut off.
+   * Runs the statements of `work`, then the commit that it returns. Locks are held until then, or until the
+   * server ends the transaction because its client stands still or is cut off.
    */
   transaction<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
     return this.#connected(() => this.#transact(work))

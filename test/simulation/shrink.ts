@@ -1,5 +1,5 @@
-// Less of a plan that fails all the same: faults and writes are left out, half of them and then less at once, until none
-// can be.
+// Less of a plan that fails all the same: faults and writes are left out, half of them and then less at once,
+// until none can be.
 import type { Plan } from './plan.ts'
 import { runPlan } from './run.ts'
 import type { Outcome } from './world.ts'

@@ -40,7 +40,10 @@ export class SimulatedCopyStorage implements CopyStorage {
   readonly #disk: Disk
   readonly #process: Process
   readonly #watcher: CopyWatcher
-  /** No later process reads a successor, so it lives here. Its calls meet the troubles of the disk all the same. */
+  /**
+   * No later process reads a successor, so it lives here. Its calls meet the troubles of the disk all the
+   * same.
+   */
   #successor: { file?: CopyFile } | undefined
   #last: Promise<unknown> = Promise.resolve()
 

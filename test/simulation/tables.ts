@@ -1,5 +1,5 @@
-// Tables of entities as the migrations make them: defaults, unique columns, foreign keys and their cascades. What is
-// written is never changed, so a state that was kept stays what it was.
+// Tables of entities as the migrations make them: defaults, unique columns, foreign keys and their cascades.
+// What is written is never changed, so a state that was kept stays what it was.
 import type { Json, Row } from '../../src/base/json.ts'
 import { byCreation, idOf } from '../../src/catalog/apply.ts'
 import { AlreadyExists, DoesNotExist } from '../../src/datastore/rows/errors.ts'
@@ -16,7 +16,10 @@ export interface RowChange {
   readonly new: Row | null
 }
 
-/** Columns, alone or together, that no two rows share. Null shares with nothing, unless the rule is of several. */
+/**
+ * Columns, alone or together, that no two rows share. Null shares with nothing, unless the rule is of
+ * several.
+ */
 const uniqueRules: Readonly<Record<string, readonly (readonly string[])[]>> = {
   apis: [['id'], ['name'], ['request_host'], ['request_path']],
   consumers: [['id'], ['username'], ['custom_id']],
@@ -80,7 +83,10 @@ export class Changes {
     return rowsOf(this.#tables, entity, where)
   }
 
-  /** `given` with what its table says of columns that are left out. @throws {AlreadyExists} {DoesNotExist} */
+  /**
+   * `given` with what its table says of columns that are left out.
+   * @throws {AlreadyExists} {DoesNotExist}
+   */
   insert(entity: Table, given: Row, made: { id: string; created_at: number }): Row {
     const row = completed(entity, { ...made, ...given })
     this.#check(entity, row, null)

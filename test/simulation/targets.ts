@@ -65,7 +65,9 @@ export function hasTarget(tables: Tables, target: string): boolean {
   return rowsOf(tables, targets.name, { target }).some(({ weight }) => Number(weight) > 0)
 }
 
-/** Returns the id of the only upstream. A history that was written anew has the same name under another id. */
+/**
+ * Returns the id of the only upstream. A history that was written anew has the same name under another id.
+ */
 export function upstreamIdOf(tables: Tables): unknown {
   return rowsOf(tables, upstreams.name)[0]?.id
 }

@@ -19,7 +19,10 @@ function simulated(): TransportWorld {
       const listen = { host: `10.0.0.${hosts % 250}`, port: 7000 + hosts }
       const wire = new SimulatedWire({ network, process, listen })
       const transport = new MeshTransport({
-        ...{ streams: wire, urgent: new Set(['probe']), clock: process.clock, logger: silentLogger },
+        streams: wire,
+        urgent: new Set(['probe']),
+        clock: process.clock,
+        logger: silentLogger,
       })
       transport.rekey({ id: cluster, secret: '' })
       return transport

@@ -1,4 +1,5 @@
-// What is right: how states of the datastore follow each other, and what a request must be answered at each of them.
+// What is right: how states of the datastore follow each other, and what a request must be answered at each
+// of them.
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import type { State } from './datastore.ts'
 import { clientAddress, type Question } from './request.ts'
@@ -72,7 +73,10 @@ export function keysFor({ tables }: State, question: Question): string[] {
   return credential ? [...keys, `consumers:${consumer}`, `consumer_plugins:${consumer}`] : keys
 }
 
-/** What is cached under a key at a state: a row, or the plugins of an API or of a consumer; null when there is none. */
+/**
+ * What is cached under a key at a state: a row, or the plugins of an API or of a consumer; null when there is
+ * none.
+ */
 export function valueAt({ tables }: State, key: string): Row | Row[] | null {
   const [family, value] = key.split(':') as [string, string]
   const [, table, by] = /^(gateway_\w+)_(id|key|consumer)$/.exec(family) ?? []

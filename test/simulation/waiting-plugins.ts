@@ -1,4 +1,5 @@
-// Plugins that wait in `access`, as if they called another service, so that changes arrive in the middle of a request.
+// Plugins that wait in `access`, as if they called another service, so that changes arrive in the middle of a
+// request.
 import { definePlugin } from '../../src/plugins/api/plugin.ts'
 
 /** The share of requests that each plugin delays. */

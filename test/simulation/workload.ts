@@ -1,4 +1,5 @@
-// What people do with a cluster meanwhile: they write through any of its nodes, or past them, and ask its workers.
+// What people do with a cluster meanwhile: they write through any of its nodes, or past them, and ask its
+// workers.
 
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
@@ -282,8 +283,8 @@ export class Workload {
   }
 
   /**
-   * By psql, while it is asked for: an API gets a guard, and a key that changes hands; then both go at once. Whoever has
-   * read the one before that and the other after it knows what never was.
+   * By psql, while it is asked for: an API gets a guard, and a key that changes hands; then both go at once.
+   * Whoever has read the one before that and the other after it knows what never was.
    */
   #guardForAMoment([one, other, pause]: Operation['draws']): void {
     const { datastore, scheduler, chance } = this.#world
@@ -308,7 +309,10 @@ export class Workload {
     )
   }
 
-  /** By psql: an API gets a guard, and somebody a key. Undefined when there is no API, or nobody to hand it on to. */
+  /**
+   * By psql: an API gets a guard, and somebody a key. Undefined when there is no API, or nobody to hand it on
+   * to.
+   */
   guard(one: number, other: number): Guarded | undefined {
     const { datastore, trace } = this.#world
     const tables = datastore.head.tables

@@ -37,7 +37,10 @@ export class Workshop {
     return workshop
   }
 
-  /** Runs seeds until one fails. @throws when the mistake can't be made any more */
+  /**
+   * Runs seeds until one fails.
+   * @throws when the mistake can't be made any more
+   */
   async try({ mistake, edits }: Mutation, seed: number): Promise<Found> {
     const originals = new Map<string, string>()
     try {

@@ -1,5 +1,5 @@
-// A whole cluster in one process: its machines and their network, its datastore, what people do with it, what goes wrong,
-// and the oracle that looks on. One plan, one history.
+// A whole cluster in one process: its machines and their network, its datastore, what people do with it, what
+// goes wrong, and the oracle that looks on. One plan, one history.
 import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
 import type { CopyState } from '../../src/reports/copy-state.ts'
 import { askForEverything } from './ambush-steps.ts'
@@ -39,7 +39,9 @@ const joinMs = 40
 const restartMs = 700
 /** All have been at home for a while by then, whoever had to move. */
 const calmLimitMs = 15_000
-/** After everything was mended: the slowest of what was under way has ended by then, and all have met again. */
+/**
+ * After everything was mended: the slowest of what was under way has ended by then, and all have met again.
+ */
 const settleMs = 45_000
 
 /** A start from a complete copy on a healthy disk takes no longer. */
@@ -151,7 +153,11 @@ export class World {
       directory.disk ??= new Disk(this.scheduler, chanceFor(plan.seed, `disk of ${label}`))
     }
     const node: SimulatedNode = new SimulatedNode({
-      ...{ label, host, directory, server, settings: plan.settings },
+      label,
+      host,
+      directory,
+      server,
+      settings: plan.settings,
       random: chanceFor(plan.seed, label),
       clockRate: plan.clockRates[index] ?? 1,
       logger: this.#loggerOf(label, () => node),
@@ -167,7 +173,8 @@ export class World {
       onAcknowledge: (stamp) => this.oracle.acknowledged(node, stamp),
       onWaiting: ({ error, obstacle, isCatchingUp }) => {
         if (obstacle === undefined) return
-        // A node that has resumed may learn from the log or from others that its life is over, and must then wait.
+        // A node that has resumed may learn from the log or from others that its life is over, and must then
+        // wait.
         if (!isCatchingUp) this.oracle.restores.checkRefusedStart(node, error, obstacle)
         trace.say(label, 'waits', { obstacle })
         this.marks.note(isCatchingUp ? 'start: waited for other nodes' : 'start: refused by the copy')
@@ -300,7 +307,9 @@ export class World {
     if (!oracle.violation) this.#outliveDatastore()
   }
 
-  /** Whatever they have been through, nodes with a copy survive the loss of the datastore and of all power. */
+  /**
+   * Whatever they have been through, nodes with a copy survive the loss of the datastore and of all power.
+   */
   #outliveDatastore(): void {
     const { scheduler, plan } = this
     const nodes = this.nodes.filter(({ directory }) => directory.disk)

@@ -1,5 +1,5 @@
-// Entities come, change and go through all nodes, and after each write that was called complete every node is asked
-// whether it serves what it must.
+// Entities come, change and go through all nodes, and after each write that was called complete every node is
+// asked whether it serves what it must.
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'

@@ -1,5 +1,6 @@
-// `npm run soak -- --minutes 20`: three real nodes under load, faults and churn, watched for what grows. Prints what it
-// saw, and exits with 1 if something leaks, a request failed without a cause, or a node served what is stale.
+// `npm run soak -- --minutes 20`: three real nodes under load, faults and churn, watched for what grows.
+// Prints what it saw, and exits with 1 if something leaks, a request failed without a cause, or a node served
+// what is stale.
 import { systemClock } from '../../src/base/clock.ts'
 import { removeServers } from '../support/datastore/postgres.ts'
 import { table } from '../support/measure.ts'

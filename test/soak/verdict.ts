@@ -16,7 +16,9 @@ export interface Trend {
 /** A quarter of the time: caches fill, code is compiled, and heaps find their size. */
 const warmUpShare = 1 / 4
 
-/** The slope is the median of all slopes between two samples (Theil and Sen), which no single outlier moves. */
+/**
+ * The slope is the median of all slopes between two samples (Theil and Sen), which no single outlier moves.
+ */
 export function trendOf(samples: readonly Sample[]): Trend {
   const steady = samples.slice(Math.floor(samples.length * warmUpShare))
   const third = Math.max(1, Math.floor(steady.length / 3))

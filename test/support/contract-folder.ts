@@ -9,8 +9,8 @@ export function requireContract(context: Mocha.Context, name: string): string {
 }
 
 /**
- * The path of a file or folder below `../shared`. The tests of `context` are skipped, with a notice, where it is missing.
- * TEST_SKIPS does not forbid that, because a clone has no way to get these files.
+ * The path of a file or folder below `../shared`. The tests of `context` are skipped, with a notice, where it
+ * is missing. TEST_SKIPS does not forbid that, because a clone has no way to get these files.
  */
 export function requireShared(context: Mocha.Context, name: string): string {
   const path = join(root, '..', 'shared', name)

@@ -123,7 +123,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'admin',
   ],
   'node/control': ['base', 'reports', 'base/rpc'],
-  // A plugin is one folder: `node` and `testing` know only the list of plugins, and `admin` is handed what it needs of them.
+  // A plugin is one folder: `node` and `testing` know only the list of plugins, and `admin` is handed what it
+  // needs of them.
   node: [
     'base',
     'reports',

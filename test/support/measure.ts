@@ -34,8 +34,8 @@ export function quantile(values: readonly number[], share: number): number {
 }
 
 /**
- * Returns a 95 % confidence interval of the median for any distribution: the number of values below the true median is
- * binomially distributed. With fewer than six values it is their whole range.
+ * Returns a 95 % confidence interval of the median for any distribution: the number of values below the true
+ * median is binomially distributed. With fewer than six values it is their whole range.
  */
 export function medianInterval(values: readonly number[]): readonly [number, number] {
   const sorted = values.toSorted((a, b) => a - b)

@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-/** The values of a file of JSON lines; the tests of `context` are skipped, with a notice, where it is missing. */
+/**
+ * The values of a file of JSON lines; the tests of `context` are skipped, with a notice, where it is missing.
+ */
 export function requireSample<T>(context: Mocha.Context, path: string): T[] {
   let text: string
   try {

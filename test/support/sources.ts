@@ -1,5 +1,5 @@
-// The repository as text: what tidy.test.ts judges and docs.ts reads. Plain text is enough, since Biome keeps the
-// form of imports and declarations.
+// The repository as text: what tidy.test.ts judges and docs.ts reads. Plain text is enough, since Biome keeps
+// the form of imports and declarations.
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize, relative } from 'node:path'
 

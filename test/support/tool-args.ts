@@ -1,7 +1,10 @@
 // Parses arguments of the development tools. A wrong argument ends the tool with an error and its usage.
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 
-/** Like `parseArgs` of node:util. @param usage  shown with errors */
+/**
+ * Like `parseArgs` of node:util.
+ * @param usage  shown with errors
+ */
 export function toolArgs<T extends ParseArgsConfig>(
   usage: string,
   config: T,

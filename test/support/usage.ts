@@ -26,7 +26,10 @@ export function othersCpuMs(pid: number): Promise<number> {
   return threadsCpuMs(pid, (thread) => thread !== String(pid))
 }
 
-/** User and system time of the threads that `isCounted` chooses by id; by default of all. It is finer than `usageOf`. */
+/**
+ * User and system time of the threads that `isCounted` chooses by id; by default of all. It is finer than
+ * `usageOf`.
+ */
 export async function threadsCpuMs(pid: number, isCounted = (_thread: string) => true): Promise<number> {
   const threads = (await readdir(`/proc/${pid}/task`)).filter(isCounted)
   // The first of three numbers is the CPU time in nanoseconds.

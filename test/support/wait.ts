@@ -2,8 +2,8 @@
 import { systemClock } from '../../src/base/clock.ts'
 
 /**
- * Waits until `condition` holds, up to the test's own timeout. The pauses grow with the wait, since a condition that sends
- * requests would otherwise take a core from the nodes that it waits for.
+ * Waits until `condition` holds, up to the test's own timeout. The pauses grow with the wait, since a
+ * condition that sends requests would otherwise take a core from the nodes that it waits for.
  */
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   const startMs = systemClock.monotonic()

@@ -1,5 +1,5 @@
-// The datastore's record of the files that a node applied last. The transaction that applies files also replaces the
-// record, so if two nodes apply at once, one fails and has to plan again.
+// The datastore's record of the files that a node applied last. The transaction that applies files also
+// replaces the record, so if two nodes apply at once, one fails and has to plan again.
 import type { Row } from '../../base/json.ts'
 import { RowsChanged } from '../../datastore/rows/errors.ts'
 import type { RowReader, StoreTransaction } from '../../datastore/rows/store.ts'

@@ -1,5 +1,5 @@
-// Plans, applies and exports configuration files for the Admin API. The list of changes stays serialized as JSON, so a
-// result is cheap to copy from a child process.
+// Plans, applies and exports configuration files for the Admin API. The list of changes stays serialized as
+// JSON, so a result is cheap to copy from a child process.
 
 import type { JsonObject } from '../../base/json.ts'
 import type { WriteResult } from '../../datastore/rows/store.ts'
@@ -51,8 +51,8 @@ export type Ask<T> = (service: ConfigurationService) => Promise<T>
 export type RunApart = <T>(ask: Ask<T>, isForReader?: boolean) => Promise<T>
 
 /**
- * A request above either limit would block the main thread for more than 50 ms. Below both limits, starting a process
- * takes longer than the request itself.
+ * A request above either limit would block the main thread for more than 50 ms. Below both limits, starting a
+ * process takes longer than the request itself.
  */
 const charactersMax = 40_000
 const rowsMax = 2000
@@ -74,7 +74,10 @@ export function createRun(options: ServiceOptions) {
     runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service)
 }
 
-/** Returns an upper bound for the size of files with their YAML aliases expanded. Each alias can double the text. */
+/**
+ * Returns an upper bound for the size of files with their YAML aliases expanded. Each alias can double the
+ * text.
+ */
 export function charactersOf(files: ConfigurationRequest['files']): number {
   const aliasesIn = (text: string) =>
     text.includes('&') ? (text.match(/[\s[{,:]\*[^\s,\]}]/g)?.length ?? 0) : 0

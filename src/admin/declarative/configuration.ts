@@ -1,4 +1,5 @@
-// Applies configuration files to the datastore in one transaction, and exports the stored configuration as a file.
+// Applies configuration files to the datastore in one transaction, and exports the stored configuration as a
+// file.
 
 import assert from 'node:assert/strict'
 import { codeOf, TroopError } from '../../base/errors.ts'
@@ -184,7 +185,8 @@ export class GatewayConfiguration {
   }
 
   /**
-   * Like `apply`, but with `importLimits`, and also inserts the rows under `_rows`, which the report counts as created.
+   * Like `apply`, but with `importLimits`, and also inserts the rows under `_rows`, which the report counts
+   * as created.
    * @param isForced  whether to import into a datastore that already has rows
    */
   async import(request: ConfigurationRequest, actor: string, isForced = false): Promise<Applied> {
@@ -237,7 +239,8 @@ export class GatewayConfiguration {
     const writeAll = async (rows: StoreTransaction) => {
       if (changes.length > 0) await rows.writeAll(changes, since)
     }
-    // The report is built first: after the commit the nodes need the CPU, and other writes wait for the nodes.
+    // The report is built first: after the commit the nodes need the CPU, and other writes wait for the
+    // nodes.
     const planned = this.#report(made)
     try {
       const options = {
@@ -275,8 +278,8 @@ export class GatewayConfiguration {
     { created, isMasked = false, at, isImport = false }: PlanScope,
   ): Promise<MadePlan | ReportedError[]> {
     const { clock, random } = this.#options
-    // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor for a token
-    // that can only read.
+    // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor
+    // for a token that can only read.
     const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
     const { environment, env, skip_unknown: skipsUnknown } = request
@@ -290,7 +293,8 @@ export class GatewayConfiguration {
     const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
     const errors = read.errors.filter((error) => !isSkipped(error))
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
-    // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes `_rows`.
+    // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes
+    // `_rows`.
     const found = read.warnings.filter(
       (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
     )
@@ -369,7 +373,10 @@ export class GatewayConfiguration {
     return tableOf(this.#options.model.entities.get(kind) as Entity)
   }
 
-  /** Reports a plan for review, with warnings of lost tokens. Finding these takes extra queries, so a write skips it. */
+  /**
+   * Reports a plan for review, with warnings of lost tokens. Finding these takes extra queries, so a write
+   * skips it.
+   */
   async #preview(plan: ReportedPlan): Promise<ConfigurationReport> {
     const { store, model } = this.#options
     const losses = await describeIssuedLosses(store, model.entities.values(), plan.changes)
@@ -401,7 +408,10 @@ export class GatewayConfiguration {
     }
   }
 
-  /** Explains a transaction that failed because the rows changed after planning. Returns undefined for other errors. */
+  /**
+   * Explains a transaction that failed because the rows changed after planning. Returns undefined for other
+   * errors.
+   */
   #explain(error: unknown, writes: readonly Change[]): ReportedError | undefined {
     const hint = 'run the command again for a new plan'
     const code = 'rows-changed'

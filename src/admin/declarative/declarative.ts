@@ -23,7 +23,10 @@ import { Report } from './reading/report.ts'
 import { type FileLimits, type InputFile, nodeLimits, readValues } from './reading/values.ts'
 import { type Member, membersOf, merge } from './yaml/source-locations.ts'
 
-/** Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays responsive. */
+/**
+ * Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays
+ * responsive.
+ */
 const entriesAtOnce = 200
 
 export interface ReadOptions {
@@ -43,7 +46,9 @@ export interface GatewayFiles {
   readonly errors: readonly FileFault[]
   /** Includes references to entities outside the files, which only the datastore can resolve. */
   readonly warnings: readonly FileFault[]
-  /** Every use of an unsupported plugin, vault or list. The `not-supported` errors only summarize these uses. */
+  /**
+   * Every use of an unsupported plugin, vault or list. The `not-supported` errors only summarize these uses.
+   */
   readonly omissions: readonly Omission[]
   readonly otherRows: OtherRows
 }
@@ -120,7 +125,10 @@ const settings = 'holds the settings of a node, not services and routes'
 const settingNames =
   /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
 
-/** Describes a file that is no gateway configuration, or returns undefined. Other files are often named kong.yml, too. */
+/**
+ * Describes a file that is no gateway configuration, or returns undefined. Other files are often named
+ * kong.yml, too.
+ */
 function otherPurpose(root: Json, kinds: readonly string[]): string | undefined {
   if (root === null) return 'is empty'
   if (!isObject(root)) return 'must have names at its top, such as "services:"'

@@ -1,4 +1,5 @@
-// An entry is an entity as a file declares it. This file has its types, and the labels that messages use for it.
+// An entry is an entity as a file declares it. This file has its types, and the labels that messages use for
+// it.
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -8,8 +9,8 @@ import type { Member } from './yaml/source-locations.ts'
 export interface Entry {
   readonly entity: Entity
   /**
-   * The fields as they were read, until `Completion` replaces them with all fields except references. Generated values,
-   * such as ids, are absent unless the file gives them.
+   * The fields as they were read, until `Completion` replaces them with all fields except references.
+   * Generated values, such as ids, are absent unless the file gives them.
    */
   fields: JsonObject
   /** The target of each reference, by field name. */
@@ -46,7 +47,10 @@ export interface Labelled {
 
 const singularOf = memoize(({ name }: Entity) => name.replace(/s$/, '').replaceAll('_', ' '))
 
-/** Returns a label for messages: `route orders-write`, `plugin cors on service orders`. It never shows a secret key. */
+/**
+ * Returns a label for messages: `route orders-write`, `plugin cors on service orders`. It never shows a
+ * secret key.
+ */
 export function labelOf({ entity, fields, references }: Labelled): string {
   const key = entity.name === 'plugins' ? 'name' : (entity.key ?? entity.keyWithin ?? 'id')
   const name = entity.secrets?.includes(key) ? undefined : fields[key]
@@ -72,8 +76,8 @@ export const randomFields = memoize(({ fields }: Entity) =>
 )
 
 /**
- * Sets the keys and secrets that were generated for a new row to null. Every plan generates different ones, so a user
- * who copied them from a report would get values that are never stored.
+ * Sets the keys and secrets that were generated for a new row to null. Every plan generates different ones,
+ * so a user who copied them from a report would get values that are never stored.
  */
 export function withoutRandomValues({ entity, fields }: Entry, row: Row): Row {
   const generated = randomFields(entity).filter((name) => name in row && fields[name] == null)

@@ -1,5 +1,5 @@
-// Arranges the errors of a file as Kong reports them: grouped by entity, or nested like the file, with null for each
-// list element that has no error.
+// Arranges the errors of a file as Kong reports them: grouped by entity, or nested like the file, with null
+// for each list element that has no error.
 
 import { isObject, type Json, type JsonObject, setMember } from '../../base/json.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
@@ -21,8 +21,8 @@ interface Position {
 type Located = Position & { readonly error: ReportedError }
 
 /**
- * Bounds the depth of an error's path. No real field is this deep, but an unknown field's name can have any number of
- * dots.
+ * Bounds the depth of an error's path. No real field is this deep, but an unknown field's name can have any
+ * number of dots.
  */
 const stepsMax = 50
 
@@ -56,7 +56,10 @@ function rootOf(text: string): Json {
   }
 }
 
-/** Finds the path of each error by line and column. The line alone is not enough, since programs send JSON on one line. */
+/**
+ * Finds the path of each error by line and column. The line alone is not enough, since programs send JSON on
+ * one line.
+ */
 function locate(kinds: Kinds, root: Json, errors: readonly ReportedError[]): Located[] {
   const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
   const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
@@ -64,7 +67,8 @@ function locate(kinds: Kinds, root: Json, errors: readonly ReportedError[]): Loc
     for (const [name, member] of membersOf(container)) {
       const position = positionIn(kinds, outer, name, member.value)
       const key = keyOf(placeOf(member))
-      // Aliases share the place of their anchor, which may lie outside any entity. A use inside an entity wins.
+      // Aliases share the place of their anchor, which may lie outside any entity. A use inside an entity
+      // wins.
       if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
       visit(member.value, position)
     }
@@ -99,8 +103,8 @@ function nest(root: Json, located: readonly Located[]): JsonObject {
 }
 
 /**
- * Turns a field's name into a path. Digits count as an index only if the file has that element: `put` pads a list up to
- * the index, so a huge number would exhaust memory.
+ * Turns a field's name into a path. Digits count as an index only if the file has that element: `put` pads a
+ * list up to the index, so a huge number would exhaust memory.
  */
 function stepsTo([name, ...others]: readonly string[], value: Json): Path {
   if (name === undefined) return []
@@ -131,14 +135,17 @@ function flatten(
 }
 
 /**
- * Prefixes a `not-supported` error with the names. One error covers all missing plugins, so its place cannot identify
- * them.
+ * Prefixes a `not-supported` error with the names. One error covers all missing plugins, so its place cannot
+ * identify them.
  */
 function messageOf({ code, entity, message }: ReportedError): string {
   return code === 'not-supported' ? `${entity}: ${message}` : message
 }
 
-/** Stores a message unless the path already has one. Keys come from the file, so they can be `__proto__` or `length`. */
+/**
+ * Stores a message unless the path already has one. Keys come from the file, so they can be `__proto__` or
+ * `length`.
+ */
 function put(fields: Fields, [step = '', ...others]: Path, message: string): void {
   if (Array.isArray(fields)) {
     if (typeof step !== 'number') return

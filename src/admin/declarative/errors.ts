@@ -1,5 +1,5 @@
-// The faults of a configuration file, each with its place. The class decides whether a fault is fatal, skippable or a
-// warning.
+// The faults of a configuration file, each with its place. The class decides whether a fault is fatal,
+// skippable or a warning.
 
 import { TroopError } from '../../base/errors.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
@@ -34,7 +34,9 @@ export abstract class FileFault extends TroopError {
   }
 }
 
-/** Formats a fault as `kong.yml:14: service orders, port: expected an integer`. Escapes keep it on one line. */
+/**
+ * Formats a fault as `kong.yml:14: service orders, port: expected an integer`. Escapes keep it on one line.
+ */
 export function describeFault({ file, line, entity, field, message }: ReportedError): string {
   const subject = [entity, field].filter(Boolean).join(', ')
   const text =
@@ -48,7 +50,10 @@ export class FileInvalid extends FileFault {
   }
 }
 
-/** The file uses a plugin, vault or list that this gateway lacks. `--skip-unknown` applies the rest of the file. */
+/**
+ * The file uses a plugin, vault or list that this gateway lacks. `--skip-unknown` applies the rest of the
+ * file.
+ */
 export class NotSupported extends FileFault {
   constructor(message: string, place: FaultPlace, hint?: string) {
     super('not-supported', message, place, hint)
@@ -58,21 +63,28 @@ export class NotSupported extends FileFault {
 /** A likely mistake that may be intended, so it does not prevent applying the file. */
 export abstract class FileWarning extends FileFault {}
 
-/** The target of a reference is not in the files. This is only a warning, because the datastore may have it. */
+/**
+ * The target of a reference is not in the files. This is only a warning, because the datastore may have it.
+ */
 export class NotInFile extends FileWarning {
   constructor(message: string, place: FaultPlace, hint?: string) {
     super('not-in-file', message, place, hint)
   }
 }
 
-/** A service's host resembles the name of an upstream. If it is a typo, requests would look the host up in DNS. */
+/**
+ * A service's host resembles the name of an upstream. If it is a typo, requests would look the host up in
+ * DNS.
+ */
 export class HostSuspicious extends FileWarning {
   constructor(host: string, place: FaultPlace, upstream: string) {
     super('host-suspicious', `${host} is no upstream of these files`, place, `did you mean ${upstream}?`)
   }
 }
 
-/** A path looks like a pattern but is matched literally, so the route would not match the intended requests. */
+/**
+ * A path looks like a pattern but is matched literally, so the route would not match the intended requests.
+ */
 export class PathLiteral extends FileWarning {
   constructor(path: string, place: FaultPlace, meant: string) {
     const remedy = meant.startsWith('~')

@@ -1,5 +1,5 @@
-// Exports the stored rows as a file that Kong, decK and Troop can read. The file omits default values and the ids of
-// named entities, so the same configuration gives the same bytes.
+// Exports the stored rows as a file that Kong, decK and Troop can read. The file omits default values and the
+// ids of named entities, so the same configuration gives the same bytes.
 
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { loadYaml } from '../../base/packages.ts'
@@ -18,19 +18,25 @@ export interface ExportOptions {
   readonly tags: readonly string[]
   /** decK needs its own format: it refuses Kong's `_transform`, and some references unless they are maps. */
   readonly format: 'kong' | 'deck'
-  /** Whether every consumer keeps its id. Otherwise a named consumer keeps it only if a plugin or a hash depends on it. */
+  /**
+   * Whether every consumer keeps its id. Otherwise a named consumer keeps it only if a plugin or a hash
+   * depends on it.
+   */
   readonly keepsConsumers?: boolean
   /** Whether the rows have masks in place of their secrets. */
   readonly isMasked?: boolean
   /**
-   * Whether the file is to restore a lost database. It then includes acme's certificates, all ids and all creation
-   * times.
+   * Whether the file is to restore a lost database. It then includes acme's certificates, all ids and all
+   * creation times.
    */
   readonly isBackup?: boolean
   readonly otherRows?: OtherRows
 }
 
-/** These kinds keep their default values. Without them, decK refuses some of the rows and sees a change in the others. */
+/**
+ * These kinds keep their default values. Without them, decK refuses some of the rows and sees a change in the
+ * others.
+ */
 const complete = ['jwt_secrets', 'oauth2_credentials']
 
 /** decK accepts the service of a route and the set of a key only as a map with a name or an id. */
@@ -40,8 +46,8 @@ const referringByMap = ['routes', 'keys']
 const timeFields = ['created_at', 'updated_at', 'expires_at']
 
 /**
- * By kind: the references under which a row is nested, if exactly one of them is set. Credentials nest in their
- * consumer.
+ * By kind: the references under which a row is nested, if exactly one of them is set. Credentials nest in
+ * their consumer.
  */
 const parentFields: Readonly<Record<string, readonly string[]>> = {
   snis: ['certificate'],
@@ -135,7 +141,8 @@ export function exportGateway(options: ExportOptions): string {
     ...(format === 'kong' && { _transform: false }),
     ...(format === 'deck' && tags.length > 0 && { _info: { select_tags: [...tags] } }),
   }
-  // Secrets that look like placeholders are tagged `!!str`. Otherwise Troop would refuse to restore its own export.
+  // Secrets that look like placeholders are tagged `!!str`. Otherwise Troop would refuse to restore its own
+  // export.
   const marked = [...chosen].flatMap(([kind, rows]) =>
     rows.flatMap((row) => findPlaceholderSecrets(entities.get(kind) as Entity, row)),
   )
@@ -150,7 +157,8 @@ const placeholderStart = '${{'
 /** @param marked  strings that get the tag `!!str`, which declares that they are meant literally */
 function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
   const { Document, visit } = loadYaml()
-  // Version 1.1 quotes strings such as `on` and `1:30`, which YAML 1.1 parsers would read as a boolean and a number.
+  // Version 1.1 quotes strings such as `on` and `1:30`, which YAML 1.1 parsers would read as a boolean and a
+  // number.
   const document = new Document(file, { version: '1.1', aliasDuplicateObjects: false })
   visit(document, {
     Scalar(_, scalar) {
@@ -158,13 +166,14 @@ function yamlOf(file: JsonObject, marked: ReadonlySet<unknown>): string {
       if (marked.has(scalar.value)) scalar.tag = 'tag:yaml.org,2002:str'
     },
   })
-  // Placeholders are found before the YAML is parsed, so escaping the `$` keeps a literal `${{` from being filled.
+  // Placeholders are found before the YAML is parsed, so escaping the `$` keeps a literal `${{` from being
+  // filled.
   return document.toString({ lineWidth: 0 }).replaceAll(placeholderStart, '\\x24{{')
 }
 
 /**
- * Returns the ids of consumers that have a hash which depends on the id. With another id, the secret would stop
- * working.
+ * Returns the ids of consumers that have a hash which depends on the id. With another id, the secret would
+ * stop working.
  */
 function hashOwners(entity: Entity | undefined, rows: readonly Row[] = []): (Json | undefined)[] {
   const { name = '', dependsOnConsumer } = entity?.hashed ?? {}

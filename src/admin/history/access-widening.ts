@@ -1,5 +1,5 @@
-// Finds the parts of an undo that can let requests pass that are refused now. A change counts as one unless a rule for
-// its kind finds it harmless: a needless question costs less than an open route.
+// Finds the parts of an undo that can let requests pass that are refused now. A change counts as one unless a
+// rule for its kind finds it harmless: a needless question costs less than an open route.
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { GatewayModel } from '../../model/model.ts'
@@ -60,12 +60,25 @@ const descriptiveFields = ['tags', 'instance_name', 'created_at']
 /** These fields do not decide which requests reach which server, by the kind of their entity. */
 const forwardingFields: Readonly<Record<string, readonly string[]>> = {
   routes: [
-    ...['name', 'https_redirect_status_code', 'strip_path', 'path_handling', 'preserve_host'],
-    ...['request_buffering', 'response_buffering'],
+    'name',
+    'https_redirect_status_code',
+    'strip_path',
+    'path_handling',
+    'preserve_host',
+    'request_buffering',
+    'response_buffering',
   ],
   services: [
-    ...['name', 'protocol', 'retries', 'connect_timeout', 'write_timeout', 'read_timeout'],
-    ...['client_certificate', 'ca_certificates', 'tls_verify', 'tls_verify_depth'],
+    'name',
+    'protocol',
+    'retries',
+    'connect_timeout',
+    'write_timeout',
+    'read_timeout',
+    'client_certificate',
+    'ca_certificates',
+    'tls_verify',
+    'tls_verify_depth',
   ],
 }
 
@@ -222,7 +235,10 @@ class OpeningFinder {
     return passed && `can get requests past ${this.#labels.of('plugins', passed)}`
   }
 
-  /** True if the plugin comes or goes with its route, service, consumer or group. The owner's change then tells the effect. */
+  /**
+   * True if the plugin comes or goes with its route, service, consumer or group. The owner's change then
+   * tells the effect.
+   */
   #passesWithSubject({ route, service, consumer, consumer_group }: Row): boolean {
     return [route, service, consumer, consumer_group].some((id) => id && this.#passingIds.has(id))
   }

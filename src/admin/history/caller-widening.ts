@@ -1,4 +1,5 @@
-// Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and vaults.
+// Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and
+// vaults.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
@@ -16,7 +17,10 @@ export interface CallerOptions {
 
 type Id = Json | undefined
 
-/** Each public method tells the effect of a change as the end of a sentence, or returns undefined if it lets nobody in. */
+/**
+ * Each public method tells the effect of a change as the end of a sentence, or returns undefined if it lets
+ * nobody in.
+ */
 export class CallerOpenings {
   readonly #options: CallerOptions
   /** The name of a guard that can read any row. */
@@ -28,7 +32,9 @@ export class CallerOpenings {
   readonly #denied: ReadonlySet<Id>
   /** The consumers that have a guard of their own, or are in a denied group. */
   readonly #restricted: ReadonlySet<Id>
-  /** Whether some callers pass where others do not, by an allowed group or by their own settings of a guard. */
+  /**
+   * Whether some callers pass where others do not, by an allowed group or by their own settings of a guard.
+   */
   readonly #favoursSomeone: boolean
   /** The consumers that the settings of guards name, such as `anonymous`. */
   readonly #standIns: readonly Row[]
@@ -103,7 +109,10 @@ export class CallerOpenings {
     return this.#unknown && `is deleted, and ${this.#unknown} may read it`
   }
 
-  /** A consumer group or a membership. @param isOwnerDeleted  as for `ofGroup` */
+  /**
+   * A consumer group or a membership.
+   * @param isOwnerDeleted  as for `ofGroup`
+   */
   ofPlan(change: Change, isOwnerDeleted: boolean): string | undefined {
     const { before, after } = change
     if (isOwnerDeleted && !after) return undefined

@@ -1,4 +1,5 @@
-// Reads the log as changes. A change is one transaction, and people name it by the position of its last event.
+// Reads the log as changes. A change is one transaction, and people name it by the position of its last
+// event.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -55,8 +56,9 @@ export class ChangeLog {
   }
 
   /**
-   * Pruning by number leaves at least that many events. Pruning by age leaves an oldest event of nearly that age, unless the
-   * log was quiet. A log that shows neither was cut by hand, or by a limit that has been raised since.
+   * Pruning by number leaves at least that many events. Pruning by age leaves an oldest event of nearly that
+   * age, unless the log was quiet. A log that shows neither was cut by hand, or by a limit that has been
+   * raised since.
    */
   async reach(): Promise<Reach> {
     const { oldest, oldestAtMs, head } = await this.ends()
@@ -87,7 +89,10 @@ export class ChangeLog {
     return row && headOf(toLoggedChange(row), row.last)
   }
 
-  /** Returns the position of the last event that is not later than `atMs`, or undefined if the log begins later. */
+  /**
+   * Returns the position of the last event that is not later than `atMs`, or undefined if the log begins
+   * later.
+   */
   async positionAt(atMs: number): Promise<Position | undefined> {
     const last = lastWhere(sql`(extract(epoch from probe.at) * 1000)::bigint <= ${atMs}`)
     const [found] = await this.select<{ position: Position }>(
@@ -96,7 +101,10 @@ export class ChangeLog {
     return found?.position
   }
 
-  /** Yields the events above `after` and up to `until`, in order. Pruned events are missing, as their positions show. */
+  /**
+   * Yields the events above `after` and up to `until`, in order. Pruned events are missing, as their
+   * positions show.
+   */
   async *events(after: Position, until: Position): AsyncGenerator<LoggedChange> {
     for (let start = after; start < until; start += eventsAtOnce) {
       const rows = await this.select<LogEvent>(sql`
@@ -121,8 +129,8 @@ export class ChangeLog {
   }
 
   /**
-   * For index scans that may yield many events. With less memory, Postgres would remember only their pages, and parse
-   * all bodies there again. It would also compile the query, which takes longer than running it.
+   * For index scans that may yield many events. With less memory, Postgres would remember only their pages,
+   * and parse all bodies there again. It would also compile the query, which takes longer than running it.
    */
   selectMany<Row>(query: RawBuilder<unknown>): Promise<Row[]> {
     const selected = this.#database.primary.transaction().execute(async (trx) => {
@@ -145,8 +153,8 @@ export function headOf(event: LoggedChange, last: Position): ChangeHead {
 }
 
 /**
- * Selects the position of the last event `probe` that meets a condition, which all earlier events meet. Positions have no
- * gaps, so a binary search needs no further index.
+ * Selects the position of the last event `probe` that meets a condition, which all earlier events meet.
+ * Positions have no gaps, so a binary search needs no further index.
  */
 function lastWhere(condition: RawBuilder<unknown>): RawBuilder<Position> {
   return sql`(

@@ -1,4 +1,5 @@
-// Finds changes in the log, newest first. The index of migrations/datastore/0003_history.ts finds the events about a row.
+// Finds changes in the log, newest first. The index of migrations/datastore/0003_history.ts finds the events
+// about a row.
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
@@ -16,7 +17,10 @@ export interface ChangeSearch {
   readonly tables: readonly string[]
   /** An event must be about one of these rows, or about a row that belongs to one. */
   readonly ids: readonly string[] | undefined
-  /** An event must be about this very row. `ids` is not enough for that, since the index also has names and owners. */
+  /**
+   * An event must be about this very row. `ids` is not enough for that, since the index also has names and
+   * owners.
+   */
   readonly rowId?: string | undefined
   /** A part of the actor, in any letter case. */
   readonly actor: string | undefined
@@ -52,7 +56,10 @@ interface Match {
   readonly positions: readonly Position[]
 }
 
-/** Most pages are full after the first window. Each further one is wider, so that five of them cover 60 million events. */
+/**
+ * Most pages are full after the first window. Each further one is wider, so that five of them cover 60
+ * million events.
+ */
 const firstWindow = 1000
 const windowGrowth = 16
 const narrowWindowMax = 50_000
@@ -106,7 +113,10 @@ async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<F
   })
 }
 
-/** Returns the events that deleted rows of `table` with one of these ids or names, or rows that belonged to such a row. */
+/**
+ * Returns the events that deleted rows of `table` with one of these ids or names, or rows that belonged to
+ * such a row.
+ */
 export async function findDeletions(
   log: ChangeLog,
   table: string,
@@ -179,8 +189,9 @@ export async function readTables(
 }
 
 /**
- * Runs a query with the condition for the events of a window that are about one of `subjects`. Postgres combines the index
- * of the positions with that of the subjects, which pays in a narrow window alone. The sum hides the former from it.
+ * Runs a query with the condition for the events of a window that are about one of `subjects`. Postgres
+ * combines the index of the positions with that of the subjects, which pays in a narrow window alone. The sum
+ * hides the former from it.
  */
 function selectAbout<Row>(
   log: ChangeLog,
@@ -229,8 +240,8 @@ function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
 }
 
 /**
- * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members follow the
- * row images, so the last occurrence of a name is the event's own.
+ * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members
+ * follow the row images, so the last occurrence of a name is the event's own.
  */
 function member(name: 'actor' | 'entity'): RawBuilder<unknown> {
   return sql`split_part(split_part(split_part(body, ${sql.lit(`"${name}": `)}, -1), ',', 1), '"', 2)`

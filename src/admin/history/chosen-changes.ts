@@ -1,5 +1,6 @@
-// Finds the changes that people mean by `troop undo route orders` or `troop undo --since 10m --by deck`. The history
-// chooses them, so `troop history` with the same words shows them. It may show more authors: see authors.ts.
+// Finds the changes that people mean by `troop undo route orders` or `troop undo --since 10m --by deck`. The
+// history chooses them, so `troop history` with the same words shows them. It may show more authors: see
+// authors.ts.
 import { codeOf, describeError } from '../../base/errors.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -12,15 +13,15 @@ import type { HistorySources } from './subject.ts'
 import { eventsMax, impossible } from './undo-planner.ts'
 
 const everything: HistoryRequest = {
-  ...{
-    subject: undefined,
-    change: undefined,
-    since: undefined,
-    until: undefined,
-    actor: undefined,
-    tags: [],
-  },
-  ...{ size: 500, slice: { skipped: 0, size: 0 }, showsAll: false },
+  subject: undefined,
+  change: undefined,
+  since: undefined,
+  until: undefined,
+  actor: undefined,
+  tags: [],
+  size: 500,
+  slice: { skipped: 0, size: 0 },
+  showsAll: false,
 }
 
 /** Returns the changes that a request names, or why there are none. */

@@ -1,7 +1,7 @@
 // Finds the guards that a route, a service or a consumer had, and that an undo does not bring back with it.
 //
-// decK and people delete a thing piece by piece, its plugins first. So the guards that were removed shortly before it
-// count as its former guards, too.
+// decK and people delete a thing piece by piece, its plugins first. So the guards that were removed shortly
+// before it count as its former guards, too.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, Row } from '../../base/json.ts'
@@ -17,7 +17,9 @@ import { hasSameSettings } from './guard-comparison.ts'
 import { Guards, isOn, lastOfEach } from './guards.ts'
 import { isGuard } from './plugin-roles.ts'
 
-/** A route that has served for longer without a guard was meant to. The longest sync by decK takes minutes. */
+/**
+ * A route that has served for longer without a guard was meant to. The longest sync by decK takes minutes.
+ */
 const lookBackMs = 3_600_000
 
 const pluginTable = gatewayTables.plugins.name
@@ -27,7 +29,10 @@ const ownerTables = [gatewayTables.routes, gatewayTables.services, gatewayTables
   ({ name }) => name,
 )
 
-/** The events of plugins, groups and their owners from some time before the undone changes until now, oldest first. */
+/**
+ * The events of plugins, groups and their owners from some time before the undone changes until now, oldest
+ * first.
+ */
 export interface GuardHistory {
   readonly events: readonly TableEvent[]
   /** The positions of the first and the last event that the undo takes back. */
@@ -58,7 +63,10 @@ interface Loss {
   readonly event: TableEvent | undefined
 }
 
-/** The methods return a phrase such as `key-auth, which mira deleted in change 7`, or undefined if nothing is lost. */
+/**
+ * The methods return a phrase such as `key-auth, which mira deleted in change 7`, or undefined if nothing is
+ * lost.
+ */
 export class FormerGuards {
   readonly #before: Guards
   readonly #afterwards: Guards
@@ -68,7 +76,9 @@ export class FormerGuards {
   readonly #removed: ReadonlyMap<Id, readonly Loss[]>
   /** By the id of the consumer. */
   readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
-  /** By the id of the route, the service or the consumer. A file gives a new row the id of a former namesake. */
+  /**
+   * By the id of the route, the service or the consumer. A file gives a new row the id of a former namesake.
+   */
   readonly #createdAt: ReadonlyMap<Id, Position>
 
   /** @param final  the rows after the undo, of which `afterwards` has the guards */
@@ -106,7 +116,10 @@ export class FormerGuards {
     this.#createdAt = new Map(creations.map((event) => [event.new?.id, event.position]))
   }
 
-  /** Names the guards that the route had before the undone changes, and that other changes have removed or altered. */
+  /**
+   * Names the guards that the route had before the undone changes, and that other changes have removed or
+   * altered.
+   */
   ofRoute(route: Row): string | undefined {
     return this.#missingOn(route, this.#hadBefore(route))
   }

@@ -76,7 +76,9 @@ export class GuardComparison {
     return own <= other
   }
 
-  /** The guards of a consumer need another guard that identifies it, and that one does not ignore the caller. */
+  /**
+   * The guards of a consumer need another guard that identifies it, and that one does not ignore the caller.
+   */
   #ignoresCaller(guard: Row): boolean {
     if (roleOf(guard) !== 'refuses' || guard.name === 'acl') return false
     return Boolean(callersOf(guard)) || !this.#afterwards.differsByConsumer(guard)
@@ -92,7 +94,10 @@ export function namesOf(plugins: readonly Row[]): string {
   return joinWithAnd([...new Set(plugins.map(({ name }) => name as string))])
 }
 
-/** Returns the protocols of the route that the plugin is not configured for. See `concernsStreams` for connections. */
+/**
+ * Returns the protocols of the route that the plugin is not configured for. See `concernsStreams` for
+ * connections.
+ */
 function protocolsMissed(route: Row, plugin: Row): string[] {
   const covered = (plugin.protocols ?? []) as string[]
   const isGlobal = !plugin.route && !plugin.service

@@ -13,11 +13,14 @@ export class Guards {
   readonly ofGroups: readonly Row[]
   /** The routes of a group have the same protocols and equal plugins, so one of them can stand for all. */
   readonly routeGroups: readonly (readonly Row[])[]
-  /** Consumers can have a million guards on all routes. This list has one of each kind, which stands for the rest. */
+  /**
+   * Consumers can have a million guards on all routes. This list has one of each kind, which stands for the
+   * rest.
+   */
   readonly ofConsumersAnywhere: readonly Row[]
   /**
-   * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of the route,
-   * else of the service. Null is the key of the global ones.
+   * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of
+   * the route, else of the service. Null is the key of the global ones.
    */
   readonly #bySubject: ReadonlyMap<Id, readonly Row[]>
   /** The guards that a consumer has on all routes, by its id. */
@@ -52,8 +55,9 @@ export class Guards {
   }
 
   /**
-   * Returns the guards and the intercepting plugins that run for the route: of each name the narrowest for all callers,
-   * and the narrowest for each consumer and group. Plugins that a consumer has on all routes are left out.
+   * Returns the guards and the intercepting plugins that run for the route: of each name the narrowest for
+   * all callers, and the narrowest for each consumer and group. Plugins that a consumer has on all routes are
+   * left out.
    */
   runningOn(route: Row): readonly Row[] {
     const plugins = this.#on([null, route.service ?? undefined, route.id]).filter((one) => isOn(one, route))

@@ -1,5 +1,5 @@
-// Compares the events of some changes with the stored rows: which writes take the changes back, and which rows
-// prevent it. Nothing here reads or writes.
+// Compares the events of some changes with the stored rows: which writes take the changes back, and which
+// rows prevent it. Nothing here reads or writes.
 import type { Row } from '../../base/json.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -43,7 +43,9 @@ export interface Inverse {
 interface Images {
   readonly former: Row | undefined
   readonly left: Row | undefined
-  /** True if another change has written the row between two of the events. The undo would take that back, too. */
+  /**
+   * True if another change has written the row between two of the events. The undo would take that back, too.
+   */
   readonly isInterrupted: boolean
 }
 
@@ -135,7 +137,10 @@ class Inverter {
     }
   }
 
-  /** Postgres would refuse some of these, but it would delete newer plugins and credentials along with their owner. */
+  /**
+   * Postgres would refuse some of these, but it would delete newer plugins and credentials along with their
+   * owner.
+   */
   #findLostReferences(): void {
     const deletions = this.#changes.filter(({ after }) => !after)
     const deleted = new Map(deletions.map(({ kind, before, label }) => [`${kind} ${before?.id}`, label]))
@@ -180,7 +185,10 @@ class Inverter {
   }
 }
 
-/** Returns the images by id. A statement in SQL can give a row another id, which ends one row and begins another. */
+/**
+ * Returns the images by id. A statement in SQL can give a row another id, which ends one row and begins
+ * another.
+ */
 function imagesOf(entity: Entity, events: readonly RowChange[]): ReadonlyMap<string, Images> {
   // Columns that a later migration has added were unset.
   const blank = blankRow(entity)

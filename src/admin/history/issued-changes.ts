@@ -1,13 +1,13 @@
-// Keeps an undo away from the certificates that acme has got meanwhile. The history hides these changes, and taking one
-// back would cost a site its certificate and the operator an order.
+// Keeps an undo away from the certificates that acme has got meanwhile. The history hides these changes, and
+// taking one back would cost a site its certificate and the operator an order.
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import type { Entity } from '../../model/schema.ts'
 import { isIssuedRow } from '../../model/stored.ts'
 import type { WholeChange } from './change-log.ts'
 
 /**
- * Returns the changes to take back. A plugin's change is among them if it follows one of the same row or name, which
- * cannot be taken back without it.
+ * Returns the changes to take back. A plugin's change is among them if it follows one of the same row or
+ * name, which cannot be taken back without it.
  * @param entities  by the names of their tables
  */
 export function withoutIssuing(

@@ -5,7 +5,8 @@ import type { ChangeLog, LogEnds } from './change-log.ts'
 import { PastUnknown } from './errors.ts'
 
 /**
- * A position within a change stands for its end. At a time within a change, that change was not committed yet.
+ * A position within a change stands for its end. At a time within a change, that change was not committed
+ * yet.
  * @returns  undefined for a moment outside of the log
  */
 export async function findPosition(

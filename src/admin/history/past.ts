@@ -63,7 +63,10 @@ export async function readDifference(
   }
 }
 
-/** Returns one step for each row of the configuration that changed: from its image at `after` to that at `until`. */
+/**
+ * Returns one step for each row of the configuration that changed: from its image at `after` to that at
+ * `until`.
+ */
 async function readSteps(
   { changeLog, model }: LogSources,
   after: Position,

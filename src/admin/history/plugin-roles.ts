@@ -1,4 +1,5 @@
-// Says for each shipped plugin how it bears on who is let in. A plugin that is not listed here can do anything.
+// Says for each shipped plugin how it bears on who is let in. A plugin that is not listed here can do
+// anything.
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 
 const namesByRole = {
@@ -24,7 +25,10 @@ const namesByRole = {
     'udp-log',
     'zipkin',
   ],
-  /** These plugins refuse nothing, but edit or answer a request before the guards with a lower priority see it. */
+  /**
+   * These plugins refuse nothing, but edit or answer a request before the guards with a lower priority see
+   * it.
+   */
   intercepts: ['proxy-cache', 'request-transformer'],
   /** These guards can only refuse, so adding one admits no further request. */
   refuses: [
@@ -40,7 +44,10 @@ const namesByRole = {
     'response-ratelimiting',
     'standard-webhooks',
   ],
-  /** These guards identify the caller for later guards. They read only credentials and the rows that their settings name. */
+  /**
+   * These guards identify the caller for later guards. They read only credentials and the rows that their
+   * settings name.
+   */
   identifies: ['basic-auth', 'forward-auth', 'hmac-auth', 'jwt', 'key-auth', 'ldap-auth', 'oauth2', 'oidc'],
   /** These guards identify callers too, and can take a caller for a consumer that has no credential. */
   'finds-consumers': ['mtls-auth', 'openid-connect', 'session'],

@@ -1,4 +1,5 @@
-// Decides whether responses have clearly got worse after a change. docs/reference/history.md gives the rules in words.
+// Decides whether responses have clearly got worse after a change. docs/reference/history.md gives the rules
+// in words.
 import {
   forEachVariant,
   type ResponseCounts,
@@ -46,7 +47,10 @@ export interface Comparison {
 
 /** Fewer failures are no rise. This many failures in a row, after as many successes, exceed `evidenceMin`. */
 export const requestsMin = 10
-/** Chance alone reaches this value of the G-test once in 3 million times. A watch makes thousands of comparisons. */
+/**
+ * Chance alone reaches this value of the G-test once in 3 million times. A watch makes thousands of
+ * comparisons.
+ */
 const evidenceMin = 25
 /** The least rise of a share. Clients cause refusals, so these vary more than errors do. */
 const riseMin = { errors: 0.05, refusals: 0.1 }
@@ -66,7 +70,10 @@ interface Sides {
   readonly kinds: readonly RouteKind[]
 }
 
-/** If only its canary has changed, a route is not compared with its past: a failure of both variants has another cause. */
+/**
+ * If only its canary has changed, a route is not compared with its past: a failure of both variants has
+ * another cause.
+ */
 export function judge(comparison: Comparison): Judgement {
   const { routes, after: responses } = comparison
   const canaries = routes.filter(({ canary }) => canary)
@@ -87,7 +94,10 @@ export function judge(comparison: Comparison): Judgement {
   }
 }
 
-/** Near 100 %, the original has too few requests. If most fail as the canary's do, they still show that the canary is not the cause. */
+/**
+ * Near 100 %, the original has too few requests. If most fail as the canary's do, they still show that the
+ * canary is not the cause.
+ */
 function canCompare({ original, canary }: Variants<ResponseCounts>): boolean {
   const failsInBoth = (kind: RouteKind) =>
     [original, canary].every((counts) => counts[countedIn[kind]] > counts.requests / 2)
@@ -122,7 +132,8 @@ function judgeByPast(comparison: Comparison): Judgement {
   const compared = routes.filter(({ action }) => action !== 'delete')
   const alone = compared.flatMap((route) => risesIn(sidesOf(route), route)).map(waitingForOriginal)
   const quiet = compared.filter((route) => !hasEnough(sidesOf(route)))
-  // Quiet routes can show a fault together, such as that of their service. A busy one without a past would outweigh them.
+  // Quiet routes can show a fault together, such as that of their service. A busy one without a past would
+  // outweigh them.
   const pooled = quiet.filter((one) => one.action !== 'create' && sidesOf(one).after.requests < requestsMin)
   const together = sumOf(comparison, pooled)
   const rises = [...unroutedRises(comparison), ...alone, ...risesIn(together, null)]
@@ -138,8 +149,8 @@ function waitingForOriginal(rise: Rise): Rise {
 }
 
 /**
- * A new route has no past. It probably replaces the deleted routes, if these had requests. Otherwise only its errors are
- * compared, with the whole gateway: any share of refusals can be normal for it.
+ * A new route has no past. It probably replaces the deleted routes, if these had requests. Otherwise only its
+ * errors are compared, with the whole gateway: any share of refusals can be normal for it.
  */
 function sidesFor(comparison: Comparison): (route: TouchedRoute) => Sides {
   const { before, after } = comparison
@@ -187,8 +198,8 @@ function risesIn(sides: Sides, route: TouchedRoute | null): Rise[] {
 }
 
 /**
- * Scanners send requests without a route at any time. So these count only if a changed route has lost requests, and if
- * they have risen both for each second and as a share of all requests.
+ * Scanners send requests without a route at any time. So these count only if a changed route has lost
+ * requests, and if they have risen both for each second and as a share of all requests.
  */
 function unroutedRises(comparison: Comparison): Rise[] {
   const { before, after } = comparison

@@ -9,7 +9,10 @@ import {
 export const noCounts: ResponseCounts = { requests: 0, errors: 0, client_errors: 0 }
 const noResponses: Responses = { seconds: 0, all: noCounts, unrouted: 0, routes: {} }
 
-/** Counts the responses between the first reading of each node and its last. All readings must have the same `since`. */
+/**
+ * Counts the responses between the first reading of each node and its last. All readings must have the same
+ * `since`.
+ */
 export class ResponseTally {
   readonly #readings = new Map<string, Responses>()
   readonly #counted = new Map<string, Responses>()

@@ -27,10 +27,15 @@ export interface Watched extends Judgement {
 /** Nodes keep an hour of samples, and each reading begins with the minutes before the change. */
 export const watchMsMax = 30 * 60_000
 export const readIntervalMs = 1000
-/** Most faults show at once. Later readings cost the nodes more, so the pauses grow to this part of the time watched. */
+/**
+ * Most faults show at once. Later readings cost the nodes more, so the pauses grow to this part of the time
+ * watched.
+ */
 const pauseShare = 0.1
 
-/** Ends after `durationMs`, or at the first severe rise. A reading that fails is made up for by the next one. */
+/**
+ * Ends after `durationMs`, or at the first severe rise. A reading that fails is made up for by the next one.
+ */
 export async function watchResponses(options: WatchOptions): Promise<Watched> {
   const { routes, durationMs, read, clock, signal } = options
   const before = sumNodes(options.before.data)

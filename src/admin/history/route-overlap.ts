@@ -1,4 +1,5 @@
-// Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match everything.
+// Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match
+// everything.
 
 import type { Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'

@@ -1,4 +1,5 @@
-// Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or deleted.
+// Finds the rows that people mean by a kind and a name, such as `route orders`, even if they were renamed or
+// deleted.
 
 import type { Row } from '../../base/json.ts'
 import type { Store } from '../../datastore/rows/store.ts'
@@ -21,11 +22,14 @@ export interface HistorySources {
   readonly isReader?: boolean
 }
 
-/** Limit of the present rows that one name or one owner stands for. Each is a lookup in the index of the log. */
+/**
+ * Limit of the present rows that one name or one owner stands for. Each is a lookup in the index of the log.
+ */
 const rowsMax = 5000
 
 /**
- * Returns the row ids that make up an entity's history. The log's index also finds the child rows by these ids.
+ * Returns the row ids that make up an entity's history. The log's index also finds the child rows by these
+ * ids.
  * @param kind  `route` or `routes`
  * @param name  or id
  * @throws {SubjectUnknown}
@@ -48,7 +52,10 @@ export function entityCalled({ entities }: GatewayModel, word: string): Entity {
   throw new SubjectUnknown(`${word} is no kind of entity; these are: ${kinds.join(', ')}`)
 }
 
-/** A name stands for the rows that have it, or had it when they were deleted. Without any, it may be an earlier name. */
+/**
+ * A name stands for the rows that have it, or had it when they were deleted. Without any, it may be an
+ * earlier name.
+ */
 async function findIds(sources: HistorySources, entity: Entity, name: string): Promise<string[]> {
   const table = tableOf(entity)
   const [column, value] = isUuid(name.toLowerCase())

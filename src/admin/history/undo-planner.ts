@@ -1,4 +1,5 @@
-// Plans an undo: reads the changes from the log, checks that their events still fit the tables, and says why not.
+// Plans an undo: reads the changes from the log, checks that their events still fit the tables, and says why
+// not.
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
@@ -104,7 +105,10 @@ export class UndoPlanner implements UndoPlanning {
     return impossible(message, `The log reaches ${describeReach(reach)}.${counted}`)
   }
 
-  /** A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade can be undone. */
+  /**
+   * A later migration prevents an undo only if it has altered its tables, so changes from before an upgrade
+   * can be undone.
+   */
   #findUnfit(changes: readonly WholeChange[], range: UndoRange): ReportedError | undefined {
     for (const { position, events } of changes) {
       if (events.some(({ operation }) => operation === 'reset')) {

@@ -1,5 +1,5 @@
-// Kong 3.9's Admin API as a Koa app (docs/reference/admin-api.md). The model checks and completes rows, the database has the last
-// word, and a write is on all nodes before its response is sent.
+// Kong 3.9's Admin API as a Koa app (docs/reference/admin-api.md). The model checks and completes rows, the
+// database has the last word, and a write is on all nodes before its response is sent.
 
 import type Koa from 'koa'
 import { packageFile } from '../../base/package-file.ts'

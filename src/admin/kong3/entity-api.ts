@@ -38,7 +38,10 @@ const keysAtOnce = 200
 /** A consumer group goes with its memberships, which can be too many for the usual time of a statement. */
 const largeDeletion = { isBulk: true, timeoutMs: 60_000 }
 
-/** Finds the place that a path names. @throws {AdminError} 404 if a row in the path does not exist */
+/**
+ * Finds the place that a path names.
+ * @throws {AdminError} 404 if a row in the path does not exist
+ */
 export type Locate<Found = EntityScope> = (
   reader: EntityReader,
   params: Readonly<Record<string, string>>,
@@ -192,8 +195,9 @@ export class EntityApi {
 }
 
 /**
- * Names the row of a request, so that requests for the same row take turns. Unique constraints are deferrable, so
- * concurrent inserts of one value can wait for each other, and Postgres takes a second to end each such deadlock.
+ * Names the row of a request, so that requests for the same row take turns. Unique constraints are
+ * deferrable, so concurrent inserts of one value can wait for each other, and Postgres takes a second to end
+ * each such deadlock.
  */
 function subjectOf({ method, path }: RouterContext, input: JsonObject): string {
   return method === 'POST' ? `${path} ${JSON.stringify(input)}` : path

@@ -87,7 +87,10 @@ export class EntityReader implements References {
     return this.whereName(place, key)
   }
 
-  /** Identity providers name their users by UUIDs, so a UUID is a name if a row has this name and none has this id. */
+  /**
+   * Identity providers name their users by UUIDs, so a UUID is a name if a row has this name and none has
+   * this id.
+   */
   protected async isId(place: EntityScope, key: string): Promise<boolean> {
     const id = key.toLowerCase()
     if (!isUuid(id)) return false

@@ -1,5 +1,6 @@
-// The routes of Kong 3's entities. They follow from the table of each entity: `/services`, `/services/{services}`, and for
-// each reference `/routes/{routes}/service` and `/services/{services}/routes`.
+// The routes of Kong 3's entities. They follow from the table of each entity: `/services`,
+// `/services/{services}`, and for each reference `/routes/{routes}/service` and
+// `/services/{services}/routes`.
 
 import type { Entity } from '../../model/schema.ts'
 import {

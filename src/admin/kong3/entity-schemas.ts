@@ -1,4 +1,5 @@
-// OpenAPI schemas of Kong 3's entities, by the names that routes refer to: `services`, `services-list`, `services-body`.
+// OpenAPI schemas of Kong 3's entities, by the names that routes refer to: `services`, `services-list`,
+// `services-body`.
 
 import type { Entity, Field, Fields, FieldType } from '../../model/schema.ts'
 import { objectOf, type Schema, schemaRef, text } from '../server/admin-operation.ts'

@@ -76,8 +76,9 @@ export class EntityWriter extends EntityReader {
   }
 
   /**
-   * Returns which row a PUT means, and its input with the key. decK renames a consumer by putting its credentials under
-   * a new one, so an id finds its row under any parent if the body confirms the move. A wrong path alone moves nothing.
+   * Returns which row a PUT means, and its input with the key. decK renames a consumer by putting its
+   * credentials under a new one, so an id finds its row under any parent if the body confirms the move. A
+   * wrong path alone moves nothing.
    */
   async #address(place: EntityScope, key: string, input: JsonObject) {
     const id = key.toLowerCase()
@@ -186,7 +187,10 @@ function namesParent({ parent }: EntityScope, input: JsonObject): boolean {
   return parent !== undefined && idOf(input[parent.field]) === parent.id
 }
 
-/** Whether a body has `key` as its id, or no id and another name. It then does not mean a row whose name is `key`. */
+/**
+ * Whether a body has `key` as its id, or no id and another name. It then does not mean a row whose name is
+ * `key`.
+ */
 function hasOwnKey(place: EntityScope, key: string, input: JsonObject): boolean {
   if (typeof input.id === 'string') return input.id.toLowerCase() === key.toLowerCase()
   return (input[keyField(place) ?? 'id'] ?? key) !== key

@@ -1,5 +1,5 @@
-// Limits the cost of the plans that read tokens ask for. Even a short file can take hours to read, so each plan has
-// a process of its own, which ends at a time limit.
+// Limits the cost of the plans that read tokens ask for. Even a short file can take hours to read, so each
+// plan has a process of its own, which ends at a time limit.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
@@ -27,7 +27,9 @@ export class ReaderPlans {
     this.#clock = clock
   }
 
-  /** @param read  is called when the plan has its turn, so that the bodies of waiting requests take no memory */
+  /**
+   * @param read  is called when the plan has its turn, so that the bodies of waiting requests take no memory
+   */
   async plan(read: () => Promise<ConfigurationRequest>): Promise<ConfigurationResult> {
     if (this.#limiter.waiting >= waitingMax) throw tooMany()
     return this.#limiter.run(async () => {

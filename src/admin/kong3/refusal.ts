@@ -29,7 +29,10 @@ export const nothingFound: ErrorResponse = { status: 404, body: { message: 'Not 
 /** Kong names the allowed methods in answers to OPTIONS alone. */
 export const otherMethod: ErrorResponse = { status: 405, body: { message: 'Method not allowed' } }
 
-/** Code 6. @param key  an id or the value of `field` */
+/**
+ * Code 6.
+ * @param key  an id or the value of `field`
+ */
 export function missing(field: string, key: string): ErrorResponse {
   return notFound({ [field]: key })
 }
@@ -48,7 +51,10 @@ export function requireValid(prepared: Prepared, entity: Entity): Valid {
   )
 }
 
-/** Kong's message for an unknown plugin names a setting that Troop lacks. Tools compare it, so the advice stands beside it. */
+/**
+ * Kong's message for an unknown plugin names a setting that Troop lacks. Tools compare it, so the advice
+ * stands beside it.
+ */
 function withPluginHint(faults: RecordFaults, { variants }: Entity): ErrorResponse {
   const response = schemaViolation(faults)
   const fault = faults.at('name')
@@ -60,7 +66,10 @@ function withPluginHint(faults: RecordFaults, { variants }: Entity): ErrorRespon
   return { ...response, body: { ...response.body, hint } }
 }
 
-/** A file can mark a real secret that looks like a placeholder. A request cannot, so doubt only gets a warning here. */
+/**
+ * A file can mark a real secret that looks like a placeholder. A request cannot, so doubt only gets a warning
+ * here.
+ */
 function checkPlaceholders(valid: Valid, entity: Entity): Valid {
   const faults = new RecordFaults()
   const warnings = [...valid.warnings]

@@ -1,5 +1,5 @@
-// Lists with `search` or `sort`, which Kong does not have. They take further filters, count their rows, and their `offset` is the
-// number of rows to skip.
+// Lists with `search` or `sort`, which Kong does not have. They take further filters, count their rows, and
+// their `offset` is the number of rows to skip.
 import type { Context } from 'koa'
 import type { Json, JsonObject } from '../../base/json.ts'
 import { isStorable } from '../../base/text.ts'

@@ -19,7 +19,10 @@ export interface AdminOperation {
   readonly responses: Readonly<Record<number, RouteResponse | string>>
   /** True if no token is needed. */
   readonly isOpen?: boolean
-  /** True if a token that can only read may use it: it changes nothing, and masks all secrets for such a token. */
+  /**
+   * True if a token that can only read may use it: it changes nothing, and masks all secrets for such a
+   * token.
+   */
   readonly isForReaders?: boolean
   /** True if it only reads rows, though it is no GET. It can then work from the local copy. */
   readonly storesNothing?: boolean

@@ -49,7 +49,10 @@ export function routerOf(routes: readonly AdminOperation[], requireWritable?: ()
   return router
 }
 
-/** A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an oversight. */
+/**
+ * A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an
+ * oversight.
+ */
 function checkingRights(
   { method, handle, isForReaders }: AdminOperation,
   requireWritable?: () => Promise<void>,
@@ -68,7 +71,10 @@ function setServerHeader(version: string): Middleware {
   }
 }
 
-/** Each request has an id, its client's own if that is one, by which its answer and its lines in the log are found. */
+/**
+ * Each request has an id, its client's own if that is one, by which its answer and its lines in the log are
+ * found.
+ */
 function setRequestId(random: Random): Middleware {
   return (ctx, next) => {
     const given = ctx.get('X-Request-ID')
@@ -121,7 +127,10 @@ export const parseWait: Middleware = (ctx, next) => {
   return next()
 }
 
-/** Called for a method that a path does not have. @param allowed  the methods that it has */
+/**
+ * Called for a method that a path does not have.
+ * @param allowed  the methods that it has
+ */
 export type OtherMethod = (ctx: Koa.Context, allowed: readonly string[]) => void
 
 /**

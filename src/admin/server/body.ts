@@ -18,7 +18,8 @@ export interface SentParameters {
 
 /**
  * Any method may have a body.
- * @throws {AdminError} 400 for a malformed body, 413 above `bodyBytesMax`, 415 for an unsupported Content-Type
+ * @throws {AdminError} 400 for a malformed body, 413 above `bodyBytesMax`, 415 for an unsupported
+ *   Content-Type
  */
 export async function readParameters(request: IncomingMessage, queryString: string): Promise<SentParameters> {
   const query = parseForm(queryString)
@@ -57,7 +58,8 @@ export async function readBody(request: IncomingMessage, bytesMax = bodyBytesMax
     throw badRequest('The request ended before its body did')
   }
   if (bytes <= bytesMax) return Buffer.concat(chunks, bytes)
-  // The rest is read and discarded, so that the client can receive the response. The server's requestTimeout bounds it.
+  // The rest is read and discarded, so that the client can receive the response. The server's requestTimeout
+  // bounds it.
   request.resume()
   throw bodyTooLarge(bytesMax)
 }

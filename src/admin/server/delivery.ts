@@ -1,4 +1,5 @@
-// Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have applied it.
+// Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have
+// applied it.
 import type { RouterContext } from '@koa/router'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { WriteResult } from '../../datastore/rows/store.ts'
@@ -33,7 +34,8 @@ export async function deliver(
     nameNodes(ctx, delivery)
     return delivery
   } catch (error) {
-    // The write is committed, so an error status would be wrong. The headers say that no node has confirmed it.
+    // The write is committed, so an error status would be wrong. The headers say that no node has confirmed
+    // it.
     logger.warn('a committed write is not applied here yet', { position: stamp.position, error })
     const lagging = nodes.map(({ name }) => name).sort()
     const delivery = { applied: 0, of: Math.max(nodes.length, 1), lagging }

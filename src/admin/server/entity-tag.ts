@@ -1,12 +1,15 @@
-// Entity tags (RFC 9110, 8.8.3), hashes of rows as responses present them. With If-Match, a client changes a row only if
-// it still is as the client has read it.
+// Entity tags (RFC 9110, 8.8.3), hashes of rows as responses present them. With If-Match, a client changes a
+// row only if it still is as the client has read it.
 import { createHash } from 'node:crypto'
 import type { RouterContext } from '@koa/router'
 import type { Row } from '../../base/json.ts'
 import { preconditionFailed } from './errors.ts'
 import { send } from './reply.ts'
 
-/** Returns a strong tag with its quotes. @param shown  the row as a response has it */
+/**
+ * Returns a strong tag with its quotes.
+ * @param shown  the row as a response has it
+ */
 export function entityTag(shown: Row): string {
   const hash = createHash('sha256').update(JSON.stringify(shown)).digest('hex')
   return `"${hash.slice(0, 32)}"`

@@ -1,5 +1,5 @@
-// Maps errors to HTTP responses of the Admin API, those of other folders by their code (docs/reference/errors.md). An error that
-// is not listed is a 500 without details.
+// Maps errors to HTTP responses of the Admin API, those of other folders by their code
+// (docs/reference/errors.md). An error that is not listed is a 500 without details.
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { ValidationIssues } from '../../model/tables/errors.ts'
@@ -107,8 +107,8 @@ function later(message: string): ErrorResponse {
 }
 
 /**
- * Postgres' program_limit_exceeded. Two limits report it: b-tree entries of about 2,700 bytes, and the notification
- * queue, which all databases of a server share.
+ * Postgres' program_limit_exceeded. Two limits report it: b-tree entries of about 2,700 bytes, and the
+ * notification queue, which all databases of a server share.
  */
 const limitExceeded = '54000'
 const tooLong: ErrorResponse = {
@@ -140,8 +140,8 @@ function untranslatableText(cause: unknown): ErrorResponse {
 }
 
 /**
- * lock_not_available, query_canceled (by a time limit), the two time limits of a transaction, deadlock_detected,
- * insufficient_resources and out_of_memory.
+ * lock_not_available, query_canceled (by a time limit), the two time limits of a transaction,
+ * deadlock_detected, insufficient_resources and out_of_memory.
  */
 const busyStates = new Set(['55P03', '57014', '25P03', '25P04', '40P01', '53000', '53200'])
 

@@ -1,8 +1,9 @@
-// Streams the log to one client as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
+// Streams the log to one client as server-sent events
+// (https://html.spec.whatwg.org/multipage/server-sent-events.html).
 //
-// A stream has a cursor in the log. It reads pages from the datastore until the cursor reaches the position that this
-// node has applied, then forwards events live. After a gap, or while its client is slow, it reads pages again, so at most
-// one page is buffered per client.
+// A stream has a cursor in the log. It reads pages from the datastore until the cursor reaches the position
+// that this node has applied, then forwards events live. After a gap, or while its client is slow, it reads
+// pages again, so at most one page is buffered per client.
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -158,8 +159,8 @@ export class EventStream implements LogWatcher {
       if (event.position > log.applied().position) break
       this.#send(event)
     }
-    // A head below the position applied before the read belongs to another history. This node will detect that and
-    // reload, which calls `onGap`.
+    // A head below the position applied before the read belongs to another history. This node will detect
+    // that and reload, which calls `onGap`.
     const isBehind = this.#cursor.position < log.applied().position && page.head.position >= applied
     // Set in the same tick as `applied` is read: an event in between would be lost.
     this.#isLive = !isBehind && !this.#hasGap && !this.#hasEnded
@@ -176,7 +177,10 @@ export class EventStream implements LogWatcher {
     }
   }
 
-  /** Moves the cursor and sends a `reset` if the log does not continue from it. False if its events don't follow. */
+  /**
+   * Moves the cursor and sends a `reset` if the log does not continue from it. False if its events don't
+   * follow.
+   */
   #checkHistory({ head, firstKept, digest }: LogPage): boolean {
     const { position, digest: known } = this.#cursor
     if (position > head.position || (known !== undefined && digest !== null && known !== digest)) {

@@ -40,7 +40,9 @@ export interface NameSegment {
   readonly isIndex: boolean
 }
 
-/** Splits `config.key_names[1]` into config, key_names and 1. Brackets may hold names, too: `a[b]` is `a.b`. */
+/**
+ * Splits `config.key_names[1]` into config, key_names and 1. Brackets may hold names, too: `a[b]` is `a.b`.
+ */
 export function parseName(name: string): NameSegment[] {
   return name.split('.').flatMap((part) => {
     const match = /^([^[\]]+)((?:\[[^[\]]+\])+)$/.exec(part)

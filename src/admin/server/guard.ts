@@ -1,5 +1,6 @@
-// Authorises requests by Host, Origin and bearer token. A malicious web page can make browsers inside the network send
-// requests to the Admin API: the Origin check refuses them, the Host check also after DNS rebinding.
+// Authorises requests by Host, Origin and bearer token. A malicious web page can make browsers inside the
+// network send requests to the Admin API: the Origin check refuses them, the Host check also after DNS
+// rebinding.
 
 import { isIP, type Socket } from 'node:net'
 import type { Context, Middleware } from 'koa'
@@ -18,13 +19,18 @@ export interface GuardOptions extends TokenOptions {
   readonly listens: readonly Address[]
   /** This machine's name, an allowed Host. */
   readonly hostname: string
-  /** Returns the name in the `X-Troop-User` of a command on this machine. It replaces the actor, and grants no access. */
+  /**
+   * Returns the name in the `X-Troop-User` of a command on this machine. It replaces the actor, and grants no
+   * access.
+   */
   readonly verifyUser?: (signed: string) => string | undefined
   /** Web origins whose pages may use the Admin API, e.g. `https://admin.example.com`. */
   readonly origins: readonly string[]
   /** Allows a listener that other machines can reach without a token. */
   readonly insecure: boolean
-  /** Allows such a listener too, as Kong's variables open it. Other machines then get only probes and metrics. */
+  /**
+   * Allows such a listener too, as Kong's variables open it. Other machines then get only probes and metrics.
+   */
   readonly isLocalOnly?: boolean
   readonly logger: Logger
   readonly clock: Clock
@@ -45,8 +51,9 @@ const requestHeaders =
 const replyHeaders = `ETag, X-Request-ID, X-Troop-Position, X-Troop-Applied, X-Troop-Lagging, X-Troop-Warning, ${copyHeader}, ${rightsHeader}`
 
 /**
- * Refuses foreign hosts and origins (403) and wrong tokens (401). A token proves that no foreign page sends the request, so
- * it passes whatever the host. OPTIONS needs none: browsers send preflight requests without one.
+ * Refuses foreign hosts and origins (403) and wrong tokens (401). A token proves that no foreign page sends
+ * the request, so it passes whatever the host. OPTIONS needs none: browsers send preflight requests without
+ * one.
  * @throws {AdminExposed} if other machines can reach the listener and no token is set
  */
 export function createGuard(options: GuardOptions): Middleware {
@@ -66,7 +73,8 @@ export function createGuard(options: GuardOptions): Middleware {
     const host = ctx.get('Host')
     const key = tokens.find(ctx.req)
     if (!key && needsToken(options) && presentedToken(ctx.req) !== '') logWrongToken(ctx)
-    // These paths take any Host while the API is closed, so opening it must not refuse them. A token is still asked for below.
+    // These paths take any Host while the API is closed, so opening it must not refuse them. A token is still
+    // asked for below.
     const takesAnyHost = options.isLocalOnly && publicPaths.has(ctx.path) && !isFromThisMachine(socket)
     if (!key && !takesAnyHost && !isAllowedHost(host, hosts, options.insecure, socket.localAddress)) {
       const remedy = `add ${ctx.protocol}://${host} to admin_api_origins, or send a valid token`
@@ -122,7 +130,10 @@ function wrongTokenLogger({ logger, clock }: GuardOptions): (ctx: Context) => vo
     )
 }
 
-/** Both ends count: the sidecar of a service mesh passes other machines on from 127.0.0.6 to the address of the pod. */
+/**
+ * Both ends count: the sidecar of a service mesh passes other machines on from 127.0.0.6 to the address of
+ * the pod.
+ */
 function isFromThisMachine({ remoteAddress = '', localAddress = '' }: Socket): boolean {
   return [remoteAddress, localAddress].every((address) => isLoopback(address.replace(/^::ffff:/, '')))
 }
@@ -153,7 +164,9 @@ class RefusedOrigins {
   }
 }
 
-/** Finds the scheme that clients use for `host` in `admin_api_origins`: a proxy in front may terminate TLS. */
+/**
+ * Finds the scheme that clients use for `host` in `admin_api_origins`: a proxy in front may terminate TLS.
+ */
 function schemeOf(host: string, origins: readonly string[]): string | undefined {
   const origin = origins.find((origin) => origin.toLowerCase().endsWith(`://${host.toLowerCase()}`))
   return origin?.slice(0, origin.indexOf(':'))
@@ -164,8 +177,9 @@ function hostOfOrigin(origin: string): string {
 }
 
 /**
- * Accepts the IP address that the connection came to: DNS rebinding needs a name in the attacker's domain. So an API
- * with `admin_api_insecure` also accepts any other address, and a name without a dot, such as a service of Compose.
+ * Accepts the IP address that the connection came to: DNS rebinding needs a name in the attacker's domain. So
+ * an API with `admin_api_insecure` also accepts any other address, and a name without a dot, such as a
+ * service of Compose.
  */
 function isAllowedHost(
   header: string,

@@ -10,7 +10,10 @@ export interface LogWatcher {
 }
 
 export interface LogView {
-  /** Reads a page from the datastore. @throws {DatastoreAway} or {DatastoreError} */
+  /**
+   * Reads a page from the datastore.
+   * @throws {DatastoreAway} or {DatastoreError}
+   */
   read(request: LogRequest): Promise<LogPage>
   /** Returns position and digest that this node has applied. */
   applied(): Stamp

@@ -1,5 +1,5 @@
-// Serves the page (src/admin/ui) to browsers, as one document. So it needs no other URL, wherever a reverse proxy puts it. It holds
-// no data, and is served before the guard.
+// Serves the page (src/admin/ui) to browsers, as one document. So it needs no other URL, wherever a reverse
+// proxy puts it. It holds no data, and is served before the guard.
 import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'

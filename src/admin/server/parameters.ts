@@ -9,7 +9,8 @@ import { type NameSegment, type Parameter, parseName } from './form.ts'
 const levelsMax = 32
 
 /**
- * Nests names at every dot, in JSON, too; forms may also use brackets. The last of several parameters with one name wins.
+ * Nests names at every dot, in JSON, too; forms may also use brackets. The last of several parameters with
+ * one name wins.
  *
  * @param form  parameters of the query string, then of the form
  * @param json  members of a JSON body
@@ -92,7 +93,10 @@ function checkText(path: string, name: string, text = name): void {
 /** Each word adds a condition to a query. */
 const wordsMax = 10
 
-/** Splits the text of a search. @throws {AdminError} 400 for too many words */
+/**
+ * Splits the text of a search.
+ * @throws {AdminError} 400 for too many words
+ */
 export function parseWords(text: string): readonly string[] {
   const words = text.split(/\s+/).filter((word) => word !== '')
   if (words.length > wordsMax)

@@ -1,5 +1,5 @@
-// Masks secrets in events. Field tables of entities and plugins say which attributes are secret. An attribute that this
-// node has no table for may be secret, so only its name is shown.
+// Masks secrets in events. Field tables of entities and plugins say which attributes are secret. An attribute
+// that this node has no table for may be secret, so only its name is shown.
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
@@ -97,7 +97,8 @@ export class Redaction {
 function imageOf({ entity, schema, position }: LoggedChange, row: Row | null | undefined): Row | null {
   if (!row || entity !== nodesTable || schema > 1) return row ?? null
   const { name, cluster_listening_address: address, status, life } = row
-  // The row image of a registration lacks its generation, which is the event's position (migrations/core/0003_nodes.ts).
+  // The row image of a registration lacks its generation, which is the event's position
+  // (migrations/core/0003_nodes.ts).
   return { name, address, status, life: life ?? position } as Row
 }
 

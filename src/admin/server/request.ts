@@ -10,8 +10,9 @@ export async function parametersOf(ctx: RouterContext): Promise<JsonObject> {
 }
 
 /**
- * Returns the URL that the client requested, without query and, as in 0.8, without the scheme's default port. A proxy in
- * front sets `X-Forwarded-Proto` and `-Prefix`; a client that forges them gets wrong links, no access.
+ * Returns the URL that the client requested, without query and, as in 0.8, without the scheme's default port.
+ * A proxy in front sets `X-Forwarded-Proto` and `-Prefix`; a client that forges them gets wrong links, no
+ * access.
  */
 export function addressOf(ctx: RouterContext): string {
   const forwarded = /^https?(?=\s*(?:,|$))/i.exec(ctx.get('X-Forwarded-Proto'))?.[0].toLowerCase()

@@ -38,7 +38,8 @@ export function App() {
   const { path } = place.value
   const main = useRef<HTMLElement>(null)
   const shownPath = useRef(path)
-  // Most views name or link credentials, so they wait until the page knows their kinds. After an error they do without.
+  // Most views name or link credentials, so they wait until the page knows their kinds. After an error they
+  // do without.
   const kinds = useLoad(learnCredentials, [])
   useEffect(acceptDroppedFiles, [])
   // As after the load of another document, except while someone types into the search field.
@@ -66,7 +67,9 @@ export function App() {
   )
 }
 
-/** Another sign-in calls this again. The kinds must stay the same objects then, since open forms have them. */
+/**
+ * Another sign-in calls this again. The kinds must stay the same objects then, since open forms have them.
+ */
 async function learnCredentials(): Promise<true> {
   if (credentials.peek().length === 0) setCredentials((await readCredentialEntities()).data)
   return true

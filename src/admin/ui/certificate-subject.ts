@@ -1,4 +1,5 @@
-// Reads the name in a certificate. A CA certificate has no other name, and browsers offer no parser for X.509.
+// Reads the name in a certificate. A CA certificate has no other name, and browsers offer no parser for
+// X.509.
 
 interface DerValue {
   readonly tag: number

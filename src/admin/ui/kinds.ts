@@ -1,5 +1,5 @@
-// The entities that the page lists and edits. Their fields come from the schemas of the Admin API, and so do the credentials of
-// consumers, since plugins declare them.
+// The entities that the page lists and edits. Their fields come from the schemas of the Admin API, and so do
+// the credentials of consumers, since plugins declare them.
 import { signal } from '@preact/signals'
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { CredentialEntity } from '../../reports/credential-entities.ts'
@@ -201,7 +201,10 @@ export const targets: Kind = {
 
 export const keyEntity = 'keyauth_credentials'
 
-/** Better words for the shipped credentials than their declarations give, in the order in which the page shows them. */
+/**
+ * Better words for the shipped credentials than their declarations give, in the order in which the page shows
+ * them.
+ */
 const wordings = new Map<string, Partial<Kind>>([
   [keyEntity, { noun: 'key', nameOf: ({ key }) => keyName(String(key)) }],
   ['basicauth_credentials', { noun: 'basic-auth login', nameOf: named('username') }],

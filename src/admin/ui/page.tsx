@@ -1,4 +1,5 @@
-// Entry of the page. It runs in the browser, and uses the public Admin API alone. admin/server/page.ts serves it.
+// Entry of the page. It runs in the browser, and uses the public Admin API alone. admin/server/page.ts serves
+// it.
 import { render } from 'preact'
 import { App } from './app.tsx'
 import { followClock } from './state/clock.ts'

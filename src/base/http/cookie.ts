@@ -3,7 +3,10 @@ export function cookieOf(headers: readonly string[], name: string): string | und
   return cookieValues(headers, name)[0] || undefined
 }
 
-/** Browsers send several cookies of one name if they have them for different domains or paths (RFC 6265, 4.2.2). */
+/**
+ * Browsers send several cookies of one name if they have them for different domains or paths (RFC 6265,
+ * 4.2.2).
+ */
 export function cookieValues(headers: readonly string[], name: string): string[] {
   return cookiePairs(headers)
     .filter((pair) => pair.startsWith(`${name}=`))

@@ -1,4 +1,5 @@
-// The operator's own bodies for the errors of the gateway (docs/reference/error-pages.md). Templates have the syntax of Kong 3.9.
+// The operator's own bodies for the errors of the gateway (docs/reference/error-pages.md). Templates have the
+// syntax of Kong 3.9.
 import { formatError, preferredType } from './error-formats.ts'
 
 export interface ErrorTemplateOptions {
@@ -65,7 +66,10 @@ export function findTemplateFault(text: string, type: string): string | undefine
   }
 }
 
-/** Notes the message on an error response that has another body than `{ message }`, so that templates apply to it. */
+/**
+ * Notes the message on an error response that has another body than `{ message }`, so that templates apply to
+ * it.
+ */
 export function withErrorText<Response extends object>(response: Response, errorText: string): Response {
   return Object.assign(response, { errorText })
 }
@@ -79,7 +83,10 @@ function fill(text: string, type: string, values: readonly string[]): string {
   })
 }
 
-/** A template may have a value inside an attribute, so quotes are escaped too. XML cannot hold control characters. */
+/**
+ * A template may have a value inside an attribute, so quotes are escaped too. XML cannot hold control
+ * characters.
+ */
 function escapeFor(type: string, value: string): string {
   if (type === plain) return value
   if (type === json) return JSON.stringify(value).slice(1, -1)

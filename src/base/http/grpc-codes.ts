@@ -23,7 +23,10 @@ export const grpcCodes: Readonly<Record<number, number>> = {
   508: 13, // INTERNAL
 }
 
-/** Returns the fields of a route's error. @param message  default: the name of the status */
+/**
+ * Returns the fields of a route's error.
+ * @param message  default: the name of the status
+ */
 export function grpcStatus(status: number, message?: string): Record<string, string> {
   return grpcFields(grpcCodeOf(status), message)
 }

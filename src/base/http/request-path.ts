@@ -1,14 +1,17 @@
 // The form of a request's path that routes are compared with, and the way back to a request line.
 
-/** Escapes, other bytes than ASCII, empty segments and those that start with a dot: all that could need a change. */
+/**
+ * Escapes, other bytes than ASCII, empty segments and those that start with a dot: all that could need a
+ * change.
+ */
 const special = /[%\u0080-\uffff]|\/[/.]/
 
 /** Stand for themselves only while they are escaped (RFC 3986, 2.2; `%` too). */
 const reserved = "!*'();:@&=+$,/?%#[]"
 
 /**
- * Decodes `path` once, resolves `.` and `..`, and merges slashes, in this order. Escapes of reserved characters stay, in upper
- * case, and so do those of bytes that are not UTF-8.
+ * Decodes `path` once, resolves `.` and `..`, and merges slashes, in this order. Escapes of reserved
+ * characters stay, in upper case, and so do those of bytes that are not UTF-8.
  *
  * @param path  as sent, each byte one character, without query; starts with `/`
  * @returns     undefined for a path to refuse: a bad escape, an escaped NUL, or `..` above the root

@@ -6,8 +6,8 @@ export function isUrl(text: string): boolean {
 }
 
 /**
- * Normalizes an origin, e.g. `https://app.example.com`; undefined for other text. A final slash, letter case and a
- * default port are ignored.
+ * Normalizes an origin, e.g. `https://app.example.com`; undefined for other text. A final slash, letter case
+ * and a default port are ignored.
  */
 export function parseOrigin(text: string): string | undefined {
   if (!isUrl(text)) return undefined

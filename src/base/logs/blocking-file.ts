@@ -3,7 +3,10 @@ import { closeSync, constants, fstatSync, mkdirSync, openSync, writevSync } from
 import { dirname } from 'node:path'
 import type { Destination } from './line-sink.ts'
 
-/** O_APPEND keeps writers from overwriting each other. With O_NONBLOCK, a named pipe never waits for its reader. */
+/**
+ * O_APPEND keeps writers from overwriting each other. With O_NONBLOCK, a named pipe never waits for its
+ * reader.
+ */
 export const appendFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK
 
 export class BlockingFile implements Destination {

@@ -1,4 +1,5 @@
-// Gathers the lines of one thread. Each line is encoded at once into a buffer that is used again, so its text dies young.
+// Gathers the lines of one thread. Each line is encoded at once into a buffer that is used again, so its text
+// dies young.
 import type { Clock } from '../clock.ts'
 import { Throttle } from '../throttle.ts'
 import { newline } from './line-sink.ts'
@@ -14,12 +15,14 @@ export interface LogTarget {
 /** Takes whole lines, which it may keep. It never throws and never waits. */
 export type WriteLines = (target: LogTarget, bytes: Uint8Array) => void
 
-/** Time to gather lines between writes. Higher values cost less and lose more lines if the process is killed. */
+/**
+ * Time to gather lines between writes. Higher values cost less and lose more lines if the process is killed.
+ */
 const gatherMs = 20
 
 /**
- * The buffer doubles when it fills up between two writes. A write wakes two other threads, which costs as much as a hundred
- * lines. The largest buffer takes some 200 records of file-log.
+ * The buffer doubles when it fills up between two writes. A write wakes two other threads, which costs as
+ * much as a hundred lines. The largest buffer takes some 200 records of file-log.
  */
 const bufferBytes = { initial: 16 * 1024, max: 512 * 1024 }
 

@@ -1,11 +1,13 @@
-// The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines are never torn
-// into each other. Writing never throws, and never waits for a reader.
+// The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines
+// are never torn into each other. Writing never throws, and never waits for a reader.
 import type { Clock, Timer } from '../clock.ts'
 import { codeOf } from '../errors.ts'
 
 /** A file or a stream. */
 export interface Destination {
-  /** True for a regular file. The lines of several writers stay whole in it, but a write waits for the disk. */
+  /**
+   * True for a regular file. The lines of several writers stay whole in it, but a write waits for the disk.
+   */
   readonly isFile?: boolean
   /**
    * Writes the beginning of the chunks, and returns the number of its bytes.
@@ -17,7 +19,10 @@ export interface Destination {
   close?(): Promise<void>
 }
 
-/** A writer of lines. Each has a limit of its own, so that a busy access log does not displace the node's own lines. */
+/**
+ * A writer of lines. Each has a limit of its own, so that a busy access log does not displace the node's own
+ * lines.
+ */
 export interface LineSource {
   /** Bytes that may wait. Further lines are dropped. */
   readonly waitingBytesMax: number
@@ -113,7 +118,10 @@ export class LineSink {
     chunk.bytes = chunk.bytes.subarray(end)
   }
 
-  /** Never rejects. It is synchronous if the destination is, so that a line is written even if the process ends next. */
+  /**
+   * Never rejects. It is synchronous if the destination is, so that a line is written even if the process
+   * ends next.
+   */
   async #drain(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true

@@ -13,8 +13,8 @@ export class LogThrottle {
   }
 
   /**
-   * Calls `write` unless `subject` was logged in the last `everyMs`. `keptBack` is the number of lines suppressed
-   * since.
+   * Calls `write` unless `subject` was logged in the last `everyMs`. `keptBack` is the number of lines
+   * suppressed since.
    * Subjects consist of plugin names, API ids and error codes, so their number is bounded by the rows.
    */
   log(subject: string, write: (keptBack: number) => void): void {

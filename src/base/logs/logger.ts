@@ -1,5 +1,5 @@
-// Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn: recovered by
-// itself. info: start, stop, membership. debug: each event.
+// Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn:
+// recovered by itself. info: start, stop, membership. debug: each event.
 import type { pino } from 'pino'
 import { systemClock } from '../clock.ts'
 import { loadPino } from '../packages.ts'
@@ -23,7 +23,10 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 export interface LogFile {
   readonly logger: Logger
-  /** The name of the destination (standard-stream.ts). Unless it is a file, other lines for it have to go through `sink`. */
+  /**
+   * The name of the destination (standard-stream.ts). Unless it is a file, other lines for it have to go
+   * through `sink`.
+   */
   readonly name: string
   readonly sink: LineSink
   /** Begins a new file after a rotation. */
@@ -39,8 +42,8 @@ const waitingBytesMax = 4 * 1024 * 1024
 const flushWithinMs = 1000
 
 /**
- * Logs to a file or to a standard stream. Lines are buffered while the disk is full, and dropped ones are counted in the
- * log.
+ * Logs to a file or to a standard stream. Lines are buffered while the disk is full, and dropped ones are
+ * counted in the log.
  * @param path   a file to append to, `/dev/stdout` or `/dev/stderr`
  * @param level  lowest level that is logged
  * @throws the system's error if the file can't be opened

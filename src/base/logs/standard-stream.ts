@@ -1,5 +1,5 @@
-// Standard output and standard error as destinations of lines. They are written by their descriptors, since `/dev/stdout`
-// cannot be opened if it is a socket or belongs to another user.
+// Standard output and standard error as destinations of lines. They are written by their descriptors, since
+// `/dev/stdout` cannot be opened if it is a socket or belongs to another user.
 import { fstatSync, type Stats, statSync, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
 import { type Destination, newline } from './line-sink.ts'
@@ -16,7 +16,10 @@ const descriptors: ReadonlyMap<string, 1 | 2> = new Map([
   ['/proc/self/fd/2', 2],
 ])
 
-/** PIPE_BUF of Linux. A pipe takes so many bytes whole or not at all, so lines of other writers never land within ours. */
+/**
+ * PIPE_BUF of Linux. A pipe takes so many bytes whole or not at all, so lines of other writers never land
+ * within ours.
+ */
 const atomicBytesMax = 4096
 
 /** A stream has this handle unless it is a file. Node has no public way to make a descriptor non-blocking. */
@@ -44,7 +47,10 @@ export class StandardStream implements Destination {
     return fstatSync(this.#fd).isFile()
   }
 
-  /** Returns the stream as a destination that never holds up this thread: a file is written in the thread pool. */
+  /**
+   * Returns the stream as a destination that never holds up this thread: a file is written in the thread
+   * pool.
+   */
   withoutWaits(): Destination {
     if (!this.isFile) return this
     return { write: async (chunks) => (await promisify(writev)(this.#fd, chunks)).bytesWritten }
@@ -52,7 +58,8 @@ export class StandardStream implements Destination {
 
   write([first]: readonly Buffer[]): number {
     const { isTTY, _handle: handle } = this.#stream
-    // The mode is shared with other processes: starting a child that inherits the descriptor makes it blocking again.
+    // The mode is shared with other processes: starting a child that inherits the descriptor makes it
+    // blocking again.
     handle?.setBlocking?.(false)
     try {
       return writeSync(this.#fd, handle ? firstLines(first as Buffer) : (first as Buffer))
@@ -63,14 +70,19 @@ export class StandardStream implements Destination {
   }
 }
 
-/** Returns one name for all names of a standard stream, and for both streams if they lead to the same reader. */
+/**
+ * Returns one name for all names of a standard stream, and for both streams if they lead to the same reader.
+ */
 export function outputName(path: string): string {
   const fd = descriptors.get(path)
   if (fd === undefined) return path
   return fd === 1 || isSame(fstatSync(1), fstatSync(2)) ? standardOutput : standardError
 }
 
-/** Like `outputName`, and also recognizes links to a standard stream, as images have them. It waits for the disk. */
+/**
+ * Like `outputName`, and also recognizes links to a standard stream, as images have them. It waits for the
+ * disk.
+ */
 export function resolveOutputName(path: string): string {
   try {
     const named = statSync(path)

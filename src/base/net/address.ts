@@ -10,8 +10,8 @@ export interface Address {
 }
 
 /**
- * A host name (RFC 1123, 2.1) or IP address, without brackets; undefined for other text, e.g. with a scheme or port.
- * Names may contain `_`, as in container networks, and letters of any script.
+ * A host name (RFC 1123, 2.1) or IP address, without brackets; undefined for other text, e.g. with a scheme
+ * or port. Names may contain `_`, as in container networks, and letters of any script.
  */
 export function parseHost(text: string): string | undefined {
   const host = text.trim().replace(/^\[(.*:.*)\]$/, '$1')
@@ -41,7 +41,10 @@ export function unbracketed(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')
 }
 
-/** Gives an IPv6 address its shortest spelling, and unwraps a mapped IPv4 address, so that equal addresses have equal texts. */
+/**
+ * Gives an IPv6 address its shortest spelling, and unwraps a mapped IPv4 address, so that equal addresses
+ * have equal texts.
+ */
 export function canonicalHost(host: string): string {
   if (!isIPv6(host)) return host
   return new SocketAddress({ address: host, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '')
@@ -54,7 +57,8 @@ export function isEverywhere(host: string): boolean {
 
 /**
  * Returns the address at which other machines reach a listener.
- * @param own  the address of this machine in the cluster, which a listener on `0.0.0.0` has only if it is IPv4
+ * @param own  the address of this machine in the cluster, which a listener on `0.0.0.0` has only if it is
+ *   IPv4
  */
 export function reachableAddress({ host, port }: Address, own: string): Address {
   const hasOwn = host === '::' || (host === '0.0.0.0' && !isIPv6(own))

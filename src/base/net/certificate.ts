@@ -32,7 +32,10 @@ export interface Validity {
 
 /** Leaves time to order another certificate by hand. */
 const warningMs = 14 * 24 * 60 * 60 * 1000
-/** Short-lived certificates are renewed when a third of their life is left, so at a sixth the renewal has failed. */
+/**
+ * Short-lived certificates are renewed when a third of their life is left, so at a sixth the renewal has
+ * failed.
+ */
 const warningShare = 1 / 6
 
 /** Reads the first certificate of a chain in PEM. Returns undefined if there is none. */

@@ -1,5 +1,6 @@
-// Writes and reads ASN.1 (X.690) for certificates and for LDAP, with one-byte tags and definite lengths. It writes DER.
-// It also reads lengths that are longer than necessary, which the BER of LDAP allows (RFC 4511, 5.1).
+// Writes and reads ASN.1 (X.690) for certificates and for LDAP, with one-byte tags and definite lengths. It
+// writes DER. It also reads lengths that are longer than necessary, which the BER of LDAP allows (RFC 4511,
+// 5.1).
 
 export interface Element {
   readonly tag: number
@@ -77,7 +78,10 @@ export function extentOf(bytes: Buffer): number | undefined {
   return bytes.length < 2 + count ? undefined : 2 + count + bytes.readUIntBE(2, count)
 }
 
-/** Reads the element at the start of the bytes. @throws {RangeError} if it is cut off, or its length is invalid */
+/**
+ * Reads the element at the start of the bytes.
+ * @throws {RangeError} if it is cut off, or its length is invalid
+ */
 export function readElement(bytes: Buffer): Element {
   const end = extentOf(bytes) ?? Number.POSITIVE_INFINITY
   if (end > bytes.length) throw new RangeError('an ASN.1 element is cut off')
@@ -86,7 +90,10 @@ export function readElement(bytes: Buffer): Element {
   return { tag: bytes.readUInt8(0), content: bytes.subarray(start, end), bytes: bytes.subarray(0, end) }
 }
 
-/** Reads elements that follow each other. @throws {RangeError} as `readElement` does */
+/**
+ * Reads elements that follow each other.
+ * @throws {RangeError} as `readElement` does
+ */
 export function elementsOf(bytes: Buffer): Element[] {
   const found: Element[] = []
   for (let rest = bytes; rest.length > 0; ) {
@@ -101,7 +108,10 @@ export function partsOf(outer: Element | undefined): Element[] {
   return outer ? elementsOf(outer.content) : []
 }
 
-/** Follows positions into nested elements. @throws {RangeError} if one is missing */
+/**
+ * Follows positions into nested elements.
+ * @throws {RangeError} if one is missing
+ */
 export function partAt(root: Element, ...positions: readonly number[]): Element {
   return positions.reduce((outer, position) => {
     const part = partsOf(outer).at(position)
@@ -110,7 +120,10 @@ export function partAt(root: Element, ...positions: readonly number[]): Element 
   }, root)
 }
 
-/** Returns the content of the element at the start of `bytes`; undefined if that element is invalid or has another tag. */
+/**
+ * Returns the content of the element at the start of `bytes`; undefined if that element is invalid or has
+ * another tag.
+ */
 export function contentOf(tag: number, bytes: Buffer | undefined): Buffer | undefined {
   try {
     return bytes?.[0] === tag ? readElement(bytes).content : undefined
@@ -136,7 +149,10 @@ export function limitOf(limit: Element | undefined): number {
   return limit ? limit.content.readUIntBE(0, limit.content.length) : Number.POSITIVE_INFINITY
 }
 
-/** Reads a UTCTime or a GeneralizedTime (RFC 5280, 4.1.2.5) as milliseconds since 1970; NaN for another element. */
+/**
+ * Reads a UTCTime or a GeneralizedTime (RFC 5280, 4.1.2.5) as milliseconds since 1970; NaN for another
+ * element.
+ */
 export function timeOf({ content }: Element): number {
   const text = content.toString('latin1')
   const whole = text.length === 13 ? `${text < '50' ? 20 : 19}${text}` : text

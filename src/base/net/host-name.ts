@@ -1,7 +1,7 @@
 /**
- * Returns the form in which names of hosts are compared: in lower case (RFC 4343), and without the dot of the root. Servers
- * behind the gateway take `Shop.example.` for `shop.example`, so the spelling must not choose the route. Some of them drop
- * any number of final dots.
+ * Returns the form in which names of hosts are compared: in lower case (RFC 4343), and without the dot of the
+ * root. Servers behind the gateway take `Shop.example.` for `shop.example`, so the spelling must not choose
+ * the route. Some of them drop any number of final dots.
  */
 export function comparedName(name: string): string {
   const lower = name.toLowerCase()

@@ -46,9 +46,9 @@ export function covers({ host, ipv6Only }: Listener, other: Listener): boolean {
 }
 
 /**
- * Returns the listeners under the names that reports give them. The first for HTTP is called `plain` and the first for
- * HTTPS `secure`, whichever setting has them; further ones get `_2`, `_3` and so on. Listeners that need the PROXY
- * protocol come last, because commands connect to the first.
+ * Returns the listeners under the names that reports give them. The first for HTTP is called `plain` and the
+ * first for HTTPS `secure`, whichever setting has them; further ones get `_2`, `_3` and so on. Listeners that
+ * need the PROXY protocol come last, because commands connect to the first.
  */
 export function nameListeners(
   listeners: readonly Listener[],

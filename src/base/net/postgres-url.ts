@@ -45,14 +45,17 @@ type Parameters = Map<string, string>
 
 const scheme = /^postgres(ql)?:\/\//i
 
-/** @throws {SyntaxError} with a message that repeats no value, since a mistyped password may end up in any part */
+/**
+ * @throws {SyntaxError} with a message that repeats no value, since a mistyped password may end up in any
+ *   part
+ */
 export function parsePostgresUrl(text: string): PostgresUrl {
   return fromParameters(strictParameters(text))
 }
 
 /**
- * Also takes the URLs of the `pg` package, as `postgres.read_url` always has: it ignores unknown parameters and values,
- * keeps a stray `%`, and knows `ssl=true` and `no-verify`.
+ * Also takes the URLs of the `pg` package, as `postgres.read_url` always has: it ignores unknown parameters
+ * and values, keeps a stray `%`, and knows `ssl=true` and `no-verify`.
  * @param dialect  decides the parameters that libpq and `pg` understand differently
  * @throws {SyntaxError}
  */
@@ -124,7 +127,8 @@ function strictParameters(text: string): Parameters {
 }
 
 function strictUriParameters(text: string): Parameters {
-  // The start of such a password would count as the port, and its end would be shown as the name of the database.
+  // The start of such a password would count as the port, and its end would be shown as the name of the
+  // database.
   if (/^\w+:\/\/[^@/]*(@[^/?]*)?\/[^?]*@/.test(text))
     throw new SyntaxError(
       'has an @ after the host: write a / in a password as %2F, and an @ in a name as %40',

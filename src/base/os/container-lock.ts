@@ -1,9 +1,11 @@
-// A lock that holds across containers on one volume, where a process id proves nothing. It is the kernel's flock(2), so
-// it belongs to an open file: child processes can inherit it, and it ends with the last of them, also after a kill.
-// The record locks of fcntl(2), which SQLite uses, cannot be passed to a server that outlives its starter.
+// A lock that holds across containers on one volume, where a process id proves nothing. It is the kernel's
+// flock(2), so it belongs to an open file: child processes can inherit it, and it ends with the last of them,
+// also after a kill. The record locks of fcntl(2), which SQLite uses, cannot be passed to a server that
+// outlives its starter.
 //
-// Node has no call for flock(2). The program flock(1) locks a descriptor that it inherits, and the lock stays when the
-// program exits. The file says where its holder runs, so that other processes know whether its ids and ports are theirs.
+// Node has no call for flock(2). The program flock(1) locks a descriptor that it inherits, and the lock stays
+// when the program exits. The file says where its holder runs, so that other processes know whether its ids
+// and ports are theirs.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { BigIntStats } from 'node:fs'
@@ -25,7 +27,10 @@ export interface LockHolder {
 /** `unsupported` says why the system or the file system has no such locks. */
 type Outcome = 'locked' | 'taken' | { readonly unsupported: string }
 
-/** An attempt fails if another process tests or releases the lock just then. After that many, the lock counts as taken. */
+/**
+ * An attempt fails if another process tests or releases the lock just then. After that many, the lock counts
+ * as taken.
+ */
 const attemptsMax = 50
 
 export class ContainerLock {
@@ -42,8 +47,8 @@ export class ContainerLock {
   }
 
   /**
-   * Returns undefined if the lock is held, also by this process. On a system without such locks every caller succeeds,
-   * so callers keep their pid files as well.
+   * Returns undefined if the lock is held, also by this process. On a system without such locks every caller
+   * succeeds, so callers keep their pid files as well.
    */
   static async acquire(path: string): Promise<ContainerLock | undefined> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -131,7 +136,10 @@ export async function isAbandoned(path: string): Promise<boolean> {
   }
 }
 
-/** The lines of the file. Namespaces have unique numbers while they are in use, but only within one running kernel. */
+/**
+ * The lines of the file. Namespaces have unique numbers while they are in use, but only within one running
+ * kernel.
+ */
 async function ownPlace(): Promise<readonly [hostName: string, boot: string, pids: string, network: string]> {
   const orUnknown = (read: Promise<string>) => read.catch(() => 'unknown')
   const boot = (await orUnknown(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))).trim()
@@ -150,7 +158,9 @@ async function openOrCreate(path: string): Promise<{ handle: FileHandle; isWrita
   }
 }
 
-/** Does not wait. The flags and the silent exit code 1 of a conflict are the same in util-linux and BusyBox. */
+/**
+ * Does not wait. The flags and the silent exit code 1 of a conflict are the same in util-linux and BusyBox.
+ */
 async function flock(handle: FileHandle, mode: 'shared' | 'exclusive'): Promise<Outcome> {
   if (process.platform !== 'linux') return { unsupported: process.platform }
   const child = spawn('flock', [mode === 'shared' ? '-s' : '-x', '-n', '3'], {

@@ -1,5 +1,6 @@
-// A lock between processes that see each other: a file with the owner's pid. It is valid while that process runs and
-// keeps the file open, so a crash needs no cleanup. It does not hold across containers; container-lock.ts does.
+// A lock between processes that see each other: a file with the owner's pid. It is valid while that process
+// runs and keeps the file open, so a crash needs no cleanup. It does not hold across containers;
+// container-lock.ts does.
 import type { BigIntStats } from 'node:fs'
 import { type FileHandle, link, open, rename, rm } from 'node:fs/promises'
 import { codeOf, TroopError } from '../errors.ts'
@@ -22,8 +23,8 @@ export class PidLockFile {
   }
 
   /**
-   * Acquires the lock at `path` and replaces the file of a dead process. Exactly one of several concurrent callers
-   * succeeds.
+   * Acquires the lock at `path` and replaces the file of a dead process. Exactly one of several concurrent
+   * callers succeeds.
    * @returns  undefined if another process has the lock, or is acquiring it
    */
   static async acquire(path: string, random: Random): Promise<PidLockFile | undefined> {
@@ -82,8 +83,8 @@ async function putAsOnly(temporary: string, path: string, random: Random): Promi
 }
 
 /**
- * Replaces the file of a dead process. A second lock protects the check and the replacement. After a crash at this
- * point, that lock is taken over in the same way.
+ * Replaces the file of a dead process. A second lock protects the check and the replacement. After a crash at
+ * this point, that lock is taken over in the same way.
  * @returns  false if another process is doing it; undefined if there is no such file any more
  */
 async function replaceDead(temporary: string, path: string, random: Random): Promise<boolean | undefined> {
@@ -100,8 +101,8 @@ async function replaceDead(temporary: string, path: string, random: Random): Pro
 }
 
 /**
- * Returns undefined if there is no file. A file without an owner stays until it is replaced: a release removes the file
- * first.
+ * Returns undefined if there is no file. A file without an owner stays until it is replaced: a release
+ * removes the file first.
  */
 async function look(
   path: string,

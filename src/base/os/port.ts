@@ -5,7 +5,10 @@ import type { Logger } from '../logs/logger.ts'
 import type { Address } from '../net/address.ts'
 import type { Listener } from '../net/listener.ts'
 
-/** Opens the port of a server, and returns the bound address. @throws the system's error, e.g. `EADDRINUSE` */
+/**
+ * Opens the port of a server, and returns the bound address.
+ * @throws the system's error, e.g. `EADDRINUSE`
+ */
 export async function listen(server: Server, options: ListenOptions, logger: Logger): Promise<Address> {
   await once(server.listen(options), 'listening')
   // E.g. no file descriptors left, which affects single connections only.
@@ -19,7 +22,10 @@ export function bindOptions({ host, port, ipv6Only, backlog }: Listener): Listen
   return { host, port, ...(ipv6Only && isIPv6(host) && { ipv6Only }), ...(backlog && { backlog }) }
 }
 
-/** Binds a port and frees it again. Returns its number. @throws as `listen` */
+/**
+ * Binds a port and frees it again. Returns its number.
+ * @throws as `listen`
+ */
 export async function tryPort(options: ListenOptions): Promise<number> {
   const server = createServer()
   await once(server.listen(options), 'listening')

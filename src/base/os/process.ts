@@ -1,5 +1,5 @@
-// Information about processes and threads of this machine, from signal 0 and on Linux from /proc (proc(5)). Undefined
-// means unknown: without /proc, or without permission.
+// Information about processes and threads of this machine, from signal 0 and on Linux from /proc (proc(5)).
+// Undefined means unknown: without /proc, or without permission.
 import { type BigIntStats, readFileSync, readlinkSync } from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { codeOf } from '../errors.ts'

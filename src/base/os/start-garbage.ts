@@ -1,9 +1,13 @@
-// Loading modules leaves 5 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else is
-// allocated. So a thread collects it once, when it has nothing else to do. A worker does the same after a burst of bodies.
+// Loading modules leaves 5 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else
+// is allocated. So a thread collects it once, when it has nothing else to do. A worker does the same after a
+// burst of bodies.
 import { getHeapSpaceStatistics } from 'node:v8'
 import type { Clock } from '../clock.ts'
 
-/** A thread is judged by its work in this time, so a process with a shorter life never pays for the collection. */
+/**
+ * A thread is judged by its work in this time, so a process with a shorter life never pays for the
+ * collection.
+ */
 export const quietMs = 10_000
 /** An idle thread works 1 to 2 % of the time. A busier one would fill the pages again at once. */
 const busyShareMax = 0.05

@@ -13,7 +13,10 @@ import { encodeFrame, FrameDecoder } from './wire.ts'
  */
 export type RpcHandler = (method: string, params: unknown) => unknown
 
-/** Handles a notice, which has no result. An error closes the connection, since there is no other way to report it. */
+/**
+ * Handles a notice, which has no result. An error closes the connection, since there is no other way to
+ * report it.
+ */
 export type NoticeHandler = (method: string, params: unknown) => void
 
 export interface RpcOptions {
@@ -22,8 +25,8 @@ export interface RpcOptions {
   /** By default, a notice closes the connection. */
   readonly receive?: NoticeHandler
   /**
-   * Methods whose small requests and notices overtake all others. The others stay in order. Small results overtake
-   * too.
+   * Methods whose small requests and notices overtake all others. The others stay in order. Small results
+   * overtake too.
    */
   readonly urgent?: ReadonlySet<string>
   /** Limit in both directions. The default leaves room for any listing of a node's state. */
@@ -50,8 +53,8 @@ const defaults = {
 const urgentAnswerBytesMax = 16 << 10
 
 /**
- * Wire format: fields may be added, but must keep their meaning. A message with a method and without an id is a
- * notice.
+ * Wire format: fields may be added, but must keep their meaning. A message with a method and without an id is
+ * a notice.
  */
 const id = z.int().nonnegative()
 const call = z.object({ id: id.optional(), method: z.string().max(64), params: z.unknown().optional() })
@@ -150,7 +153,8 @@ export class RpcConnection {
     this.#stopping = true
     this.#rejectAll()
     const timer = this.#options.clock.after(graceMs, () => this.#stream.destroy())
-    // If the stream were destroyed with unread input, the system would reset the connection and lose sent results.
+    // If the stream were destroyed with unread input, the system would reset the connection and lose sent
+    // results.
     if (this.#handling === 0) this.#sendQueue.end()
     await this.closed
     timer.cancel()

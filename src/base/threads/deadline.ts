@@ -16,8 +16,8 @@ export class Deadline {
   }
 
   /**
-   * The two writes are not atomic. A reader between them may see a later deadline as passed for a moment, and sees an
-   * earlier one as soon as one clock says so.
+   * The two writes are not atomic. A reader between them may see a later deadline as passed for a moment, and
+   * sees an earlier one as soon as one clock says so.
    */
   set({ monotonic, wall }: ClockReading): void {
     this.#moment[0] = monotonic
@@ -29,7 +29,9 @@ export class Deadline {
     this.#moment.fill(0)
   }
 
-  /** Checks both clocks: one may have paused while the machine slept, and the other may have been set back. */
+  /**
+   * Checks both clocks: one may have paused while the machine slept, and the other may have been set back.
+   */
   hasPassed(): boolean {
     const moment = this.#moment
     return this.#clock.monotonic() > (moment[0] as number) || this.#clock.now() > (moment[1] as number)

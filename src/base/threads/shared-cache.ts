@@ -1,6 +1,6 @@
-// Values by key, in memory that threads share. There are no locks: the memory is a ring in which each value replaces the
-// oldest ones, and who reads checks afterwards that nothing was written over what it read. A checksum finds what a thread
-// has written over that was overtaken by the whole ring meanwhile.
+// Values by key, in memory that threads share. There are no locks: the memory is a ring in which each value
+// replaces the oldest ones, and who reads checks afterwards that nothing was written over what it read. A
+// checksum finds what a thread has written over that was overtaken by the whole ring meanwhile.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 
@@ -58,7 +58,9 @@ export class SharedCache {
     return Atomics.load(this.#words, word.purges)
   }
 
-  /** Returns a number that changes with each `outdate` of the name. Values that depend on the name record it. */
+  /**
+   * Returns a number that changes with each `outdate` of the name. Values that depend on the name record it.
+   */
   versionOf(name: string): number {
     return Number(Atomics.load(this.#words, versionWordOf(name)))
   }

@@ -1,5 +1,6 @@
-// Values by key with atomic changes, in memory that the threads of a node share. Records are appended, and chained by the
-// hash of their key. When the memory is full, the living records move to its start, and the oldest ones give way.
+// Values by key with atomic changes, in memory that the threads of a node share. Records are appended, and
+// chained by the hash of their key. When the memory is full, the living records move to its start, and the
+// oldest ones give way.
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../clock.ts'
 
@@ -17,10 +18,15 @@ const recordsAt = (word.firstBucket + bucketCount) * 4
 /** Offsets in a record. The key and the value follow. */
 const field = { next: 0, keyBytes: 4, valueBytes: 8, expiresAt: 12, key: 20 } as const
 
-/** A thread that was stopped while it held the lock never releases it. A change takes milliseconds at most. */
+/**
+ * A thread that was stopped while it held the lock never releases it. A change takes milliseconds at most.
+ */
 const abandonedAfterMs = 5000
 
-/** The system provides the memory as it is used. @param bytes  the default is a little more than Kong's `kong` dictionary */
+/**
+ * The system provides the memory as it is used.
+ * @param bytes  the default is a little more than Kong's `kong` dictionary
+ */
 export function sharedDictionaryBuffer(bytes = 8 * 2 ** 20): SharedArrayBuffer {
   return new SharedArrayBuffer(recordsAt + bytes)
 }

@@ -1,5 +1,5 @@
-// SipHash-2-4 (Aumasson and Bernstein, 2012): without the key, collisions can't be found. Written in JavaScript,
-// because a call of node:crypto takes longer than hashing a cache key.
+// SipHash-2-4 (Aumasson and Bernstein, 2012): without the key, collisions can't be found. Written in
+// JavaScript, because a call of node:crypto takes longer than hashing a cache key.
 
 /** A 64-bit hash as two signed halves. */
 export interface Hash {
@@ -74,7 +74,9 @@ export function sipHash(key: Int32Array, text: string, hash: Hash, other?: Hash)
   }
 }
 
-/** Carry of the sum of two low halves, from their highest bits: a comparison would need a branch and 64 bits. */
+/**
+ * Carry of the sum of two low halves, from their highest bits: a comparison would need a branch and 64 bits.
+ */
 function carry(x: number, y: number): number {
   return ((x & y) | ((x | y) & ~(x + y))) >>> 31
 }

@@ -79,7 +79,10 @@ export class ThreadRpc<Remote extends Methods<keyof Remote>> {
     return Object.fromEntries(names.map((name) => [name, methodOf(name)])) as unknown as Pick<Remote, Name>
   }
 
-  /** Calls a method without waiting for it. @throws if the arguments can't be cloned */
+  /**
+   * Calls a method without waiting for it.
+   * @throws if the arguments can't be cloned
+   */
   notify<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>): void {
     this.#port.postMessage({ method, args } satisfies Call)
   }

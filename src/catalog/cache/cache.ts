@@ -1,9 +1,11 @@
 // The cache of one thread: values by key, each with the position of the log at which it is correct.
 //
-// Events keep the entries correct, so nothing expires. Two rules keep an old value from replacing a newer one:
+// Events keep the entries correct, so nothing expires. Two rules keep an old value from replacing a newer
+// one:
 //
 //   - An event changes only entries below its own position (`invalidate` and `update`).
-//   - A loaded value is stored only if it was read at its flight's floor or above (`fill`; see single-flight.ts).
+//   - A loaded value is stored only if it was read at its flight's floor or above (`fill`; see
+//     single-flight.ts).
 
 import type { Position } from '../../base/stamp.ts'
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
@@ -27,8 +29,8 @@ export interface CacheOptions {
 }
 
 /**
- * `bytes` and `entries` say what is stored now; the others only rise. `absences` counts the misses that the key filter
- * answered without a load, and `oversized` the values that were too large to store.
+ * `bytes` and `entries` say what is stored now; the others only rise. `absences` counts the misses that the
+ * key filter answered without a load, and `oversized` the values that were too large to store.
  */
 export const cacheCounterNames = [
   'hits',
@@ -53,7 +55,9 @@ interface StoredEntry<T> extends Entry<T> {
   movedAt: number
 }
 
-/** Eviction frees a few percent at once: each pass over a Map also scans the slots of entries deleted before. */
+/**
+ * Eviction frees a few percent at once: each pass over a Map also scans the slots of entries deleted before.
+ */
 const evictionTarget = 0.97
 
 /** Below this part of `maxBytes` no eviction is near, and hits need not keep the order of use. */
@@ -65,7 +69,10 @@ const entryPartMax = 0.1
 /** Bounds the entries for keys without a value, so that made-up keys cannot evict real ones. */
 const negativePartMax = 0.1
 
-/** V8's Map throws at 2^24 slots, deleted ones included. With half of that in use it can always compact itself. */
+/**
+ * V8's Map throws at 2^24 slots, deleted ones included. With half of that in use it can always compact
+ * itself.
+ */
 const entriesMax = 2 ** 23
 
 export class Cache<T> {
@@ -125,7 +132,10 @@ export class Cache<T> {
     return entry?.epoch === this.#epoch ? entry : undefined
   }
 
-  /** Returns a stale entry only. Events keep it correct, but it may be used only if the datastore does not answer. */
+  /**
+   * Returns a stale entry only. Events keep it correct, but it may be used only if the datastore does not
+   * answer.
+   */
   peekStale(key: string): Entry<T> | undefined {
     const entry = this.#entries.get(key)
     return entry && entry.epoch < this.#epoch ? entry : undefined
@@ -194,13 +204,19 @@ export class Cache<T> {
     this.#evict()
   }
 
-  /** Does the same for all keys that start with `prefix`. Only the first call for a prefix scans the whole cache. */
+  /**
+   * Does the same for all keys that start with `prefix`. Only the first call for a prefix scans the whole
+   * cache.
+   */
   updateAll(prefix: string, revise: (value: T | null) => T | null, position: Position): void {
     this.floors.raiseAll(position, prefix)
     for (const key of [...this.#keysUnder(prefix)]) this.update(key, revise, position)
   }
 
-  /** Adds a value that an event created and no caller asked for. It is stale, so it is the first to be evicted. */
+  /**
+   * Adds a value that an event created and no caller asked for. It is stale, so it is the first to be
+   * evicted.
+   */
   addStale(key: string, value: T, position: Position): void {
     if (!this.#entries.has(key)) this.#insert(key, value, position, this.#epoch - 1)
   }
@@ -209,7 +225,10 @@ export class Cache<T> {
     this.#remove(key, this.#entries.get(key))
   }
 
-  /** Makes all entries stale, so that each is loaded again when it is needed. They are also the first to be evicted. */
+  /**
+   * Makes all entries stale, so that each is loaded again when it is needed. They are also the first to be
+   * evicted.
+   */
   purge(position: Position): void {
     this.#epoch++
     this.#staleEntries = this.#entries.size
@@ -217,14 +236,19 @@ export class Cache<T> {
     this.floors.raiseAll(position)
   }
 
-  /** Deletes everything and refuses open flights: positions of another history cannot be compared with these. */
+  /**
+   * Deletes everything and refuses open flights: positions of another history cannot be compared with these.
+   */
   reset(): void {
     this.#entries.clear()
     this.#clearTotals()
     this.floors.discardAll()
   }
 
-  /** Most hits move nothing: an entry is moved to the end only from the older half of a cache that is half full. */
+  /**
+   * Most hits move nothing: an entry is moved to the end only from the older half of a cache that is half
+   * full.
+   */
   #markUsed(key: string, entry: StoredEntry<T>): void {
     if ((this.#bytes[0] as number) < this.#maxBytes * orderedFrom) return
     if (this.#moves - entry.movedAt <= this.#entries.size / 2) return

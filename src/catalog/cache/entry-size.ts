@@ -1,8 +1,12 @@
 // Estimates the bytes that an entry takes of V8's heap. Values are JSON, as rows are.
-// `npm run bench -- memory` compares the estimates with the heap of Node 24; they differ by less than a tenth.
+// `npm run bench -- memory` compares the estimates with the heap of Node 24; they differ by less than a
+// tenth.
 
 const wordBytes = 8
-/** The objects of the entry, its slot in the cache's map, free slots included, and the parts of a concatenated key. */
+/**
+ * The objects of the entry, its slot in the cache's map, free slots included, and the parts of a concatenated
+ * key.
+ */
 const overheadBytes = 120
 /** The slot of an entry without a value in the set of negative keys. */
 const negativeSlotBytes = 48

@@ -1,8 +1,12 @@
-// The floor of a flight is the lowest position that its result may have; single-flight.ts says why there is one.
+// The floor of a flight is the lowest position that its result may have; single-flight.ts says why there is
+// one.
 import type { Position } from '../../base/stamp.ts'
 
 export interface Floor {
-  /** Events raise it while the flight is open. Infinite after a reset: positions of another history cannot be compared. */
+  /**
+   * Events raise it while the flight is open. Infinite after a reset: positions of another history cannot be
+   * compared.
+   */
   readonly position: Position
 }
 

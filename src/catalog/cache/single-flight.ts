@@ -1,11 +1,12 @@
-// Loads a missing key once, however many callers wait for it, and never lets a late result replace a newer value.
+// Loads a missing key once, however many callers wait for it, and never lets a late result replace a newer
+// value.
 //
-// A result can be read before an event and arrive after it. Stored, the old value would stay for good: entries do not
-// expire, and the event does not come again. Positions of the log prevent that:
+// A result can be read before an event and arrive after it. Stored, the old value would stay for good:
+// entries do not expire, and the event does not come again. Positions of the log prevent that:
 //
 //   - Every result says at which position it was read.
-//   - Every flight has a floor, the lowest position that it accepts. It starts at the position that this thread has
-//     applied, and each event for the key raises it.
+//   - Every flight has a floor, the lowest position that it accepts. It starts at the position that this
+//     thread has applied, and each event for the key raises it.
 //   - The cache refuses a result below the floor, and the flight loads again.
 import type { Position } from '../../base/stamp.ts'
 import type { Entry } from './entry.ts'
@@ -24,7 +25,10 @@ export interface SingleFlightOptions<T, Q> {
   readonly position: () => Position
   /** Starts a load, which has to end with `attempt.resolve` or `attempt.reject`. */
   readonly send: (attempt: LoadAttempt<T, Q>) => void
-  /** Bounds the loads that run at once. More fill a cold cache faster and leave the datastore less time for writes. */
+  /**
+   * Bounds the loads that run at once. More fill a cold cache faster and leave the datastore less time for
+   * writes.
+   */
   readonly flightsMax: number
   /** Bounds the callers that wait, for all keys together. */
   readonly waitersMax: number
@@ -61,7 +65,10 @@ interface Flight<T, Q> {
   attempt: LoadAttempt<T, Q> | undefined
 }
 
-/** Only an event for the key during a load causes another. So many in a row mean that the source is far behind. */
+/**
+ * Only an event for the key during a load causes another. So many in a row mean that the source is far
+ * behind.
+ */
 const roundsMax = 6
 
 const always = () => true
@@ -83,8 +90,8 @@ export class SingleFlight<T, Q> {
    * Joins the flight of `key`, or starts one. The result is in the cache before any caller has it.
    *
    * @param isWaiting  asked before each load; a flight without waiting callers ends
-   * @throws {LoadsBusy} if `waitersMax` callers wait; {FloorNotReached} after `roundsMax` results below the floor; else
-   *   what `attempt.reject` was given, unless a purged entry can be served
+   * @throws {LoadsBusy} if `waitersMax` callers wait; {FloorNotReached} after `roundsMax` results below the
+   *   floor; else what `attempt.reject` was given, unless a purged entry can be served
    */
   load(key: string, query: Q, isWaiting: () => boolean = always): Promise<FlightResult<T>> {
     const { waitersMax } = this.#options
@@ -156,7 +163,8 @@ export class SingleFlight<T, Q> {
       this.#retry(flight)
       return
     }
-    // An event for the key would have raised the floor, so the value is still correct at the position applied by now.
+    // An event for the key would have raised the floor, so the value is still correct at the position applied
+    // by now.
     const correctAt = Math.max(entry.position, this.#options.position())
     const result = { value: entry.value, position: correctAt, isStale }
     this.#end(flight, (waiter) => waiter.resolve(result))

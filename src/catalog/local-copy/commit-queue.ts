@@ -1,6 +1,7 @@
 // Commits to the storage in the background. Changes that come during a commit share the next one.
 //
-// A commit is sent only after the one before it succeeded. Otherwise a later stamp could cover rows that were lost.
+// A commit is sent only after the one before it succeeded. Otherwise a later stamp could cover rows that were
+// lost.
 import type { CopyRows, RowWrite, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 

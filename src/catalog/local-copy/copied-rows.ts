@@ -25,7 +25,9 @@ export function shapeOf({ name, version = 1, fields, lookups }: Table): EntitySh
   }
 }
 
-/** Returns the name of the first logged entity that the copy lacks, has only in part, or has in another shape. */
+/**
+ * Returns the name of the first logged entity that the copy lacks, has only in part, or has in another shape.
+ */
 export function findMissingEntity(state: StoredCopy, entities: Iterable<Table>): string | undefined {
   return loggedOf(entities).find((entity) => {
     const copied = state.entities.find(({ name }) => name === entity.name)
@@ -33,7 +35,10 @@ export function findMissingEntity(state: StoredCopy, entities: Iterable<Table>):
   })?.name
 }
 
-/** Returns a column that keys are made of and that the image lacks: it has a schema that this version does not know. */
+/**
+ * Returns a column that keys are made of and that the image lacks: it has a schema that this version does not
+ * know.
+ */
 export function findMissingColumn({ lookups }: Table, row: Row): string | undefined {
   if (!Object.hasOwn(row, 'id')) return 'id'
   for (const { by } of lookups) for (const column of by) if (!Object.hasOwn(row, column)) return column

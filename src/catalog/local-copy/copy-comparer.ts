@@ -1,7 +1,9 @@
-// Compares the former copy with its complete successor, page by page, to find the rows that Postgres has lost.
+// Compares the former copy with its complete successor, page by page, to find the rows that Postgres has
+// lost.
 //
-// If the log has the former copy's stamp, a loss is a row that the successor lacks and that no event has deleted. If the
-// log has another history, a loss is any difference between the former copy and the rows that the node has loaded.
+// If the log has the former copy's stamp, a loss is a row that the successor lacks and that no event has
+// deleted. If the log has another history, a loss is any difference between the former copy and the rows that
+// the node has loaded.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -44,7 +46,10 @@ interface Pair {
   readonly loaded: string | undefined
 }
 
-/** Bounds the memory of a fill that never ends. Rows that change after so many others are compared as they are now. */
+/**
+ * Bounds the memory of a fill that never ends. Rows that change after so many others are compared as they are
+ * now.
+ */
 const changedRowsMax = 50_000
 
 export class CopyComparer {
@@ -149,7 +154,10 @@ export class CopyComparer {
     }
   }
 
-  /** The successor is read last, so it has every event that the former page has. `end` is undefined at the last page. */
+  /**
+   * The successor is read last, so it has every event that the former page has. `end` is undefined at the
+   * last page.
+   */
   async #readPage(entity: CopiedEntity, after: string): Promise<{ pairs: Pair[]; end: string | undefined }> {
     const { successor, pageRows } = this.#options
     const formerRows = await this.#readFormer(entity.name, after, pageRows)
@@ -179,7 +187,10 @@ function operationOf(old: Row | null, row: Row | null): Difference['operation'] 
   return row ? 'update' : 'delete'
 }
 
-/** A migration adds and drops columns. An import sets `updated_at` anew, and rounds `expires_at` to the second. */
+/**
+ * A migration adds and drops columns. An import sets `updated_at` anew, and rounds `expires_at` to the
+ * second.
+ */
 function hasSameValues(loaded: Row, former: Row): boolean {
   return Object.entries(loaded).every(([column, value]) => {
     if (column === 'updated_at' || !Object.hasOwn(former, column)) return true

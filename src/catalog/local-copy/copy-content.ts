@@ -1,4 +1,5 @@
-// One copy, from its beginning until it is discarded: its tables, the events that keep them correct, and the fill.
+// One copy, from its beginning until it is discarded: its tables, the events that keep them correct, and the
+// fill.
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -40,7 +41,10 @@ export interface CopyContentOptions extends ContentDeps {
   readonly onFailure: (error: unknown) => void
 }
 
-/** A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs nothing. */
+/**
+ * A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs
+ * nothing.
+ */
 export const awayRetry = { initialMs: 100, maxMs: 5000 }
 /** A table that can't be copied needs a person, and each attempt logs a warning. */
 const faultRetry = { initialMs: 1000, maxMs: 300_000 }
@@ -125,7 +129,9 @@ export class CopyContent {
     this.fill()
   }
 
-  /** False for a reset, which stands for changes without events, and for images that lack the column of a key. */
+  /**
+   * False for a reset, which stands for changes without events, and for images that lack the column of a key.
+   */
   staysCompleteAfter(changes: readonly RowChange[]): boolean {
     return changes.every(({ entity, operation, old, new: row }) => {
       const table = this.#tables.get(entity)?.entity
@@ -156,7 +162,10 @@ export class CopyContent {
     this.fill()
   }
 
-  /** Reads after the commit of all that is applied by now. Returns undefined if the entity is incomplete, or on a failure. */
+  /**
+   * Reads after the commit of all that is applied by now. Returns undefined if the entity is incomplete, or
+   * on a failure.
+   */
   async find({ entity, lookup, values }: Query): Promise<Stamped<readonly Row[]> | undefined> {
     const table = this.#tables.get(entity.name)
     const index = table?.shape.lookups.findIndex(({ prefix }) => prefix === lookup.prefix) ?? -1
@@ -170,7 +179,8 @@ export class CopyContent {
   }
 
   /**
-   * Like `find`, for any read of an entity. A failure leaves the copy in place: the damage may lie in a row that no request needs.
+   * Like `find`, for any read of an entity. A failure leaves the copy in place: the damage may lie in a row
+   * that no request needs.
    * @throws {CopyUnusable}
    */
   async read<T>(name: string, read: (storage: CopyReads) => Promise<T>): Promise<T> {
@@ -289,7 +299,10 @@ export class CopyContent {
     return pass.after === null
   }
 
-  /** Returns undefined if the content is closed by the end of the read: the storage may hold another copy then. */
+  /**
+   * Returns undefined if the content is closed by the end of the read: the storage may hold another copy
+   * then.
+   */
   async #readStorage<T>(read: (storage: CopyRows) => Promise<T>): Promise<T | undefined> {
     await this.#queue.settled
     if (this.#isClosed()) return undefined

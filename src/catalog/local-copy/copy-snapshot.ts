@@ -1,8 +1,9 @@
 // Reads all rows of a local copy at one position, whether its node runs, has stopped or was killed.
 //
-// A running node holds an exclusive lock, and SQLite changes a file when it recovers it. So the files are duplicated, and
-// only the duplicate is opened. The main file is duplicated first, and SQLite's log after it. If the node changes a page of
-// the main file meanwhile, the log has that page, too, unless SQLite has begun a new log. Its header shows that.
+// A running node holds an exclusive lock, and SQLite changes a file when it recovers it. So the files are
+// duplicated, and only the duplicate is opened. The main file is duplicated first, and SQLite's log after it.
+// If the node changes a page of the main file meanwhile, the log has that page, too, unless SQLite has begun
+// a new log. Its header shows that.
 import { copyFile, mkdtemp, open, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

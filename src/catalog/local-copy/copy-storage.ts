@@ -42,8 +42,8 @@ export interface RowWrite {
 export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 
 /**
- * Holds a copy, and at times a successor beside it. The inherited calls go to the successor while there is one. Calls
- * take effect in the order in which they are made. Each may reject, or take any time.
+ * Holds a copy, and at times a successor beside it. The inherited calls go to the successor while there is
+ * one. Calls take effect in the order in which they are made. Each may reject, or take any time.
  */
 export interface CopyStorage extends CopyRows {
   /** The copy that the successor will replace. */
@@ -60,10 +60,14 @@ export interface CopyStorage extends CopyRows {
 }
 
 export interface CopyRows {
-  /** Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are durable. */
+  /**
+   * Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are
+   * durable.
+   */
   commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void>
   /**
-   * Returns the images of the rows that have one of the keys, in any order, with the stamp of the last commit.
+   * Returns the images of the rows that have one of the keys, in any order, with the stamp of the last
+   * commit.
    * @param lookup  an index into the entity's lookups
    */
   find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>>

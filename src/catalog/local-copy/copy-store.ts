@@ -1,5 +1,5 @@
-// Answers the reads of the Admin API from the local copy, with the results that Postgres would give. The copy has indexes
-// only for lookups, so other reads go through a whole table, page by page.
+// Answers the reads of the Admin API from the local copy, with the results that Postgres would give. The copy
+// has indexes only for lookups, so other reads go through a whole table, page by page.
 import type { Json, Row } from '../../base/json.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import type {
@@ -20,7 +20,10 @@ import type { CopyReads } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { compareValues, containsWord, hasTags, hasValues, orderOf, tagsOf } from './row-conditions.ts'
 
-/** Runs `read` on the committed rows of a complete entity. @throws {CopyUnusable} */
+/**
+ * Runs `read` on the committed rows of a complete entity.
+ * @throws {CopyUnusable}
+ */
 export type ReadCopy = <T>(entity: Table, read: (storage: CopyReads) => Promise<T>) => Promise<T>
 
 type RowTest = (row: Row) => boolean

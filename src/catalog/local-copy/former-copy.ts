@@ -1,5 +1,6 @@
-// The copy that a load finds on the disk, until its successor is whole. If the log leads from its stamp to the load, it
-// gets these events and all later ones, and answers lookups. Otherwise it stays as it is, and answers nothing.
+// The copy that a load finds on the disk, until its successor is whole. If the log leads from its stamp to
+// the load, it gets these events and all later ones, and answers lookups. Otherwise it stays as it is, and
+// answers nothing.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { RowChange } from '../../event-log/event.ts'

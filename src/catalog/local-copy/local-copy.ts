@@ -1,8 +1,10 @@
-// The node's copy of all logged rows on its disk: one more projection of the log, and one more stamped reader.
+// The node's copy of all logged rows on its disk: one more projection of the log, and one more stamped
+// reader.
 //
-// The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the state's stamp.
-// Commits lag behind the applied position, so a lookup waits for the commits before it. Each load, and each failure of
-// the storage, begins a successor. The former copy stays on the disk until that is complete.
+// The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the
+// state's stamp. Commits lag behind the applied position, so a lookup waits for the commits before it. Each
+// load, and each failure of the storage, begins a successor. The former copy stays on the disk until that is
+// complete.
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -57,7 +59,10 @@ export interface CopyStatus {
 /** Each new copy reads all tables, so a disk that stays full must not cause one after the other. */
 const refillDelay = { initialMs: 1000, maxMs: 300_000 }
 
-/** A stop waits this long for the last commits. A copy that misses them may be too old for a start without Postgres. */
+/**
+ * A stop waits this long for the last commits. A copy that misses them may be too old for a start without
+ * Postgres.
+ */
 const stopLimitMs = 5000
 
 /** A read of the Admin API waits this long for the disk, as it would for Postgres. */
@@ -115,7 +120,8 @@ export class LocalCopy implements CatalogCopy {
   }
 
   /**
-   * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` tells whether it fits.
+   * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` tells
+   * whether it fits.
    * @throws {CopyUnusable}
    */
   inspect(): Promise<StoredCopy | undefined> {
@@ -211,7 +217,10 @@ export class LocalCopy implements CatalogCopy {
     return found
   }
 
-  /** Runs `read` on the committed rows of an entity. @throws {CopyUnusable} unless the entity is complete */
+  /**
+   * Runs `read` on the committed rows of an entity.
+   * @throws {CopyUnusable} unless the entity is complete
+   */
   async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
     const content = this.#holderOf(name) ?? this.#content
     if (!content) throw new CopyUnusable('there is no local copy')
@@ -325,7 +334,8 @@ export class LocalCopy implements CatalogCopy {
     const attempt = last && atMs - last.atMs < 3 * refillDelay.maxMs ? last.attempt + 1 : 0
     this.#failure = { error, atMs, attempt }
     logger.warn('local copy discarded', { error })
-    // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and reports it.
+    // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and
+    // reports it.
     void this.#startOver(source)
     if (this.#isStopped) return
     this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))

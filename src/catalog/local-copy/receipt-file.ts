@@ -1,4 +1,5 @@
-// The receipt on a disk: one line with a checksum, overwritten in place, so that a flush writes a single block.
+// The receipt on a disk: one line with a checksum, overwritten in place, so that a flush writes a single
+// block.
 import { createHash } from 'node:crypto'
 import { constants, type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -8,8 +9,8 @@ import { syncFolder } from '../../base/os/sync-folder.ts'
 import { type Receipt, type ReceiptStorage, receiptSchema } from './receipt.ts'
 
 /**
- * A second place with the id of the copy. Versions that acknowledge without receipts delete it when they start, which
- * voids the receipt.
+ * A second place with the id of the copy. Versions that acknowledge without receipts delete it when they
+ * start, which voids the receipt.
  */
 export interface Seal {
   readonly copyId: string | undefined

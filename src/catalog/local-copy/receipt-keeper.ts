@@ -1,7 +1,7 @@
 // Writes the receipt, and tells when it allows an acknowledgement or a leave.
 //
-// Invariant: each receipt that a later run could read is void, or covers everything that this node has acknowledged.
-// That includes the receipt that is being written, and receipts whose write has failed.
+// Invariant: each receipt that a later run could read is void, or covers everything that this node has
+// acknowledged. That includes the receipt that is being written, and receipts whose write has failed.
 import { ageMs, type Clock, type ClockReading, type Timer, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -31,7 +31,10 @@ const unknownPermit: Permit = { copyId: undefined, position: -1, hasLease: true 
 
 /** A start or a stop waits this long for the disk. A flush takes milliseconds. */
 const diskLimitMs = 2000
-/** A start waits this long for the last run's receipt. Without it, only a copy that is set aside protects the rows. */
+/**
+ * A start waits this long for the last run's receipt. Without it, only a copy that is set aside protects the
+ * rows.
+ */
 const readLimitMs = 10_000
 /** Pause after the disk has refused even the void receipt. */
 const retryMs = 1000
@@ -99,8 +102,8 @@ export class ReceiptKeeper {
   }
 
   /**
-   * Goes on with the lease of the last run, which ends when it would have ended. Its receipt covers nothing: the run may
-   * have been killed before the flush, and the disk may hold an older one.
+   * Goes on with the lease of the last run, which ends when it would have ended. Its receipt covers nothing:
+   * the run may have been killed before the flush, and the disk may hold an older one.
    */
   adopt({ leaseEndsAt }: Receipt): void {
     const { clock } = this.#deps
@@ -110,8 +113,8 @@ export class ReceiptKeeper {
   }
 
   /**
-   * Returns true once this node may acknowledge `position`, which it has applied; false if the disk takes longer than
-   * `limitMs`. Callers that come during a flush share the next one.
+   * Returns true once this node may acknowledge `position`, which it has applied; false if the disk takes
+   * longer than `limitMs`. Callers that come during a flush share the next one.
    */
   cover(position: Position, limitMs: number): true | Promise<boolean> {
     const { copyId } = this.#deps
@@ -129,7 +132,10 @@ export class ReceiptKeeper {
     this.update()
   }
 
-  /** Removes the lease for the rest of this run. Returns true once that is durable, false if the disk takes too long. */
+  /**
+   * Removes the lease for the rest of this run. Returns true once that is durable, false if the disk takes
+   * too long.
+   */
   endLease(): true | Promise<boolean> {
     this.setLease(undefined)
     this.#isLeaseOver = true
@@ -231,7 +237,10 @@ export class ReceiptKeeper {
   }
 }
 
-/** Writes before a registration may have completed without this node, so a lease holds only for a state that has them. */
+/**
+ * Writes before a registration may have completed without this node, so a lease holds only for a state that
+ * has them.
+ */
 function isBeforeLife({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
   return stamp.position < registration.life
 }

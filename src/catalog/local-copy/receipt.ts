@@ -1,5 +1,5 @@
-// The receipt says what a node has acknowledged, and under which registration. A node starts from its copy only if the
-// copy has everything that the receipt names. docs/internals/architecture.md has the rules.
+// The receipt says what a node has acknowledged, and under which registration. A node starts from its copy
+// only if the copy has everything that the receipt names. docs/internals/architecture.md has the rules.
 import { z } from 'zod'
 
 const savedNodes = z.array(z.object({ name: z.string(), address: z.string(), life: z.int() })).readonly()
@@ -34,13 +34,16 @@ export const receiptSchema = z.object({
 
 export type Receipt = z.infer<typeof receiptSchema>
 
-/** Keeps one receipt across restarts and power loss. Undefined stands for the void receipt, which permits no start. */
+/**
+ * Keeps one receipt across restarts and power loss. Undefined stands for the void receipt, which permits no
+ * start.
+ */
 export interface ReceiptStorage {
   /** Returns undefined also for a missing or damaged receipt. Rejects if the disk cannot tell. */
   read(): Promise<Receipt | undefined>
   /**
-   * Replaces the receipt, and resolves once that is durable. Until then, and after a rejection, a later run may read
-   * the old receipt, the new one or the void one. Calls never overlap.
+   * Replaces the receipt, and resolves once that is durable. Until then, and after a rejection, a later run
+   * may read the old receipt, the new one or the void one. Calls never overlap.
    */
   write(receipt: Receipt | undefined): Promise<void>
 }
@@ -60,7 +63,10 @@ export interface Applicant {
 
 export const noReceipt = 'the last run left no complete copy'
 
-/** Returns the reason why the receipt does not permit a start at `now`, in ms since 1970; undefined if it does. */
+/**
+ * Returns the reason why the receipt does not permit a start at `now`, in ms since 1970; undefined if it
+ * does.
+ */
 export function findObstacle(receipt: Receipt, applicant: Applicant, now: number): string | undefined {
   const { name, address } = receipt.registration
   const before: Receipt['circumstances'] = {

@@ -1,4 +1,5 @@
-// The conditions and orders of datastore/rows/postgres-reader.ts and datastore/rows/row-search.ts, for rows in memory.
+// The conditions and orders of datastore/rows/postgres-reader.ts and datastore/rows/row-search.ts, for rows
+// in memory.
 import type { Json, Row } from '../../base/json.ts'
 import type { Filter, IdPage, SearchRequest } from '../../datastore/rows/store.ts'
 import type { Table } from '../../model/tables/define.ts'

@@ -1,4 +1,5 @@
-// Keeps a copy that the node gives up although it has changes that Postgres lacks. It may be their last backup.
+// Keeps a copy that the node gives up although it has changes that Postgres lacks. It may be their last
+// backup.
 import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { flushSync } from '../../base/os/sync-folder.ts'
@@ -9,8 +10,8 @@ const copiesKept = 10
 const folderName = /^\d{4}-.+Z$/
 
 /**
- * Puts the files of a closed copy into `copy-set-aside/<time>/`, beside their folder. The originals stay until the
- * caller replaces or deletes them. It blocks.
+ * Puts the files of a closed copy into `copy-set-aside/<time>/`, beside their folder. The originals stay
+ * until the caller replaces or deletes them. It blocks.
  * @param path  of SQLite's main file
  * @returns the new folder
  */

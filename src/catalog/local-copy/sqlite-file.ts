@@ -1,8 +1,9 @@
-// The local copy as a file of SQLite, with one table per entity. All calls block, so only its own thread imports this.
+// The local copy as a file of SQLite, with one table per entity. All calls block, so only its own thread
+// imports this.
 //
-// SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error. So each row
-// has a checksum, and each search checks the rows on both sides of its result. A binary search that a damaged entry has
-// misled ends next to that entry.
+// SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
+// So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
+// that a damaged entry has misled ends next to that entry.
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
@@ -16,7 +17,9 @@ type Indexed = 'id' | `key${number}`
 
 type CheckedRow = StoredRow & Readonly<Record<Indexed, string>>
 
-/** An exclusive lock needs no shared memory: a mapped file on a full disk would end the process with SIGBUS. */
+/**
+ * An exclusive lock needs no shared memory: a mapped file on a full disk would end the process with SIGBUS.
+ */
 const settings = `
   pragma locking_mode = exclusive;
   pragma journal_mode = wal;
@@ -35,7 +38,9 @@ export class SqliteFile {
     this.path = path
   }
 
-  /** True if SQLite's log exists. Closing the file removes it, unless the disk is full or the file is damaged. */
+  /**
+   * True if SQLite's log exists. Closing the file removes it, unless the disk is full or the file is damaged.
+   */
   get hasLog(): boolean {
     return existsSync(`${this.path}-wal`)
   }
@@ -60,7 +65,8 @@ export class SqliteFile {
       for (const entity of state.entities) this.#define(tableOf(entity))
       const complete = new Set(state.entities.filter(({ isComplete }) => isComplete).map(({ name }) => name))
       for (const write of writes) {
-        // A write that misses the old row would leave its keys valid. The fill has no old rows, and saves the time.
+        // A write that misses the old row would leave its keys valid. The fill has no old rows, and saves the
+        // time.
         if (complete.has(write.entity)) this.#rowsWith(write.entity, 'id', write.id)
         this.#write(write)
       }
@@ -117,7 +123,10 @@ export class SqliteFile {
     return rows
   }
 
-  /** Yields rows in the order of `column`. SQLite takes that column from its index, so the checksum covers the index. */
+  /**
+   * Yields rows in the order of `column`. SQLite takes that column from its index, so the checksum covers the
+   * index.
+   */
   *#rowsFrom(entity: string, column: Indexed, first: string): Generator<CheckedRow> {
     const select = `select * from ${nameOf(entity)} where ${column}`
     const before = this.#prepare(`${select} < ? order by ${column} desc limit 1`).get(first)

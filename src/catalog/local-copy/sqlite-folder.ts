@@ -1,6 +1,7 @@
 // The files of the local copy and of its successor. All calls block, so only sqlite-thread.ts imports this.
 //
-// The copy always has the same name, which exports and older versions read. The successor gets that name by one rename.
+// The copy always has the same name, which exports and older versions read. The successor gets that name by
+// one rename.
 import { existsSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { flushSync } from '../../base/os/sync-folder.ts'

@@ -31,7 +31,9 @@ export class SqliteStorage implements CopyStorage {
   /** A new thread would not know of the successor, and commit its rows to the former copy. */
   #hasLostThread = false
 
-  /** @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone. */
+  /**
+   * @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone.
+   */
   constructor(folder: string, clock: Clock) {
     this.#path = join(folder, rowsFile)
     this.#clock = clock

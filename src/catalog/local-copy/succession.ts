@@ -1,5 +1,5 @@
-// Puts a new copy in the place of the former one, once it is complete and their differences are reported. A node that is
-// killed before that still has the former copy, and its next run finds the same differences.
+// Puts a new copy in the place of the former one, once it is complete and their differences are reported. A
+// node that is killed before that still has the former copy, and its next run finds the same differences.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'

@@ -1,8 +1,8 @@
 // The progress of one entity in the copy, and the comparison of its pages with the pages of Postgres.
 //
-// Every event is written to the copy, whether the fill has reached its row or not. So a row that an event changed while
-// its page was read is correct already, and the page must leave it alone. All other rows are the same at the page's
-// stamp and now.
+// Every event is written to the copy, whether the fill has reached its row or not. So a row that an event
+// changed while its page was read is correct already, and the page must leave it alone. All other rows are
+// the same at the page's stamp and now.
 import type { Row } from '../../base/json.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -23,7 +23,9 @@ export interface PagePair {
 export interface Pass {
   /** Rows up to this id are read. Null before the first page. */
   after: string | null
-  /** The ids that events have changed since the read of the current page was sent. Undefined between pages. */
+  /**
+   * The ids that events have changed since the read of the current page was sent. Undefined between pages.
+   */
   changed: Set<string> | undefined
   /** True if a purge came during the pass. */
   isDoubted: boolean
@@ -55,7 +57,10 @@ export class TableCopy {
     return { ...this.shape, isComplete: this.#isComplete }
   }
 
-  /** Asks for another pass. One that is running goes on, so that frequent purges can't keep the table incomplete. */
+  /**
+   * Asks for another pass. One that is running goes on, so that frequent purges can't keep the table
+   * incomplete.
+   */
   doubt(): void {
     this.#isConfirmed = false
     if (this.#pass) this.#pass.isDoubted = true
@@ -87,8 +92,8 @@ export class TableCopy {
   }
 
   /**
-   * Returns the writes that make the copy equal to the page, which the caller must queue in the same tick, and the number
-   * of rows that they add.
+   * Returns the writes that make the copy equal to the page, which the caller must queue in the same tick,
+   * and the number of rows that they add.
    * @throws {CopyUnusable} if the rows can't be copied
    */
   takePage(pass: Pass, pair: PagePair): { readonly writes: readonly RowWrite[]; readonly added: number } {
@@ -115,8 +120,9 @@ export class TableCopy {
   }
 
   /**
-   * Pages are compared by ranges of ids, so Postgres must sort ids as the storage does. It does so for UUIDs. Other ids,
-   * such as numbers, can agree within a page and still differ between pages, which would delete rows that exist.
+   * Pages are compared by ranges of ids, so Postgres must sort ids as the storage does. It does so for UUIDs.
+   * Other ids, such as numbers, can agree within a page and still differ between pages, which would delete
+   * rows that exist.
    */
   #checkRows({ read, stored }: PagePair, after: string | null): void {
     const { name } = this.entity

@@ -67,8 +67,8 @@ export abstract class ApplyingCommand extends TroopCommand {
     flags: ApplyOptions,
   ): Promise<void> {
     const request = { ...files, message: flags.message, timeout_ms: flags.timeout }
-    // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan only if
-    // someone decides by it.
+    // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan
+    // only if someone decides by it.
     const isReviewed = !flags.yes || flags['dry-run']
     const plan = isReviewed
       ? await askReport(admin, '/config/plan', request, 'Planning', configurationReport)
@@ -97,7 +97,10 @@ export abstract class ApplyingCommand extends TroopCommand {
     return ChangeWatch.prepare({ admin, durationMs, allowsOpening, timeoutMs, printer: this.printer })
   }
 
-  /** @param end  prints the outcome of the apply: at once for people, and with that of the watch as one JSON value */
+  /**
+   * @param end  prints the outcome of the apply: at once for people, and with that of the watch as one JSON
+   *   value
+   */
   async #follow(
     watch: ChangeWatch,
     report: ConfigurationReport,

@@ -1,4 +1,5 @@
-// `config apply --watch`: compares the responses before and after a change, and undoes it if they have got worse.
+// `config apply --watch`: compares the responses before and after a change, and undoes it if they have got
+// worse.
 import { Errors, Flags } from '@oclif/core'
 import type { Rise } from '../../admin/history/regression-check.ts'
 import {
@@ -58,7 +59,11 @@ export class ChangeWatch {
   readonly #options: ChangeWatchOptions
   readonly #before: ResponseList
 
-  /** Reads the responses of the time before a change. @throws {AdminFailed} @throws {CannotWatch} */
+  /**
+   * Reads the responses of the time before a change.
+   * @throws {AdminFailed}
+   * @throws {CannotWatch}
+   */
   static async prepare(options: ChangeWatchOptions): Promise<ChangeWatch> {
     const { admin } = options
     const { status, body } = await askAdmin(admin, '/cluster/traffic/responses', { accepts: [404] })
@@ -123,8 +128,8 @@ export class ChangeWatch {
   }
 
   /**
-   * The node refuses an undo that opens a route, unless the request allows it. By the digest it also refuses another
-   * change that has got the position after a restore or a failover.
+   * The node refuses an undo that opens a route, unless the request allows it. By the digest it also refuses
+   * another change that has got the position after a restore or a failover.
    */
   async #undo(
     { position, digest }: ConfigurationReport,

@@ -1,5 +1,5 @@
-// The questions before a change of the configuration. Each function returns why the change may not happen, or undefined
-// if someone agrees to it.
+// The questions before a change of the configuration. Each function returns why the change may not happen, or
+// undefined if someone agrees to it.
 import { createWriteStream, openSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { ReadStream } from 'node:tty'

@@ -86,7 +86,9 @@ async function transferOf(request: ImportRequest): Promise<Transfer> {
   }
 }
 
-/** A URL gets Kong's defaults for its missing parts. The gateway's own password must not go to another server. */
+/**
+ * A URL gets Kong's defaults for its missing parts. The gateway's own password must not go to another server.
+ */
 async function sourceOptions({ from, loaded: { config } }: ImportRequest): Promise<DatabaseOptions> {
   const connectTimeoutMs = config['postgres.connect_timeout']
   if (from !== undefined)

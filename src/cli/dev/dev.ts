@@ -1,4 +1,5 @@
-// The local cluster of `npm start`: node processes on the embedded Postgres, with an upstream that echoes requests.
+// The local cluster of `npm start`: node processes on the embedded Postgres, with an upstream that echoes
+// requests.
 import { once } from 'node:events'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Example commands, printed after the start of the local cluster, to copy and run. No line is wider than 80 columns.
+// Example commands, printed after the start of the local cluster, to copy and run. No line is wider than 80
+// columns.
 import type { Echo } from './echo.ts'
 import type { LocalNode } from './local-node.ts'
 import { shellPath, shellWord } from './shell.ts'

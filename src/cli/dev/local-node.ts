@@ -49,7 +49,10 @@ export class LocalNode {
     return this.#starting !== undefined
   }
 
-  /** Resolves when the node serves. @throws with the node's error if it fails to start, or if it already runs */
+  /**
+   * Resolves when the node serves.
+   * @throws with the node's error if it fails to start, or if it already runs
+   */
   start(): Promise<void> {
     this.#starting = this.#launch().finally(() => {
       this.#starting = undefined
@@ -85,7 +88,10 @@ export class LocalNode {
     return readName(this.dir.nameFile)
   }
 
-  /** Positions of all members, if the node runs. @throws if it does not answer in time */
+  /**
+   * Positions of all members, if the node runs.
+   * @throws if it does not answer in time
+   */
   async positions(): Promise<readonly MemberPosition[]> {
     const client = await NodeClient.find(this.dir.path)
     if (!client) return []

@@ -10,7 +10,10 @@ export interface PluginCode {
 
 export interface PluginWatchOptions {
   readonly readCode: () => Promise<PluginCode>
-  /** Calls `onChange` for each change in the folder until the returned function is called. Default: `fs.watch`. */
+  /**
+   * Calls `onChange` for each change in the folder until the returned function is called. Default:
+   * `fs.watch`.
+   */
   readonly watchFolder?: (folder: string, onChange: () => void) => () => void
   /** Called when plugin code has changed. Calls don't overlap. */
   readonly onCodeChange: () => Promise<void>

@@ -1,5 +1,5 @@
-// Base class of the commands behind `kong config db_…`. Start scripts call them before a node runs, so they cannot use the
-// Admin API as `troop config apply` does.
+// Base class of the commands behind `kong config db_…`. Start scripts call them before a node runs, so they
+// cannot use the Admin API as `troop config apply` does.
 
 import { NodeClient } from '../../node/host/node-client.ts'
 import { type Config, loadConfig } from '../../settings/config.ts'
@@ -9,7 +9,9 @@ import { TroopCommand } from '../troop-command.ts'
 export abstract class DatastoreCommand extends TroopCommand {
   static override hidden = true
 
-  /** A running node may have been started with a `kong.conf` that names another datastore, so its flags count. */
+  /**
+   * A running node may have been started with a `kong.conf` that names another datastore, so its flags count.
+   */
   protected async withDatastore<T>(use: (schema: Schema, config: Config) => Promise<T>): Promise<T> {
     const node = await NodeClient.findHere((await loadConfig()).config.working_dir)
     const status = await node?.ask((client) => client.status())

@@ -19,7 +19,10 @@ export async function requireHealthy(): Promise<string> {
   throw new NotRunning(dir, '--prefix')
 }
 
-/** Reading the settings costs more than the rest of the check, so the directory of the environment is tried first. */
+/**
+ * Reading the settings costs more than the rest of the check, so the directory of the environment is tried
+ * first.
+ */
 async function* workingDirs(): AsyncGenerator<string> {
   const named = process.env.TROOP_WORKING_DIR || process.env.KONG_PREFIX
   if (named) yield resolve(named)

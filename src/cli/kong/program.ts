@@ -1,4 +1,5 @@
-// The program `kong`. Containers run `kong health` every few seconds, so each command imports only the modules it needs.
+// The program `kong`. Containers run `kong health` every few seconds, so each command imports only the
+// modules it needs.
 import { systemClock } from '../../base/clock.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
 import { kongVersion, packageVersion } from '../../base/os/version.ts'

@@ -6,7 +6,10 @@ export interface Recipient {
   readonly name: string
   /** Acknowledgements of other generations do not count. */
   readonly life: Position
-  /** Time until a node that was removed by force stops serving, even if it never learns of that; null for others. */
+  /**
+   * Time until a node that was removed by force stops serving, even if it never learns of that; null for
+   * others.
+   */
   readonly lapsesMs: number | null
 }
 

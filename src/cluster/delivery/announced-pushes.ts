@@ -1,14 +1,17 @@
-// Tracks the pushes that other nodes have announced. Postgres notifies at the commit, before the writer can push, so without
-// announcements every node would read each change from the log.
+// Tracks the pushes that other nodes have announced. Postgres notifies at the commit, before the writer can
+// push, so without announcements every node would read each change from the log.
 //
-// Invariant: a notification is never dropped, and waits only for pushes that were announced before it arrived. So a change by
-// psql, by an older version, or by a node that cannot reach this one is read at once.
+// Invariant: a notification is never dropped, and waits only for pushes that were announced before it
+// arrived. So a change by psql, by an older version, or by a node that cannot reach this one is read at once.
 import type { Clock, Timer } from '../../base/clock.ts'
 
 /** A notice without parameters, sent right before a commit. Older versions ignore it. */
 export const announceMethod = 'announce'
 
-/** Bounds the delay if a writer freezes or is cut off between its announcement and its push, which are a few ms apart. */
+/**
+ * Bounds the delay if a writer freezes or is cut off between its announcement and its push, which are a few
+ * ms apart.
+ */
 export const announcedWithinMs = 100
 
 interface Announcement {
@@ -43,7 +46,10 @@ export class AnnouncedPushes {
     for (const announcement of this.#open) if (announcement.writer === writer) this.#end(announcement)
   }
 
-  /** Calls `act` once the pushes announced so far have arrived or are overdue; synchronously if none is announced. */
+  /**
+   * Calls `act` once the pushes announced so far have arrived or are overdue; synchronously if none is
+   * announced.
+   */
   afterAll(act: () => void): void {
     if (this.#open.size === 0) act()
     else void Promise.all(Array.from(this.#open, ({ ended }) => ended.promise)).then(act)

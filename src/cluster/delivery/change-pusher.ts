@@ -15,12 +15,14 @@ export interface Applier {
   waitForPosition(position: Position, limitMs: number, path: 'push'): Promise<void>
   /** Returns the digest at the end of a recent transaction. */
   digestAt(position: Position): string | undefined
-  /** Returns true if this node has applied the transaction that ends at `stamp`. Synchronous for recent ones. */
+  /**
+   * Returns true if this node has applied the transaction that ends at `stamp`. Synchronous for recent ones.
+   */
   contains(stamp: Stamp): boolean | Promise<boolean>
   applied(): Stamp
   /**
-   * Resolves once requests that need what applied changes have removed are over, within a short limit. Undefined if there are
-   * none.
+   * Resolves once requests that need what applied changes have removed are over, within a short limit.
+   * Undefined if there are none.
    */
   settle?(): Promise<void> | undefined
 }
@@ -63,14 +65,19 @@ const pushBytesMax = 512 * 1024
 /** Interval of retries, and of checks whether a missing node may still answer. */
 const pollIntervalMs = 25
 
-/** `acknowledged` counts late ones too; `missed` counts nodes that had not answered when the write returned. */
+/**
+ * `acknowledged` counts late ones too; `missed` counts nodes that had not answered when the write returned.
+ */
 const pushCounterNames = ['acknowledged', 'missed'] as const
 export type ChangePusherStats = Readonly<Record<(typeof pushCounterNames)[number], number>>
 
 /** Longer than a write waits, since a node without access to the datastore answers late. */
 const pullTimeoutMs = 5000
 
-/** A write that waits for no other node still waits this long for its own disk, so that it need not name this node. */
+/**
+ * A write that waits for no other node still waits this long for its own disk, so that it need not name this
+ * node.
+ */
 const ownReceiptMs = 250
 
 export class ChangePusher {
@@ -137,7 +144,10 @@ export class ChangePusher {
     return { life: self().life, position, digest }
   }
 
-  /** Counts this node under the same conditions as the others. Synchronous for a recent change without a local copy. */
+  /**
+   * Counts this node under the same conditions as the others. Synchronous for a recent change without a local
+   * copy.
+   */
   async #acknowledgeOwn(stamp: Stamp, acknowledgements: Acknowledgements, limitMs: number): Promise<void> {
     const { applier, receipts, self } = this.#deps
     const isHeld = applier.contains(stamp)
@@ -146,7 +156,10 @@ export class ChangePusher {
     acknowledgements.record(self().name, self().life)
   }
 
-  /** Sends the change until it is acknowledged. Stops early if the node has failed; it reads the log when it returns. */
+  /**
+   * Sends the change until it is acknowledged. Stops early if the node has failed; it reads the log when it
+   * returns.
+   */
   async #push(
     name: string,
     message: z.infer<typeof pushMessage>,
@@ -174,9 +187,9 @@ export class ChangePusher {
   }
 
   /**
-   * Counts an acknowledgement if it is at or after the change, and both belong to this node's history. After a
-   * restore, the log may have grown again without the change. An acknowledgement of the change itself can be checked
-   * even after a full reload, which clears older digests.
+   * Counts an acknowledgement if it is at or after the change, and both belong to this node's history. After
+   * a restore, the log may have grown again without the change. An acknowledgement of the change itself can
+   * be checked even after a full reload, which clears older digests.
    * @returns false if this node cannot tell; then the change must be sent again
    */
   async #checkAcknowledgement(

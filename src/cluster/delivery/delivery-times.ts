@@ -14,7 +14,10 @@ export class Propagation {
   readonly histograms: Readonly<Record<DeliveryPath, Histogram>>
   readonly #clock: Clock
   readonly #last: LastTimes = {}
-  /** Bounds of the difference between the database's clock and this machine's; undefined before the first heartbeat. */
+  /**
+   * Bounds of the difference between the database's clock and this machine's; undefined before the first
+   * heartbeat.
+   */
   #offsetMs: { readonly least: number; readonly most: number } | undefined
 
   constructor(clock: Clock) {
@@ -29,8 +32,8 @@ export class Propagation {
   }
 
   /**
-   * Records that the database's clock showed `now` between `sentAt` and this call. A slow answer leaves the bounds of earlier
-   * ones, unless it contradicts them: then a clock has drifted or was set.
+   * Records that the database's clock showed `now` between `sentAt` and this call. A slow answer leaves the
+   * bounds of earlier ones, unless it contradicts them: then a clock has drifted or was set.
    */
   setDatabaseTime(now: number, sentAt: ClockReading): void {
     const measured = { least: now - this.#clock.now(), most: now - sentAt.wall }

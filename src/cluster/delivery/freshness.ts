@@ -1,5 +1,5 @@
-// Tracks for how long this node may have missed changes. Only a read from the primary proves that it has missed none,
-// as of the time when the read was sent. Other nodes share their proofs by age.
+// Tracks for how long this node may have missed changes. Only a read from the primary proves that it has
+// missed none, as of the time when the read was sent. Other nodes share their proofs by age.
 import { addMs, ageMs, type Clock, type ClockReading } from '../../base/clock.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
@@ -65,7 +65,10 @@ export class Freshness {
     this.#publish()
   }
 
-  /** Sets the time until which the registration is certain. Undefined if it has ended; then nothing may be served. */
+  /**
+   * Sets the time until which the registration is certain. Undefined if it has ended; then nothing may be
+   * served.
+   */
   setLease(until: ClockReading | undefined): void {
     this.#lease = until
     this.#publish()

@@ -1,10 +1,11 @@
-// Writes this node's heartbeats, and reads the head of the log, which shows changes that no push or notification
-// reported.
+// Writes this node's heartbeats, and reads the head of the log, which shows changes that no push or
+// notification reported.
 //
-// After a pause (SIGSTOP and SIGCONT), the node reads the changes that it missed. Its next heartbeat finds its row:
+// After a pause (SIGSTOP and SIGCONT), the node reads the changes that it missed. Its next heartbeat finds
+// its row:
 //
-//   held                  It continues. If others called it failed, it refutes that, and all nodes revalidate their
-//                         caches.
+//   held                  It continues. If others called it failed, it refutes that, and all nodes revalidate
+//   their caches.
 //   gone                  The row expired, and is inserted again.
 //   taken, forced-out     The node registers again, with a new name if another process took the old one.
 import { addMs, type Clock, type ClockReading, readClocks } from '../../base/clock.ts'
@@ -33,8 +34,8 @@ export interface HeartbeatDeps {
 }
 
 /**
- * Bounds the age of `last_seen` and `applied` after a crash. Each heartbeat is one small update with asynchronous
- * commit.
+ * Bounds the age of `last_seen` and `applied` after a crash. Each heartbeat is one small update with
+ * asynchronous commit.
  */
 const writeIntervalMs = 10_000
 
@@ -70,7 +71,10 @@ export class Heartbeat {
     return this.#failure
   }
 
-  /** Reads the head of the log from the primary, and writes the heartbeat if it is due. @throws {DatastoreAway} */
+  /**
+   * Reads the head of the log from the primary, and writes the heartbeat if it is due.
+   * @throws {DatastoreAway}
+   */
   async head(): Promise<Stamp> {
     const { clock, log, logger } = this.#deps
     if (this.#stopped || clock.monotonic() < this.#nextWriteMs) return this.#read()
@@ -140,8 +144,8 @@ export class Heartbeat {
   }
 
   /**
-   * Inserts the row again after it expired or was deleted. This node has missed no events, so no cache must be
-   * revalidated.
+   * Inserts the row again after it expired or was deleted. This node has missed no events, so no cache must
+   * be revalidated.
    */
   async #restore(head: Stamp): Promise<void> {
     const { registry, logger, clock, applied, outcome } = this.#deps

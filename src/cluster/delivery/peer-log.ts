@@ -1,5 +1,5 @@
-// Reads the log from other nodes if the datastore does not answer. Received events are checked against the hash
-// chain.
+// Reads the log from other nodes if the datastore does not answer. Received events are checked against the
+// hash chain.
 import { z } from 'zod'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'

@@ -1,4 +1,5 @@
-// The cluster's interface to the receipt of a node with a local copy. catalog/local-copy/receipt-keeper.ts implements it.
+// The cluster's interface to the receipt of a node with a local copy. catalog/local-copy/receipt-keeper.ts
+// implements it.
 import type { ClockReading } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { PeerAddress } from '../membership/member.ts'

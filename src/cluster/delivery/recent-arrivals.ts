@@ -1,5 +1,5 @@
-// When this node applied its last changes, and when others acknowledged those that it wrote. Times are those of the
-// database's clock, like the times of commits.
+// When this node applied its last changes, and when others acknowledged those that it wrote. Times are those
+// of the database's clock, like the times of commits.
 import { z } from 'zod'
 import type { Position } from '../../base/stamp.ts'
 
@@ -11,7 +11,9 @@ export const arrival = z.object({
   after: z.int(),
   position: z.int(),
   at: z.number(),
-  /** Times by node; only on the node that wrote the transaction at `position`. They outlast a node that fails. */
+  /**
+   * Times by node; only on the node that wrote the transaction at `position`. They outlast a node that fails.
+   */
   acknowledged: z.record(z.string(), z.number()).exactOptional(),
 })
 export type Arrival = z.infer<typeof arrival>

@@ -50,8 +50,8 @@ export class RecentTransactions {
   }
 
   /**
-   * Returns whole transactions after `position`, up to `pageBytes` in total or a single larger one. Empty if they are
-   * not kept.
+   * Returns whole transactions after `position`, up to `pageBytes` in total or a single larger one. Empty if
+   * they are not kept.
    */
   after(position: Position, pageBytes: number): readonly LogEvent[] {
     const found: LogEvent[] = []

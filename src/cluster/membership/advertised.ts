@@ -7,13 +7,16 @@ export interface Advertised {
   readonly address: Address
   /** The network interface that it was found on; undefined when it is configured. */
   readonly interface?: string
-  /** Nothing but loopback and link-local addresses was found: nodes on other machines can't reach this one. */
+  /**
+   * Nothing but loopback and link-local addresses was found: nodes on other machines can't reach this one.
+   */
   readonly localOnly: boolean
 }
 
 /**
- * `cluster.advertise` if it is set; else the host of `cluster_listen`; else, when that is every interface, the first
- * IPv4 address of this machine that is neither loopback nor link-local. A listener on `::` may also use such an IPv6 address.
+ * `cluster.advertise` if it is set; else the host of `cluster_listen`; else, when that is every interface,
+ * the first IPv4 address of this machine that is neither loopback nor link-local. A listener on `::` may also
+ * use such an IPv6 address.
  *
  * @param interfaces  of `os.networkInterfaces()`, in the system's order
  */

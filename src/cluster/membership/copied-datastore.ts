@@ -1,6 +1,6 @@
 // Tells a copied datastore from a moved one. A copy contains the cluster id, secret and node addresses of the
-// original, and its nodes must not join the original's. After a move, however, nodes must stay in their cluster.
-// Heartbeats decide: the original's nodes write none into a copy.
+// original, and its nodes must not join the original's. After a move, however, nodes must stay in their
+// cluster. Heartbeats decide: the original's nodes write none into a copy.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -18,7 +18,9 @@ export interface SeparationDeps {
 const watchMs = 15_000
 const pollIntervalMs = 500
 
-/** Gives a copied datastore its own cluster id and secret. Must run before id, secret or addresses are used. */
+/**
+ * Gives a copied datastore its own cluster id and secret. Must run before id, secret or addresses are used.
+ */
 export async function separateCopy({ registry, clock, random, logger }: SeparationDeps): Promise<void> {
   if (await registry.isSettled()) return
   const first = (await registry.rows()).filter(mayRun)

@@ -1,5 +1,6 @@
-// Decides whether a node that stops leaves the cluster, or only pauses. Writers do not count a node that has left, so it
-// must not start from its copy. During an outage it therefore keeps its lease, tells no one, and is seen as failed.
+// Decides whether a node that stops leaves the cluster, or only pauses. Writers do not count a node that has
+// left, so it must not start from its copy. During an outage it therefore keeps its lease, tells no one, and
+// is seen as failed.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
@@ -32,8 +33,8 @@ export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> 
 }
 
 /**
- * Asks the datastore, since an outage may have begun after the last heartbeat. One that takes no writes could record
- * neither the leave nor the next registration.
+ * Asks the datastore, since an outage may have begun after the last heartbeat. One that takes no writes could
+ * record neither the leave nor the next registration.
  */
 export async function wouldPause({
   receipts,

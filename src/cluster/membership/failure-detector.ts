@@ -1,17 +1,18 @@
-// Finds out which members have failed. This is SWIM's failure detector (Das, Gupta, Motivala, 2002) with Lifeguard's
-// local health awareness (Dadgar, Phillips, Currey, 2018):
+// Finds out which members have failed. This is SWIM's failure detector (Das, Gupta, Motivala, 2002) with
+// Lifeguard's local health awareness (Dadgar, Phillips, Currey, 2018):
 //
 //   1. Every `probeIntervalMs` this node probes one member, which should send an ack within `probeTimeoutMs`.
 //   2. If no ack comes, helpers probe the member for this node (indirect probes), for as long again.
-//   3. If there is still no ack, the member is suspected. It has failed unless it refutes that in time (suspicions.ts).
+//   3. If there is still no ack, the member is suspected. It has failed unless it refutes that in time
+//      (suspicions.ts).
 //
 // A member that has had to refute lately gets more time in each step (slow-members.ts).
 //
-// A member that refuses connections is suspected at once. It has failed when it refuses a second node too, the witness
-// (witnesses.ts).
+// A member that refuses connections is suspected at once. It has failed when it refuses a second node too,
+// the witness (witnesses.ts).
 //
-// The detector only decides. Its caller tells it the time, in ms on a monotonic clock, and carries out the actions that
-// it returns. `life` is the generation of a member's registration.
+// The detector only decides. Its caller tells it the time, in ms on a monotonic clock, and carries out the
+// actions that it returns. `life` is the generation of a member's registration.
 import type { Random } from '../../base/random.ts'
 import type { Position } from '../../base/stamp.ts'
 import { LocalHealth } from './local-health.ts'
@@ -67,7 +68,10 @@ interface IndirectProbe {
 /** A helper sends its nack after this part of the probe timeout, so that it arrives in time. */
 const nackTimeoutPart = 0.8
 
-/** Bounds the memory that others can use here. Further requests are ignored, since a requester asks several helpers. */
+/**
+ * Bounds the memory that others can use here. Further requests are ignored, since a requester asks several
+ * helpers.
+ */
 const indirectProbesMax = 256
 
 export class FailureDetector {
@@ -78,7 +82,10 @@ export class FailureDetector {
   readonly #slowMembers = new SlowMembers()
   readonly #suspicions: Suspicions
   readonly #witnesses: Witnesses
-  /** Both maps are keyed by sequence number, the only thing that an ack contains. A target has at most one probe. */
+  /**
+   * Both maps are keyed by sequence number, the only thing that an ack contains. A target has at most one
+   * probe.
+   */
   readonly #probes = new Map<number, Probe>()
   readonly #indirectProbes = new Map<number, IndirectProbe>()
   #nextSequence = 0
@@ -97,7 +104,10 @@ export class FailureDetector {
     this.#nextProbeAt = now + profile.probeIntervalMs * random.fraction()
   }
 
-  /** The timeouts of probes are multiplied by this. It is 1 for a healthy node, and more for one that is slow itself. */
+  /**
+   * The timeouts of probes are multiplied by this. It is 1 for a healthy node, and more for one that is slow
+   * itself.
+   */
   get timeoutMultiplier(): number {
     return this.#health.timeoutMultiplier
   }
@@ -122,8 +132,8 @@ export class FailureDetector {
   }
 
   /**
-   * Records that this node's event loop was blocked for `lagMs` until `now`. Acks may have arrived and not been read.
-   * So all deadlines move by that time, and no member is suspected before the acks are read.
+   * Records that this node's event loop was blocked for `lagMs` until `now`. Acks may have arrived and not
+   * been read. So all deadlines move by that time, and no member is suspected before the acks are read.
    */
   recordLag(lagMs: number, now: number): void {
     const postponedMs = this.#health.recordLag(lagMs, now)
@@ -153,7 +163,10 @@ export class FailureDetector {
     return [send(target, { kind: 'probe', sequence })]
   }
 
-  /** Probes a member that has just connected. A running probe is sent again, as it may have found no connection. */
+  /**
+   * Probes a member that has just connected. A running probe is sent again, as it may have found no
+   * connection.
+   */
   onConnected(target: string, now: number): DetectorAction[] {
     const sequence = this.#sequenceOf(target)
     return sequence === undefined ? this.probe(target, now) : [send(target, { kind: 'probe', sequence })]
@@ -242,8 +255,8 @@ export class FailureDetector {
   }
 
   /**
-   * Records that the member table now says that `by` suspects `name`. This starts the timeout in which `name` can
-   * refute the suspicion. Each further member that confirms it shortens the timeout.
+   * Records that the member table now says that `by` suspects `name`. This starts the timeout in which `name`
+   * can refute the suspicion. Each further member that confirms it shortens the timeout.
    * @param mayProbe  allows this node to probe `name`, in order to confirm the suspicion or to end it
    */
   suspect(name: string, by: string, mayProbe: boolean, now: number): DetectorAction[] {
@@ -251,7 +264,8 @@ export class FailureDetector {
     this.#suspicions.add(name, by, now, this.#slowMembers.patienceWith(name, now))
     if (!isNew || !mayProbe) return []
     const members = this.#members.size()
-    // Twice as many members probe as have to confirm, since some are late. More would flood `name` in a large cluster.
+    // Twice as many members probe as have to confirm, since some are late. More would flood `name` in a large
+    // cluster.
     const chance = (2 * expectedConfirmations(this.#profile, members)) / Math.max(1, members - 2)
     return this.#random.fraction() < chance ? this.probe(name, now) : []
   }

@@ -1,5 +1,5 @@
-// Names of members with pending rumours. The rumour itself is read from the member table when it is sent, so it is
-// never outdated and the queue holds one entry per member.
+// Names of members with pending rumours. The rumour itself is read from the member table when it is sent, so
+// it is never outdated and the queue holds one entry per member.
 import type { Profile } from './profile.ts'
 
 type GossipProfile = Pick<Profile, 'rumourRepeats' | 'rumoursPerMessageMax'>

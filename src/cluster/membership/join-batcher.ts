@@ -1,8 +1,8 @@
-// Decides when this node revalidates its cache after joins. A revalidation reads all whole tables, so n nodes that
-// revalidate at each of n joins would read them n² times.
+// Decides when this node revalidates its cache after joins. A revalidation reads all whole tables, so n nodes
+// that revalidate at each of n joins would read them n² times.
 //
-// The invariant: each join is followed by a revalidation or a full reload that begins after it. No promise depends on
-// how soon, since changes reach the cache through the log.
+// The invariant: each join is followed by a revalidation or a full reload that begins after it. No promise
+// depends on how soon, since changes reach the cache through the log.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { MemberRank } from './member.ts'
 

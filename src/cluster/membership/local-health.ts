@@ -1,5 +1,5 @@
-// Lifeguard's local health score. A slow node sees healthy members as failed, so it lengthens its timeouts first.
-// ../delivery/heartbeat.ts has what a node does after a pause.
+// Lifeguard's local health score. A slow node sees healthy members as failed, so it lengthens its timeouts
+// first. ../delivery/heartbeat.ts has what a node does after a pause.
 import type { Profile } from './profile.ts'
 
 export class LocalHealth {
@@ -23,8 +23,8 @@ export class LocalHealth {
   }
 
   /**
-   * For the time to refute. Silent probes do not count, since they have delayed the suspicion already. Otherwise a node
-   * that is alone on its side of a partition would call the others alive for minutes.
+   * For the time to refute. Silent probes do not count, since they have delayed the suspicion already.
+   * Otherwise a node that is alone on its side of a partition would call the others alive for minutes.
    */
   get suspicionMultiplier(): number {
     return 1 + Math.max(0, this.#score - this.#silentProbes)
@@ -50,8 +50,9 @@ export class LocalHealth {
   }
 
   /**
-   * Ends a probe interval, and returns the length of the next. A node that lags again and again probes less often, since
-   * the probes of a crowd can take all CPU time that is left. A single pause changes nothing: acks have to mend the score.
+   * Ends a probe interval, and returns the length of the next. A node that lags again and again probes less
+   * often, since the probes of a crowd can take all CPU time that is left. A single pause changes nothing:
+   * acks have to mend the score.
    */
   nextProbeIntervalMs(): number {
     const { probeIntervalMs, healthScoreMax } = this.#profile
@@ -72,8 +73,8 @@ export class LocalHealth {
   }
 
   /**
-   * Returns true if this node blames itself for a probe without any reply. It does so a few times in a row only,
-   * since the last running node never gets a reply.
+   * Returns true if this node blames itself for a probe without any reply. It does so a few times in a row
+   * only, since the last running node never gets a reply.
    */
   blameSelf(): boolean {
     if (this.#silentProbes === this.#profile.silentProbesMax) return false

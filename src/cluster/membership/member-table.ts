@@ -58,7 +58,10 @@ export class MemberTable {
     this.#entries.delete(name)
   }
 
-  /** Equal for nodes with the same view. Members that left are ignored, since nodes delete them at different times. */
+  /**
+   * Equal for nodes with the same view. Members that left are ignored, since nodes delete them at different
+   * times.
+   */
   get hash(): string {
     return this.#sum.map((lane) => (lane >>> 0).toString(36)).join('.')
   }
@@ -104,7 +107,9 @@ function hashEntry(entry: MemberEntry | undefined): Lanes {
 /** Two 32-bit hashes, which makes collisions of different tables negligible. */
 type Lanes = readonly [number, number]
 
-/** FNV-1a with two primes and MurmurHash3's finalizer, without which sums of similar texts would cancel out. */
+/**
+ * FNV-1a with two primes and MurmurHash3's finalizer, without which sums of similar texts would cancel out.
+ */
 function hashText(text: string): Lanes {
   let one = 0x811c9dc5
   let two = 0x9e3779b9

@@ -5,8 +5,8 @@ import type { Position } from '../../base/stamp.ts'
 export type MemberStatus = 'alive' | 'leaving' | 'left' | 'failed'
 
 /**
- * In order of precedence. `suspect` is shown as `alive`; `forced` and `pruned` are shown as `left`, and `pruned`
- * members are not listed. Wire format: append only.
+ * In order of precedence. `suspect` is shown as `alive`; `forced` and `pruned` are shown as `left`, and
+ * `pruned` members are not listed. Wire format: append only.
  */
 export const memberStates = ['alive', 'suspect', 'leaving', 'failed', 'left', 'forced', 'pruned'] as const
 export type MemberState = (typeof memberStates)[number]
@@ -52,7 +52,10 @@ export function isPresent(state: MemberState): boolean {
   return state === 'alive' || state === 'suspect' || state === 'leaving'
 }
 
-/** Returns true if `news` replaces `known`: compares generation, then final states, then incarnation, then state. */
+/**
+ * Returns true if `news` replaces `known`: compares generation, then final states, then incarnation, then
+ * state.
+ */
 export function supersedes(
   news: Pick<Rumour, 'life' | 'incarnation' | 'state'>,
   known: Pick<Rumour, 'life' | 'incarnation' | 'state'>,

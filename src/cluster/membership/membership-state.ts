@@ -4,11 +4,12 @@
 //   effects = state.receive(from, message, now)     a message came over an authenticated connection
 //   effects = state.tick(now)                       state.nextDueAt is reached
 //   effects = state.connected(peer, now)            a connection opened, dialled by either side
-//   effects = state.connectionLost(name, now)       the last connection closed; also dialRefused, dialUnanswered
-//   effects = state.reconcile(rows, asOf, now)      the registered nodes were read from the datastore
+//   effects = state.connectionLost(name, now)       the last connection closed; also dialRefused,
+//   dialUnanswered effects = state.reconcile(rows, asOf, now)      the registered nodes were read from the
+//   datastore
 //
-// `now` is in ms on one monotonic clock, which should also count while the machine sleeps. `life` is the generation
-// of a member's registration.
+// `now` is in ms on one monotonic clock, which should also count while the machine sleeps. `life` is the
+// generation of a member's registration.
 import type { Random } from '../../base/random.ts'
 import type { Position } from '../../base/stamp.ts'
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
@@ -36,18 +37,20 @@ export type MemberEvent =
   | { readonly kind: 'back'; readonly member: Member }
   | { readonly kind: 'leaving'; readonly member: Member }
   /**
-   * `forced` if the member was removed by force. Otherwise it left by itself, or its row expired after it had failed.
+   * `forced` if the member was removed by force. Otherwise it left by itself, or its row expired after it had
+   * failed.
    */
   | { readonly kind: 'left'; readonly member: Member; readonly forced: boolean }
   /**
-   * This node's generation has ended: it was removed by force, or another node has its name. It sends nothing more
-   * until its caller registers again and calls `renew`.
+   * This node's generation has ended: it was removed by force, or another node has its name. It sends nothing
+   * more until its caller registers again and calls `renew`.
    */
   | { readonly kind: 'fenced'; readonly reason: 'forced' | 'superseded' }
   /** This node refuted that it had failed. It was unreachable, so it may have missed changes. */
   | { readonly kind: 'returned'; readonly self: Member }
   /**
-   * A rumour names a later generation of this node, which its log does not contain (yet). The caller must look it up.
+   * A rumour names a later generation of this node, which its log does not contain (yet). The caller must
+   * look it up.
    */
   | { readonly kind: 'doubted' }
 
@@ -84,8 +87,8 @@ export interface MembershipStateOptions {
   readonly random: Random
   readonly now: number
   /**
-   * Position up to which this node has applied the log. A later generation is either brand new or, after a restore,
-   * from a lost history. So it yields to an earlier one of the same member.
+   * Position up to which this node has applied the log. A later generation is either brand new or, after a
+   * restore, from a lost history. So it yields to an earlier one of the same member.
    */
   readonly applied: () => Position
   /** Those of an earlier state go on. Default: new ones. */
@@ -142,13 +145,19 @@ export class MembershipState {
     return entry && memberOf(entry)
   }
 
-  /** Returns the member if it announced itself that it has left. Other members also conclude `left` from silence. */
+  /**
+   * Returns the member if it announced itself that it has left. Other members also conclude `left` from
+   * silence.
+   */
   findDeparted(name: string): Member | undefined {
     const entry = this.#table.get(name)
     return entry?.state === 'left' && entry.by === name ? memberOf(entry) : undefined
   }
 
-  /** Multiplies the timeouts of probes and dials. It is 1 for a healthy node, and more for one that is slow itself. */
+  /**
+   * Multiplies the timeouts of probes and dials. It is 1 for a healthy node, and more for one that is slow
+   * itself.
+   */
   get timeoutMultiplier(): number {
     return this.#detector.timeoutMultiplier
   }
@@ -219,8 +228,8 @@ export class MembershipState {
   }
 
   /**
-   * Compares the members with the registered nodes: adds unknown nodes and new generations, and removes members that
-   * left, or that failed and expired. Not called if `cluster.auto_join` is off.
+   * Compares the members with the registered nodes: adds unknown nodes and new generations, and removes
+   * members that left, or that failed and expired. Not called if `cluster.auto_join` is off.
    *
    * @param rows  all registered nodes
    * @param asOf  the rows contain every change up to this position; a later member may be missing
@@ -312,8 +321,8 @@ export class MembershipState {
   }
 
   /**
-   * A confirmation or a smaller cluster can move the end of a suspicion into the past. That must not count as lag of
-   * this node, which would multiply its timeouts. A tick that was overdue before stays so.
+   * A confirmation or a smaller cluster can move the end of a suspicion into the past. That must not count as
+   * lag of this node, which would multiply its timeouts. A tick that was overdue before stays so.
    */
   #findNextDueAt(now: number): number {
     const dueAt = Math.min(this.#detector.nextDueAt, this.#redials.nextDueAt(now), this.#nextSweepAt)
@@ -327,7 +336,10 @@ export class MembershipState {
     })
   }
 
-  /** Handles the sender's own state, which every message carries. Returns false if the message must be ignored. */
+  /**
+   * Handles the sender's own state, which every message carries. Returns false if the message must be
+   * ignored.
+   */
   #checkSender(from: string, message: MembershipMessage, now: number): boolean {
     const known = this.#findValid({ name: from, life: message.life })
     if (known === undefined) {
@@ -337,7 +349,8 @@ export class MembershipState {
     }
     const isOver = message.life < known.life || (message.life === known.life && isFinal(known.state))
     if (isOver) {
-      // Gossip is not answered. Otherwise two nodes that each consider the other's generation ended would never stop.
+      // Gossip is not answered. Otherwise two nodes that each consider the other's generation ended would
+      // never stop.
       if (message.kind !== 'gossip') this.#send(from, { kind: 'gossip' }, now)
       return false
     }
@@ -420,8 +433,8 @@ export class MembershipState {
   }
 
   /**
-   * Returns true if another node's verdict `failed` counts only as a suspicion, since this node is connected to the
-   * member. Otherwise a node that returns from a partition would spread its verdicts about all others.
+   * Returns true if another node's verdict `failed` counts only as a suspicion, since this node is connected
+   * to the member. Otherwise a node that returns from a partition would spread its verdicts about all others.
    */
   #isOnlySuspicion({ state, by, life, incarnation, name }: Rumour, known: MemberEntry): boolean {
     if (state !== 'failed' || by === this.#name || !this.#connected.has(name)) return false
@@ -459,7 +472,10 @@ export class MembershipState {
     this.#effects.events.push({ kind: 'fenced', reason })
   }
 
-  /** Returns the entry of a member. Deletes it first if its generation belongs to a lost history (see `applied`). */
+  /**
+   * Returns the entry of a member. Deletes it first if its generation belongs to a lost history (see
+   * `applied`).
+   */
   #findValid({ name, life }: Pick<Rumour, 'name' | 'life'>): MemberEntry | undefined {
     const known = this.#table.get(name)
     if (known === undefined || known.life <= Math.max(life, this.#applied())) return known
@@ -525,7 +541,10 @@ export class MembershipState {
     } else if (statusOf(known) === 'failed' && row.silentMs < now - known.sinceMs) this.#contact(name, now)
   }
 
-  /** A failed member has written a heartbeat since, so a partition may have ended. It can refute once it is told. */
+  /**
+   * A failed member has written a heartbeat since, so a partition may have ended. It can refute once it is
+   * told.
+   */
   #contact(name: string, now: number): void {
     if (this.#connected.has(name)) this.#send(name, { kind: 'gossip' }, now)
     else this.#redials.dialNow(name, now)

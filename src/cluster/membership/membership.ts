@@ -83,8 +83,8 @@ export class Membership {
       // Before the first load, earlier registrations are known from their rows.
       const applied = () => this.#deps.progress()?.position ?? self.life
       this.#state = new MembershipState({ self, profile, random, now, applied, counters: this.counters })
-      // Other members do not know the new name, so only their addresses are reused. Failed members are dialled too:
-      // it may have been this node that was unreachable.
+      // Other members do not know the new name, so only their addresses are reused. Failed members are
+      // dialled too: it may have been this node that was unreachable.
       for (const member of before?.list() ?? []) {
         if (member.name !== known?.name && member.status !== 'left') void this.#dial({ ...member, life: 0 })
       }
@@ -130,7 +130,9 @@ export class Membership {
     this.#act((members, now) => members.leave(now))
   }
 
-  /** Sends nothing more, after it has announced that this node has left. A node that pauses announces nothing. */
+  /**
+   * Sends nothing more, after it has announced that this node has left. A node that pauses announces nothing.
+   */
   stop(departure: Departure = 'left'): void {
     if (departure === 'left') this.#act((members, now) => members.left(now))
     this.#timer?.cancel()
@@ -232,7 +234,8 @@ export class Membership {
         logger[line](`member ${event.kind}`, { member: name, address, life })
         this.#deps.onStatus?.(event.member)
         if (event.kind === 'back') onReturned(event.member)
-        // After a partition, TCP's backoff keeps an old connection silent for up to two minutes. A new one works at once.
+        // After a partition, TCP's backoff keeps an old connection silent for up to two minutes. A new one
+        // works at once.
         if (event.kind === 'failed') this.#peers.get(name)?.close('lost', 'the member counts as failed')
       }
     }

@@ -99,8 +99,8 @@ export class NodeRegistrar {
 }
 
 /**
- * A restore or a failover brings back the row of an earlier run of this node. A row with another address may belong to
- * a process that still serves, and must stay counted.
+ * A restore or a failover brings back the row of an earlier run of this node. A row with another address may
+ * belong to a process that still serves, and must stay counted.
  */
 function isEarlierGeneration(row: RegisteredNode, { identity, life }: ActiveRegistration): boolean {
   return row.name === identity.name && row.address === identity.address && row.life < life

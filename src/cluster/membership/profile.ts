@@ -1,26 +1,26 @@
 // Timing of failure detection: three presets, whose values can be overridden.
 //
-// With n members, a given member is probed within about 4.3 × probeIntervalMs (p99 over all probing members), and
-// within (2n - 3) × probeIntervalMs by each single one:
+// With n members, a given member is probed within about 4.3 × probeIntervalMs (p99 over all probing members),
+// and within (2n - 3) × probeIntervalMs by each single one:
 //
 //   killed process, port closed     lost connection + refused dial + one round trip to a witness
-//   hung process                    first probe + 2 × probeTimeoutMs + suspicionMs: 2.6 s in lan, 12.9 s in wan
-//   longest pause without failure   2 × probeTimeoutMs + suspicionMs: 1.5 s in lan, 7.6 s in wan
-//   idle messages per member        4 per probeIntervalMs: a probe and an ack in each direction
+//   hung process                    first probe + 2 × probeTimeoutMs + suspicionMs: 2.6 s in lan, 12.9 s in
+//   wan longest pause without failure   2 × probeTimeoutMs + suspicionMs: 1.5 s in lan, 7.6 s in wan idle
+//   messages per member        4 per probeIntervalMs: a probe and an ack in each direction
 
 export interface Profile {
   /** Time between probes of one member each. Lower detects hangs sooner and sends more messages. */
   readonly probeIntervalMs: number
   /**
-   * Time for a direct probe, and again for the indirect ones. Must exceed the slowest round trip and timer delay of a
-   * healthy member; lower detects sooner and raises more false suspicions.
+   * Time for a direct probe, and again for the indirect ones. Must exceed the slowest round trip and timer
+   * delay of a healthy member; lower detects sooner and raises more false suspicions.
    */
   readonly probeTimeoutMs: number
   /** Helpers per unanswered probe. More of them get round more broken links, for two messages each. */
   readonly indirectProbes: number
   /**
-   * Time to refute a confirmed suspicion, and any suspicion in a cluster of two. Higher tolerates longer pauses and
-   * detects hangs later. Scaled by `suspicionTimeoutMs`.
+   * Time to refute a confirmed suspicion, and any suspicion in a cluster of two. Higher tolerates longer
+   * pauses and detects hangs later. Scaled by `suspicionTimeoutMs`.
    */
   readonly suspicionMs: number
   /** Multiplies `suspicionMs` while a suspicion is unconfirmed. Higher trusts a single accuser less. */
@@ -29,10 +29,13 @@ export interface Profile {
   readonly confirmationsMax: number
   /** Bound of Lifeguard's local health score: timeouts grow at most to 1 + this many times their value. */
   readonly healthScoreMax: number
-  /** Event-loop delay above which a node lengthens its timeouts. Must exceed timer delays on a busy machine. */
+  /**
+   * Event-loop delay above which a node lengthens its timeouts. Must exceed timer delays on a busy machine.
+   */
   readonly lagToleratedMs: number
   /**
-   * Consecutive probes without any reply, helpers included, for which a node blames itself before it suspects others.
+   * Consecutive probes without any reply, helpers included, for which a node blames itself before it suspects
+   * others.
    */
   readonly silentProbesMax: number
   /** Witnesses asked per round. One is enough; the second covers a failure of the first. */
@@ -44,7 +47,8 @@ export interface Profile {
   /** Bound per message; a rumour takes about 120 bytes. */
   readonly rumoursPerMessageMax: number
   /**
-   * Members that receive an urgent rumour (suspicion, refutation, join, leave) directly. The others get it by gossip.
+   * Members that receive an urgent rumour (suspicion, refutation, join, leave) directly. The others get it by
+   * gossip.
    */
   readonly urgentFanout: number
   /** Minimum time between exchanges of full tables with members whose view differs. Half of it is random. */
@@ -53,7 +57,9 @@ export interface Profile {
   readonly syncMembersMax: number
   /** First wait before a redial. Doubles each time; half of it is random. */
   readonly redialFirstMs: number
-  /** Longest wait before a redial. Bounds how late a returning member is noticed if it does not dial itself. */
+  /**
+   * Longest wait before a redial. Bounds how late a returning member is noticed if it does not dial itself.
+   */
   readonly redialMostMs: number
   /** Time after which a dial without a result counts as unanswered. Must exceed the dial timeout. */
   readonly dialLimitMs: number
@@ -129,9 +135,9 @@ export type Timing = { readonly [Name in keyof Profile]?: Profile[Name] | undefi
  *   longest  = shortest × suspicionUnconfirmedFactor
  *   timeout  = longest - (longest - shortest) × ln(1 + confirmations) ÷ ln(1 + expected)
  *
- * `expected` is the smaller of confirmationsMax and n - 2, the members that can confirm; if it is 0, the timeout is
- * `shortest`. ln n accounts for the gossip rounds beyond the direct fan-out. After Lifeguard (Dadgar, Phillips,
- * Currey: "Lifeguard: Local Health Awareness for More Accurate Failure Detection", 2018).
+ * `expected` is the smaller of confirmationsMax and n - 2, the members that can confirm; if it is 0, the
+ * timeout is `shortest`. ln n accounts for the gossip rounds beyond the direct fan-out. After Lifeguard
+ * (Dadgar, Phillips, Currey: "Lifeguard: Local Health Awareness for More Accurate Failure Detection", 2018).
  *
  * @param members        n, with this node and the suspect
  * @param confirmations  accusers besides the first

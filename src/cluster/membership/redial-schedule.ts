@@ -1,7 +1,7 @@
 // Schedules dials to members without a connection, with exponential backoff, and a few at a time.
 //
-// A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If each node of a starved
-// crowd dialled all others at once, every handshake would end too late, in each round of redials.
+// A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If each node of a
+// starved crowd dialled all others at once, every handshake would end too late, in each round of redials.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Random } from '../../base/random.ts'
 import type { Profile } from './profile.ts'
@@ -16,13 +16,19 @@ interface Redial {
   isSilent?: boolean
 }
 
-/** Dials that a healthy node runs at once. Higher connects a large cluster sooner, and a starved one later or never. */
+/**
+ * Dials that a healthy node runs at once. Higher connects a large cluster sooner, and a starved one later or
+ * never.
+ */
 const dialsAtOnce = 8
 
 /** A member writes a heartbeat every 10 s. */
 const silentAfterMs = 15_000
 
-/** In the order of dials, silence counts as this many failed dials. A silent member may run, so it must get its turn. */
+/**
+ * In the order of dials, silence counts as this many failed dials. A silent member may run, so it must get
+ * its turn.
+ */
 const attemptsForSilence = 3
 
 export class RedialSchedule {
@@ -31,7 +37,9 @@ export class RedialSchedule {
   readonly #slowness: () => number
   readonly #redials = new Map<string, Redial>()
 
-  /** @param slowness  1 for a healthy node. A slower one runs fewer dials at once, and waits longer for each. */
+  /**
+   * @param slowness  1 for a healthy node. A slower one runs fewer dials at once, and waits longer for each.
+   */
   constructor(profile: Profile, random: Random, slowness: () => number) {
     this.#profile = profile
     this.#random = random
@@ -66,9 +74,10 @@ export class RedialSchedule {
   }
 
   /**
-   * Returns the members to dial now. Each is due again after its dial failed, or after dialLimitMs without a result.
-   * A dial holds up others only as long as a probe may take, since a host that is gone never answers. For a starved
-   * node that time grows with the square of its slowness, to 12 s in lan: a handshake waits for both sides several times.
+   * Returns the members to dial now. Each is due again after its dial failed, or after dialLimitMs without a
+   * result. A dial holds up others only as long as a probe may take, since a host that is gone never answers.
+   * For a starved node that time grows with the square of its slowness, to 12 s in lan: a handshake waits for
+   * both sides several times.
    */
   due(now: number): string[] {
     const room = this.#room(now)
@@ -98,7 +107,10 @@ export class RedialSchedule {
   }
 }
 
-/** A member that is new, or whose connection has just ended, comes before members that are unreachable or silent. */
+/**
+ * A member that is new, or whose connection has just ended, comes before members that are unreachable or
+ * silent.
+ */
 function byRank([, one]: [string, Redial], [, other]: [string, Redial]): number {
   return rankOf(one) - rankOf(other)
 }

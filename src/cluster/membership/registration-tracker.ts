@@ -1,5 +1,5 @@
-// Follows this node's registration in the log. Once the row is deleted, only the log tells whether the registration
-// had ended before.
+// Follows this node's registration in the log. Once the row is deleted, only the log tells whether the
+// registration had ended before.
 import type { Position } from '../../base/stamp.ts'
 import type { NodeChange } from './joins.ts'
 import type { ActiveRegistration, RegistrationState } from './registry.ts'
@@ -24,8 +24,8 @@ export class RegistrationTracker {
   }
 
   /**
-   * Returns how a registration ended whose row last existed at position `since`. `stands` means that it had not
-   * ended. `unknown` means that some events since then were skipped.
+   * Returns how a registration ended whose row last existed at position `since`. `stands` means that it had
+   * not ended. `unknown` means that some events since then were skipped.
    */
   outcome({ life }: ActiveRegistration, since: Position): EndReason | 'stands' | 'unknown' {
     if (this.#end?.life === life) return this.#end.end

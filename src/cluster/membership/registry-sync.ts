@@ -1,5 +1,5 @@
-// Reads the registered nodes regularly: adds unknown ones to the membership, records leaves that their nodes could
-// not, removes expired rows, and detects that other nodes cannot reach this one.
+// Reads the registered nodes regularly: adds unknown ones to the membership, records leaves that their nodes
+// could not, removes expired rows, and detects that other nodes cannot reach this one.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
@@ -25,12 +25,16 @@ export interface RegistrySyncDeps {
 const youngIntervalMs = 3000
 const youngMs = 60_000
 const intervalMs = 10_000
-/** After a failed read. The end of an outage often ends a partition too, and the rows show which members to dial. */
+/**
+ * After a failed read. The end of an outage often ends a partition too, and the rows show which members to
+ * dial.
+ */
 const retryIntervalMs = 1000
 
 /**
- * Time that a row must stay expired, with the datastore reachable, until its node is gone: three heartbeat intervals.
- * After a datastore outage or a clock change, every row looks expired until its node writes the next heartbeat.
+ * Time that a row must stay expired, with the datastore reachable, until its node is gone: three heartbeat
+ * intervals. After a datastore outage or a clock change, every row looks expired until its node writes the
+ * next heartbeat.
  */
 const confirmationMs = 30_000
 
@@ -86,15 +90,16 @@ export class RegistrySync {
   }
 
   /**
-   * Records the leave of nodes that stopped while they could not reach the datastore, since writes count rows. A node
-   * that may start again without the datastore announces no leave, so it stays counted.
+   * Records the leave of nodes that stopped while they could not reach the datastore, since writes count
+   * rows. A node that may start again without the datastore announces no leave, so it stays counted.
    */
   async #recordLeaves(rows: readonly RegisteredNode[], askedAtMs: number): Promise<void> {
     const { registry, findDeparted, logger } = this.#deps
     for (const { name, life, status, silentMs } of rows) {
       const departed = findDeparted(name)
       if (status === 'left' || departed?.life !== life) continue
-      // After a restore, a later process can register at the same position. It has written its row since the leave.
+      // After a restore, a later process can register at the same position. It has written its row since the
+      // leave.
       if (askedAtMs - silentMs > departed.sinceMs) continue
       await registry.leave(name, life, 'left')
       logger.info('leave of member recorded', { member: name, life })
@@ -102,8 +107,8 @@ export class RegistrySync {
   }
 
   /**
-   * Removes expired rows. Since this node may be the isolated one, it must have had contact with the datastore for as
-   * long as rows live.
+   * Removes expired rows. Since this node may be the isolated one, it must have had contact with the
+   * datastore for as long as rows live.
    */
   async #removeExpired(rows: readonly RegisteredNode[]): Promise<void> {
     const { registry, self, statusOf, clock, logger } = this.#deps

@@ -45,14 +45,16 @@ export type RegistrationState =
   | 'held'
   /** The row expired or was deleted. */
   | 'gone'
-  /** The row has another generation: that of another process or, after a restore, an earlier one of this node. */
+  /**
+   * The row has another generation: that of another process or, after a restore, an earlier one of this node.
+   */
   | 'taken'
   /** The node was removed by force. */
   | 'forced-out'
 
 /**
- * Reasons for a new registration of a running node. `other-history`: the log has lost the last one, or may have.
- * `resumed`: the node had started without the datastore.
+ * Reasons for a new registration of a running node. `other-history`: the log has lost the last one, or may
+ * have. `resumed`: the node had started without the datastore.
  */
 export const renewalReasons = ['taken', 'forced-out', 'other-history', 'resumed'] as const
 export type RenewalReason = (typeof renewalReasons)[number]
@@ -68,9 +70,14 @@ export interface HeartbeatResult {
   readonly instance: string
 }
 
-/** All methods throw {DatastoreAway} or {DatastoreError}; those that append events may throw {OutcomeUnknown}. */
+/**
+ * All methods throw {DatastoreAway} or {DatastoreError}; those that append events may throw {OutcomeUnknown}.
+ */
 export interface Registry {
-  /** Tries out whether a registration would succeed, and changes nothing. @throws the error with which it would fail */
+  /**
+   * Tries out whether a registration would succeed, and changes nothing.
+   * @throws the error with which it would fail
+   */
   requireWritable(): Promise<void>
   /**
    * Starts a new generation under the name. The event counts as a join.
@@ -79,26 +86,29 @@ export interface Registry {
    */
   register(node: NodeIdentity, replaced: Position | undefined): Promise<Position | undefined>
   /**
-   * Makes all nodes revalidate their caches after this one was unreachable. Does nothing if the generation has ended,
-   * or if any node has recorded the same within `intervalMs`.
+   * Makes all nodes revalidate their caches after this one was unreachable. Does nothing if the generation
+   * has ended, or if any node has recorded the same within `intervalMs`.
    */
   rejoin(name: string, life: Position, intervalMs: number): Promise<void>
-  /** Inserts a deleted row again, in its old generation and without a join. Returns false if the name was taken. */
+  /**
+   * Inserts a deleted row again, in its old generation and without a join. Returns false if the name was
+   * taken.
+   */
   restore(node: NodeIdentity, life: Position): Promise<boolean>
   /** Updates the row, and reads the head of the log in the same statement. */
   heartbeat(name: string, life: Position, applied: Position): Promise<HeartbeatResult>
   /** Records a voluntary leave. Does nothing if the generation has ended. */
   leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void>
   /**
-   * Returns the cluster id, from the log's genesis event, and the secret, which is set to `offered` if it is missing.
-   * Any node that can read the datastore may join.
+   * Returns the cluster id, from the log's genesis event, and the secret, which is set to `offered` if it is
+   * missing. Any node that can read the datastore may join.
    */
   credentials(offered: string): Promise<Credentials>
   /** Stores `secret` if the stored one is still `former`. Returns the credentials afterwards. */
   replaceSecret(former: string, secret: string): Promise<Credentials>
   /**
-   * Identifies the running database server and its database. Differs between a server and a copy of its files, and
-   * changes when the server restarts.
+   * Identifies the running database server and its database. Differs between a server and a copy of its
+   * files, and changes when the server restarts.
    */
   instance(): Promise<string>
   /** Returns true if `settle` or `separate` last recorded this server and database. */

@@ -1,6 +1,6 @@
-// Records in the datastore that a failed member has returned, which counts as a join. All nodes see a return, and one
-// write is enough. So the member writes at once, and the others take turns until the log shows the return: the member
-// may never hear that it had failed, or may not reach the datastore.
+// Records in the datastore that a failed member has returned, which counts as a join. All nodes see a return,
+// and one write is enough. So the member writes at once, and the others take turns until the log shows the
+// return: the member may never hear that it had failed, or may not reach the datastore.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isReturn, type NodeChange } from './joins.ts'
@@ -21,7 +21,10 @@ type Generation = Pick<Member, 'name' | 'life'>
 /** Limits cache revalidations caused by a member that fails and returns repeatedly. */
 const intervalMs = 30_000
 
-/** Time for one node's write to reach the log of the next. Lower makes more nodes write while Postgres is slow. */
+/**
+ * Time for one node's write to reach the log of the next. Lower makes more nodes write while Postgres is
+ * slow.
+ */
 const turnMs = 1000
 
 export class ReturnRecorder {

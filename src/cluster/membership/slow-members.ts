@@ -1,6 +1,6 @@
-// Remembers the members that have had to refute lately. Such a member is starved, not dead, and each further suspicion or
-// verdict costs all nodes messages, a connection and a revalidation. So it gets more time. A killed member is found as
-// soon as ever, since its port refuses (witnesses.ts).
+// Remembers the members that have had to refute lately. Such a member is starved, not dead, and each further
+// suspicion or verdict costs all nodes messages, a connection and a revalidation. So it gets more time. A
+// killed member is found as soon as ever, since its port refuses (witnesses.ts).
 
 /** Bounds how late the hang of a slow member is found: 20 s in lan. */
 const patienceMax = 8
@@ -12,8 +12,8 @@ export class SlowMembers {
   readonly #members = new Map<string, { readonly refutations: number; readonly lastAt: number }>()
 
   /**
-   * Returns the factor for the timeouts of a member. One refutation is no pattern, and each further one doubles the
-   * factor.
+   * Returns the factor for the timeouts of a member. One refutation is no pattern, and each further one
+   * doubles the factor.
    */
   patienceWith(name: string, now: number): number {
     return Math.min(patienceMax, 2 ** Math.max(0, this.#refutationsOf(name, now) - 1))

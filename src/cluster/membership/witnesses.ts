@@ -1,5 +1,5 @@
-// Confirms a refused dial. A port that refuses two nodes has no listener, so one round trip to a witness replaces the
-// suspicion timeout.
+// Confirms a refused dial. A port that refuses two nodes has no listener, so one round trip to a witness
+// replaces the suspicion timeout.
 import type { Position } from '../../base/stamp.ts'
 import type { MessageBody } from './message.ts'
 import type { Profile } from './profile.ts'

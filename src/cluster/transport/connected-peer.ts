@@ -1,5 +1,5 @@
-// Represents a connected node. If both nodes dial at once, there are two connections for a moment; callers see one
-// peer.
+// Represents a connected node. If both nodes dial at once, there are two connections for a moment; callers
+// see one peer.
 import type { Address } from '../../base/net/address.ts'
 import { RpcClosed } from '../../base/rpc/errors.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -15,8 +15,8 @@ export interface RankedConnection {
 }
 
 /**
- * Only the other side may know that the preferred connection is dead. So it must answer a ping before the others are
- * closed. One second allows for a slow link with a full queue.
+ * Only the other side may know that the preferred connection is dead. So it must answer a ping before the
+ * others are closed. One second allows for a slow link with a full queue.
  */
 const proofMs = 1000
 

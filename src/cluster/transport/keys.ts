@@ -17,8 +17,8 @@ export type ClusterKeys = readonly [ClusterKey, ...ClusterKey[]]
 const keyBytes = { accepted: [16, 32], made: 32 }
 
 /**
- * Parses base64 keys. To replace a key without refused connections, set `[old, new]` on all nodes, then `[new, old]`,
- * then `[new]`.
+ * Parses base64 keys. To replace a key without refused connections, set `[old, new]` on all nodes, then
+ * `[new, old]`, then `[new]`.
  * @throws {KeyInvalid} with the index of the key, never its value
  */
 export function parseKeys(texts: readonly string[]): ClusterKeys {

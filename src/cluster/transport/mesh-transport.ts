@@ -65,7 +65,9 @@ export interface MeshTransportOptions {
   readonly logger: Logger
 }
 
-/** Connections that are replaced at once after a change of keys, and the time for each. As for other dials. */
+/**
+ * Connections that are replaced at once after a change of keys, and the time for each. As for other dials.
+ */
 const renewalsAtOnce = 8
 const renewalTimeoutMs = 3000
 

@@ -20,8 +20,8 @@ import {
 const methods = { hello: 'transport.hello', farewell: 'transport.farewell', ping: 'transport.ping' }
 
 /**
- * Queue limit for a peer that does not read: four of the largest messages. Lower makes healthy peers miss pushes in a
- * burst of writes; higher costs memory per stuck peer.
+ * Queue limit for a peer that does not read: four of the largest messages. Lower makes healthy peers miss
+ * pushes in a burst of writes; higher costs memory per stuck peer.
  */
 const unsentBytesMax = 4 << 20
 
@@ -88,7 +88,8 @@ export class PeerConnection {
   }
 
   /**
-   * Sends the reason, then closes. Pending calls are rejected; running requests of the other side are still answered.
+   * Sends the reason, then closes. Pending calls are rejected; running requests of the other side are still
+   * answered.
    */
   close(reason: EndReason, message: string): void {
     if (this.#isClosed) return

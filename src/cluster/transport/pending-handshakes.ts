@@ -4,15 +4,17 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { canonicalHost, formatAddress } from '../../base/net/address.ts'
 
 /**
- * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links and starved
- * nodes, and lets unauthenticated connections occupy slots for longer. It exceeds the 27 s for which a starved node
- * waits for its dial, so that no handshake is thrown away while its dialler still wants it.
+ * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links
+ * and starved nodes, and lets unauthenticated connections occupy slots for longer. It exceeds the 27 s for
+ * which a starved node waits for its dial, so that no handshake is thrown away while its dialler still wants
+ * it.
  */
 const graceMs = 30_000
 
 /**
- * If all slots are taken, the oldest connection is closed, not the newest. A node authenticates within milliseconds,
- * so an attacker would need ten thousand connections per second to keep it out, instead of 64 in half a minute.
+ * If all slots are taken, the oldest connection is closed, not the newest. A node authenticates within
+ * milliseconds, so an attacker would need ten thousand connections per second to keep it out, instead of 64
+ * in half a minute.
  */
 const placesMax = 64
 

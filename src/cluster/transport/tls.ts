@@ -1,4 +1,5 @@
-// TLS 1.3 with pre-shared keys and without certificates (RFC 8446, section 2.2; Node's docs, "Pre-shared keys").
+// TLS 1.3 with pre-shared keys and without certificates (RFC 8446, section 2.2; Node's docs, "Pre-shared
+// keys").
 import {
   type ConnectionOptions,
   connect,
@@ -27,7 +28,10 @@ export interface PskServerEvents {
   onRefused(socket: TLSSocket, reason: 'wrong-key' | 'no-handshake'): void
 }
 
-/** Returns a TLS server without a certificate. It does not listen: pass sockets by `emit('connection', socket)`. */
+/**
+ * Returns a TLS server without a certificate. It does not listen: pass sockets by
+ * `emit('connection', socket)`.
+ */
 export function createPskServer(keys: () => readonly ClusterKey[], events: PskServerEvents): Server {
   /** Result of the key lookup, by socket. */
   const named = new WeakMap<TLSSocket, ClusterKey | 'unknown'>()
@@ -62,7 +66,9 @@ export function createDialContext(): SecureContext {
   return createSecureContext({ ...suites, ca: [] })
 }
 
-/** Dials. Check `isPsk` after the handshake, since a server could show a certificate instead of using the key. */
+/**
+ * Dials. Check `isPsk` after the handshake, since a server could show a certificate instead of using the key.
+ */
 export function connectPsk(
   address: Address,
   key: ClusterKey,
@@ -78,7 +84,10 @@ export function connectPsk(
   return socket.setNoDelay(true)
 }
 
-/** Returns true if the handshake used the key. OpenSSL reports that as a resumed session without a certificate. */
+/**
+ * Returns true if the handshake used the key. OpenSSL reports that as a resumed session without a
+ * certificate.
+ */
 export function isPsk(socket: TLSSocket): boolean {
   return socket.authorized && socket.isSessionReused() && socket.getPeerX509Certificate() === undefined
 }

@@ -23,8 +23,8 @@ export interface Peer extends Identity {
    */
   call(method: string, params: unknown, timeoutMs: number): Promise<unknown>
   /**
-   * Sends a notice, without confirmation. Returns false if the queue is full or the connection is closed. Slow peers
-   * miss notices, but do not delay others.
+   * Sends a notice, without confirmation. Returns false if the queue is full or the connection is closed.
+   * Slow peers miss notices, but do not delay others.
    */
   notify(method: string, params: unknown): boolean
   /** Resolves with the reason when nothing can be sent any more. */
@@ -70,8 +70,8 @@ export interface ExpectedPeer {
 
 export interface TransportHandlers {
   /**
-   * Identifies the database server, see `Registry.instance`. Nodes of different servers refuse each other. Undefined
-   * if unknown.
+   * Identifies the database server, see `Registry.instance`. Nodes of different servers refuse each other.
+   * Undefined if unknown.
    */
   instance?(): string | undefined
   /** A connection was refused because of its datastore or key, so this node's credentials may be outdated. */
@@ -132,8 +132,8 @@ export interface PeerEnd {
 }
 
 /**
- * Longest message. Also the longest that a probe waits for: 8 ms at 1 Gbit/s, 80 ms at 100 Mbit/s. Higher allows
- * larger transactions to be pushed.
+ * Longest message. Also the longest that a probe waits for: 8 ms at 1 Gbit/s, 80 ms at 100 Mbit/s. Higher
+ * allows larger transactions to be pushed.
  */
 export const frameBytesMax = 1 << 20
 

@@ -16,18 +16,21 @@ import { type PoolUse, type Purpose, SessionPool, type Thrift, WaitTimeout } fro
 export type { PoolUse }
 
 /**
- * Queue limit per connection. At 1 ms per query, the last caller waits for less than 0.1 s. Higher only turns errors
- * into late answers.
+ * Queue limit per connection. At 1 ms per query, the last caller waits for less than 0.1 s. Higher only turns
+ * errors into late answers.
  */
 const waitersPerConnection = 64
 
 /**
- * The patience outlasts the few statements that a write causes on each node. A surplus connection closes between two
- * rounds of any periodic work, so that only load keeps it open.
+ * The patience outlasts the few statements that a write causes on each node. A surplus connection closes
+ * between two rounds of any periodic work, so that only load keeps it open.
  */
 const thrift: Thrift = { patienceMs: 100, surplusMs: 1000 }
 
-/** No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more tests. */
+/**
+ * No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more
+ * tests.
+ */
 const idleMs = 10_000
 
 /** Interval of logins while a pool waits for room on the server. Each attempt costs the server a process. */
@@ -91,7 +94,9 @@ export class ConnectionPool implements PostgresPool {
     this.#keepOpen(1)
   }
 
-  /** Lets callers wait for a first connection while the server is full. They get {ServerFull} after `limitMs`. */
+  /**
+   * Lets callers wait for a first connection while the server is full. They get {ServerFull} after `limitMs`.
+   */
   waitForRoom(limitMs: number): void {
     this.#roomWaitMs = limitMs
   }

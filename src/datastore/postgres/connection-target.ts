@@ -44,7 +44,10 @@ export function clientConfig(route: ConnectionTarget, socket: Socket): pg.Client
   } as pg.ClientConfig
 }
 
-/** pg can only prefer channel binding. These listeners run before those of pg, so that no password is sent without it. */
+/**
+ * pg can only prefer channel binding. These listeners run before those of pg, so that no password is sent
+ * without it.
+ */
 function requireChannelBinding(connection: pg.Connection): void {
   let isBound = false
   const refuse = () => {
@@ -68,7 +71,10 @@ interface SessionFacts {
   readonly isReadOnly: boolean
 }
 
-/** Costs one round trip, unless any role will do. @throws {WrongRole} */
+/**
+ * Costs one round trip, unless any role will do.
+ * @throws {WrongRole}
+ */
 export async function requireRole(client: pg.Client, { role, name }: ConnectionTarget): Promise<void> {
   if (role === 'any') return
   const { rows } = await client.query<SessionFacts>(

@@ -6,8 +6,8 @@ import type { PostgresSession } from './session.ts'
 import { opening } from './session-settings.ts'
 
 /**
- * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or {DatastoreError}, and
- * is closed on release if an error left its state uncertain.
+ * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or
+ * {DatastoreError}, and is closed on release if an error left its state uncertain.
  */
 export class Connection implements PostgresPoolClient {
   readonly #client: PostgresSession
@@ -18,7 +18,10 @@ export class Connection implements PostgresPoolClient {
   timeoutMs: number | undefined
   /** Time for which the first statement of a transaction is repeated while it meets locks. */
   lockWaitMs: number
-  /** Takes the first statement of each transaction through the gate, which supplies its guard; see gated-pool.ts. */
+  /**
+   * Takes the first statement of each transaction through the gate, which supplies its guard; see
+   * gated-pool.ts.
+   */
   passGate: ((text: string, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
   #guard: string | undefined
 
@@ -77,7 +80,10 @@ export class Connection implements PostgresPoolClient {
     this.#giveBack(discard || this.#failure !== undefined)
   }
 
-  /** Sends the first statement of a transaction. It leaves no failed transaction open, so it can be sent again. */
+  /**
+   * Sends the first statement of a transaction. It leaves no failed transaction open, so it can be sent
+   * again.
+   */
   #begin(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {
     this.#guard = guard
     return repeatWhileLocked(this.lockWaitMs, async () => {

@@ -13,18 +13,21 @@ export interface DatabaseOptions {
   readonly ssl?: boolean | ConnectionOptions | undefined
   /** A PEM file of authorities for the server's certificate, in place of the system's. */
   readonly authorityPath?: string | undefined
-  /** The only schema of the search path, unless it has Kong's tables (placement.ts). Default: the search path of the user. */
+  /**
+   * The only schema of the search path, unless it has Kong's tables (placement.ts). Default: the search path
+   * of the user.
+   */
   readonly schema?: string | undefined
   /**
-   * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the server's
-   * `max_connections`: up to nodes × poolSize, and as many on a replica.
+   * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the
+   * server's `max_connections`: up to nodes × poolSize, and as many on a replica.
    */
   readonly poolSize?: number | undefined
   /** Time to connect, or to wait for a free connection. Default 3000. */
   readonly connectTimeoutMs?: number | undefined
   /**
-   * Time per statement. Default 5000. Higher lets large reads finish on a slow server, and detects a silent server
-   * later. The server has the same limit, so that it reports the timeout first.
+   * Time per statement. Default 5000. Higher lets large reads finish on a slow server, and detects a silent
+   * server later. The server has the same limit, so that it reports the timeout first.
    */
   readonly queryTimeoutMs?: number | undefined
   /** Sets no limit on the pauses within a transaction. Postgres 9.5 has no such limit. Default false. */

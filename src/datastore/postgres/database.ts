@@ -33,20 +33,23 @@ export interface Committed<T> {
   /** Newest event of the transaction, or the head of the log if it has none. */
   readonly stamp: Stamp
   /**
-   * Nodes that must apply the change: registered ones, and those removed by force that may still serve. Read while
-   * the log is locked, so that later registrations load the change.
+   * Nodes that must apply the change: registered ones, and those removed by force that may still serve. Read
+   * while the log is locked, so that later registrations load the change.
    */
   readonly nodes: readonly RegistrationRef[]
 }
 
 /**
- * `life` is the position of the registration event. It is -1, which no acknowledgement matches, if a node before 0.4.0
- * has registered during a restore.
+ * `life` is the position of the registration event. It is -1, which no acknowledgement matches, if a node
+ * before 0.4.0 has registered during a restore.
  */
 export interface RegistrationRef {
   readonly name: string
   readonly life: Position
-  /** Time until a node that was removed by force stops serving, even if it never learns of that; null for others. */
+  /**
+   * Time until a node that was removed by force stops serving, even if it never learns of that; null for
+   * others.
+   */
   readonly lapsesMs: number | null
   /** The last heartbeat is older than the row's time to live, because the node or the database was down. */
   readonly expired: boolean
@@ -68,7 +71,9 @@ export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<
 
 export interface DatabaseDeps {
   readonly logger: Logger
-  /** With it, statements pass the gate, which demands these migrations. Without it, they run on any datastore. */
+  /**
+   * With it, statements pass the gate, which demands these migrations. Without it, they run on any datastore.
+   */
   readonly needed?: () => NeededMigrations
 }
 
@@ -82,7 +87,10 @@ const answerGraceMs = 1000
 export class Database {
   /** For single statements. Errors are {DatastoreAway} or {DatastoreError}. */
   readonly primary: Kysely<Tables>
-  /** Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats, counts and the head. */
+  /**
+   * Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats, counts and
+   * the head.
+   */
   readonly urgent: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
@@ -115,19 +123,25 @@ export class Database {
     this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate())) : this.primary
   }
 
-  /** Keeps some connections to the primary and to the replica open until `stop`, so that no request waits for one. */
+  /**
+   * Keeps some connections to the primary and to the replica open until `stop`, so that no request waits for
+   * one.
+   */
   keepWarm(): void {
     for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepWarm()
   }
 
-  /** Keeps one connection to the primary and one to the replica open until `stop`. Others are open only under load. */
+  /**
+   * Keeps one connection to the primary and one to the replica open until `stop`. Others are open only under
+   * load.
+   */
   keepOne(): void {
     for (const pool of new Set([this.#pool, this.#replicaPool])) pool.keepOne()
   }
 
   /**
-   * Lets statements wait while the primary is full and this pool has no connection, as long as they would wait for a
-   * further one. Then they throw {ServerFull}.
+   * Lets statements wait while the primary is full and this pool has no connection, as long as they would
+   * wait for a further one. Then they throw {ServerFull}.
    */
   waitForRoom(): void {
     const { connectionTimeoutMillis = 0, query_timeout = 0 } = sessionConfig(primaryOf(this.#options))
@@ -148,7 +162,10 @@ export class Database {
     return this.#options
   }
 
-  /** Returns true if a pooler in transaction mode is in front of the primary. Directly, this costs no round trip. */
+  /**
+   * Returns true if a pooler in transaction mode is in front of the primary. Directly, this costs no round
+   * trip.
+   */
   async sharesSessions(): Promise<boolean> {
     const connection = await this.#pool.connect()
     connection.release()
@@ -173,10 +190,11 @@ export class Database {
   }
 
   /**
-   * Returns the result of `make`: a connection to the primary outside the pool, e.g. to build an index. A query must have
-   * found the primary before.
+   * Returns the result of `make`: a connection to the primary outside the pool, e.g. to build an index. A
+   * query must have found the primary before.
    * @param purpose  follows the application's name in pg_stat_activity
-   * @param make     receives a pg client configuration without server-side limits, and the socket that it will use
+   * @param make     receives a pg client configuration without server-side limits, and the socket that it
+   *   will use
    */
   connectApart<T>(purpose: string, make: (config: pg.ClientConfig, socket: Socket) => T): T {
     const { servers } = this.#pool
@@ -193,8 +211,8 @@ export class Database {
   }
 
   /**
-   * Runs `work` on one connection of the pool, without the gate. The connection is closed afterwards, so `work` may change
-   * the settings of its session.
+   * Runs `work` on one connection of the pool, without the gate. The connection is closed afterwards, so
+   * `work` may change the settings of its session.
    * @param timeoutMs  time that the client waits for each statement; the server's own limits stay
    */
   async withSession<T>(timeoutMs: number, work: (db: Kysely<Tables>) => Promise<T>): Promise<T> {
@@ -219,8 +237,8 @@ export class Database {
   /**
    * Runs `work` in a transaction and returns its log position. Any error in `work` rolls back.
    *
-   * Making the constraints immediate fires the log's triggers, which lock the log. That, the read of the position and
-   * the commit are sent as one message, so that a node paused in between cannot hold the lock.
+   * Making the constraints immediate fires the log's triggers, which lock the log. That, the read of the
+   * position and the commit are sent as one message, so that a node paused in between cannot hold the lock.
    *
    * @param work   its handle is invalid afterwards
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
@@ -284,8 +302,8 @@ export class Database {
   }
 
   /**
-   * Tries out whether a registration would succeed, without leaving an event. The update needs a commit with a record in
-   * the WAL, which waits for the synchronous standbys.
+   * Tries out whether a registration would succeed, without leaving an event. The update needs a commit with
+   * a record in the WAL, which waits for the synchronous standbys.
    * @throws {DatastoreAway} {DatastoreError}
    */
   async requireWritable(): Promise<void> {
@@ -375,7 +393,8 @@ interface Rows<T> {
 async function commit(connection: Connection): Promise<Pick<Committed<never>, 'stamp' | 'nodes'>> {
   // Nothing was sent, so nothing was committed.
   if (connection.failure !== undefined) throw new DatastoreAway(connection.failure)
-  // A trigger may have been dropped since the transaction began. Now the written tables are locked against that.
+  // A trigger may have been dropped since the transaction began. Now the written tables are locked against
+  // that.
   const results = await connection
     .query<unknown>(
       `${connection.guard ?? 'select'}; set constraints all immediate;

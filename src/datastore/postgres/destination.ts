@@ -24,10 +24,11 @@ export function primaryOf(options: DatabaseOptions): Destination {
 }
 
 /**
- * A replica has the primary's users, databases and certificates, so missing parts of its URL are taken from there.
+ * A replica has the primary's users, databases and certificates, so missing parts of its URL are taken from
+ * there.
  *
- * Configurations without `url` may be older than that option, and an upgrade must not change how they verify. So there
- * the URL has the meaning of the `pg` package, in which its TLS parameters replace all TLS options.
+ * Configurations without `url` may be older than that option, and an upgrade must not change how they verify.
+ * So there the URL has the meaning of the `pg` package, in which its TLS parameters replace all TLS options.
  */
 export function replicaOf(options: DatabaseOptions, readUrl: string): Destination {
   const { url: primaryUrl, ...primary } = primaryOf(options)
@@ -103,8 +104,8 @@ async function encryptionsOf(destination: Destination): Promise<ConnectionTarget
 }
 
 /**
- * As in libpq, an authority makes every mode verify the chain. Anyone can get a certificate from a public authority, so
- * with these the name is always verified too.
+ * As in libpq, an authority makes every mode verify the chain. Anyone can get a certificate from a public
+ * authority, so with these the name is always verified too.
  */
 function verification({ sslmode, sslrootcert }: PostgresUrl, hasAuthority: boolean): ConnectionOptions {
   if (sslmode === 'verify-full' || sslrootcert === 'system') return { rejectUnauthorized: true }

@@ -142,7 +142,9 @@ export class MigrationFailed extends TroopError {
   }
 }
 
-/** Another session has held the lock for migrations, or a table, for too long. A later attempt can succeed. */
+/**
+ * Another session has held the lock for migrations, or a table, for too long. A later attempt can succeed.
+ */
 export class MigrationBlocked extends MigrationFailed {}
 
 /** The datastore contains rows that only newer versions can serve. */

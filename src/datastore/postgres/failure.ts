@@ -11,8 +11,8 @@ const awayStates = new Set([
 ])
 
 /**
- * SQLSTATEs of a refused login: the password, the role or pg_hba.conf (28), no such database (3D000), no right to
- * connect (42501), a database that takes no connections (55000).
+ * SQLSTATEs of a refused login: the password, the role or pg_hba.conf (28), no such database (3D000), no
+ * right to connect (42501), a database that takes no connections (55000).
  */
 const loginStates = /^(28|3D000|42501|55000)/
 
@@ -20,8 +20,8 @@ const loginStates = /^(28|3D000|42501|55000)/
 export const poolerLoginTexts = /authentication failed|^no such (user|database)/
 
 /**
- * SQLSTATEs that can end the session: connection (08), login (28), resources (53), idle and transaction timeouts
- * (25P03, 25P04), operator intervention (57P), system (58), files (F0), internal (XX).
+ * SQLSTATEs that can end the session: connection (08), login (28), resources (53), idle and transaction
+ * timeouts (25P03, 25P04), operator intervention (57P), system (58), files (F0), internal (XX).
  */
 const fatalStates = /^(08|28|53|25P03|25P04|57P|58|F0|XX)/
 
@@ -34,8 +34,8 @@ const systemCode = /^E[A-Z_]{3,}$/
 
 /**
  * Converts an error of pg. Keeps {DatastoreAway} and {DatastoreError}.
- * @param connecting  true while connecting: errors not sent by the server, e.g. a rejected certificate or a closed
- *                    socket, mean that it is unreachable
+ * @param connecting  true while connecting: errors not sent by the server, e.g. a rejected certificate or a
+ *   closed socket, mean that it is unreachable
  */
 export function toDatastoreError(error: unknown, connecting = false): DatastoreAway | DatastoreError {
   if (error instanceof DatastoreAway || error instanceof DatastoreError) return error
@@ -50,7 +50,10 @@ export function toDatastoreError(error: unknown, connecting = false): DatastoreA
   return new DatastoreError(`the datastore refused: ${describeError(error)}`, error, sqlState)
 }
 
-/** Returns true if the server is down, silent, starting or full, whereas Node's `ERR_…` codes are faults of TLS. */
+/**
+ * Returns true if the server is down, silent, starting or full, whereas Node's `ERR_…` codes are faults of
+ * TLS.
+ */
 export function isUnavailable(error: unknown): boolean {
   const code = codeOf(error) ?? ''
   return awayStates.has(code) || (isConnectionLoss(error) && !code.startsWith('ERR_'))
@@ -69,15 +72,17 @@ export function endsConnection(error: unknown): boolean {
   return isReadOnly(error) || !refusesStatement(error)
 }
 
-/** A demoted primary still answers reads, and refuses only writes. A new connection may reach the new primary. */
+/**
+ * A demoted primary still answers reads, and refuses only writes. A new connection may reach the new primary.
+ */
 export function isReadOnly(error: unknown): boolean {
   return sqlStateOf(error) === '25006'
 }
 
 /**
  * Returns true if the server rejected only a statement, so that the session continues. pg passes on only the
- * translated severity (`lc_messages`), but no language uses an English severity for another one. For other words, the
- * SQLSTATE decides, and in doubt the session counts as ended.
+ * translated severity (`lc_messages`), but no language uses an English severity for another one. For other
+ * words, the SQLSTATE decides, and in doubt the session counts as ended.
  * @see https://www.postgresql.org/docs/current/protocol-error-fields.html
  */
 export function refusesStatement(error: unknown): boolean {

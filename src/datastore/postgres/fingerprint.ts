@@ -1,11 +1,12 @@
-// The fingerprint of a Postgres datastore, and the guard: a statement that fails unless the datastore still has it.
+// The fingerprint of a Postgres datastore, and the guard: a statement that fails unless the datastore still
+// has it.
 import { sql } from 'kysely'
 import { schemaTables } from './parts.ts'
 
 /**
- * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows that a change
- * would reach the log. It costs the server about five times as much. `transaction` also locks the tables that
- * later statements may use, see lock-wait.ts.
+ * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows
+ * that a change would reach the log. It costs the server about five times as much. `transaction` also locks
+ * the tables that later statements may use, see lock-wait.ts.
  */
 export type Scope = 'tables' | 'triggers' | 'transaction'
 
@@ -17,7 +18,10 @@ function triggers(lowestOid: string, highestOid: string): string {
   return `(select count(*) from pg_trigger where tgrelid between ${lowestOid} and ${highestOid} and tgenabled <> 'D')`
 }
 
-/** The logged tables, and the tables that refer to them. A restore with `--clean` locks these before all others. */
+/**
+ * The logged tables, and the tables that refer to them. A restore with `--clean` locks these before all
+ * others.
+ */
 const lockedTables = sql`(
   with logged as (select t.oid from ${schemaTables} t join pg_trigger on tgrelid = t.oid where tgname ~ '^(log|refuse)_')
   select string_agg(quote_ident(name), ',' order by name) from ${schemaTables} t
@@ -28,8 +32,9 @@ export const currentFingerprint = sql<string>`(
   from (select min(oid) as lowest, max(oid) as highest from ${schemaTables} t) span)`
 
 /**
- * SQL cannot raise an error, so the guard reads a setting that does not exist. It also locks `events` against a drop until
- * the transaction ends: a restore drops all tables before it creates the first, so the transaction meets no half-filled one.
+ * SQL cannot raise an error, so the guard reads a setting that does not exist. It also locks `events` against
+ * a drop until the transaction ends: a restore drops all tables before it creates the first, so the
+ * transaction meets no half-filled one.
  */
 export function guardOf(fingerprint: string, scope: Scope): string {
   const [place, lowest, highest, count, ...names] = fingerprint.split(' ')

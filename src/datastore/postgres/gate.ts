@@ -1,9 +1,10 @@
-// The one test of whether a datastore is whole and ours. Any other datastore counts as away, so nodes serve from their
-// copies.
+// The one test of whether a datastore is whole and ours. Any other datastore counts as away, so nodes serve
+// from their copies.
 //
-// The invariant: a statement runs only on a datastore that has passed this test. An inspection is too dear for each
-// statement, so it yields a fingerprint, which the server compares in the transaction of each statement. Therefore even a
-// restore that begins between two heartbeats gets no half-filled table read, and no write past a missing trigger.
+// The invariant: a statement runs only on a datastore that has passed this test. An inspection is too dear
+// for each statement, so it yields a fingerprint, which the server compares in the transaction of each
+// statement. Therefore even a restore that begins between two heartbeats gets no half-filled table read, and
+// no write past a missing trigger.
 import { DatastoreError, DatastoreUnusable } from './errors.ts'
 
 export type Flaw =
@@ -35,7 +36,9 @@ export interface Passage<T> {
 
 /** The node that uses the datastore. */
 export interface GateUser {
-  /** Returns the id of the cluster whose configuration the node holds; undefined if it has nothing to lose. */
+  /**
+   * Returns the id of the cluster whose configuration the node holds; undefined if it has nothing to lose.
+   */
   heldCluster(): Promise<string | undefined>
   /** Called when an incomplete datastore is whole again. Its rows may have changed without events. */
   onMended(): void
@@ -153,7 +156,9 @@ function refusalOf(flaw: Flaw): DatastoreUnusable {
   }
 }
 
-/** A restore by another user, with `--no-owner` or `--no-privileges`, leaves tables that the node may not use. */
+/**
+ * A restore by another user, with `--no-owner` or `--no-privileges`, leaves tables that the node may not use.
+ */
 function asDenial(error: unknown): DatastoreUnusable | undefined {
   if (!(error instanceof DatastoreError) || error.sqlState !== insufficientPrivilege) return undefined
   return new DatastoreUnusable('denied', 'the datastore denies this node the use of its tables', error.cause)

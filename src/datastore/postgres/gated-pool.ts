@@ -52,7 +52,10 @@ export class GatedPool implements PostgresPool {
     return connection
   }
 
-  /** Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is noticed. */
+  /**
+   * Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is
+   * noticed.
+   */
   #scopeOf(text: string): Scope {
     const nowMs = systemClock.monotonic()
     if (!opening.test(text) && nowMs < this.#nextCountMs) return 'tables'

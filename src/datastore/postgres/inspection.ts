@@ -29,8 +29,8 @@ interface Contents {
 }
 
 /**
- * A pooler keeps the sessions of a finished restore open, under its name. A running restore pauses far shorter than this.
- * Postgres hides the state of another user's session, which therefore always counts.
+ * A pooler keeps the sessions of a finished restore open, under its name. A running restore pauses far
+ * shorter than this. Postgres hides the state of another user's session, which therefore always counts.
  */
 const isLeftOver = sql`coalesce(state = 'idle' and state_change < clock_timestamp() - interval '5 s', false)`
 
@@ -46,7 +46,10 @@ const outlineQuery = sql<Outline>`
         and mode = 'AccessExclusiveLock' and pid is distinct from pg_backend_pid()
         and exists (select from pg_trigger where tgrelid = t.oid and not tgisinternal)) as locked`
 
-/** These always have rows. A restore with `--data-only` begins with all parts, and fills the last of them at its end. */
+/**
+ * These always have rows. A restore with `--data-only` begins with all parts, and fills the last of them at
+ * its end.
+ */
 const filledTables = ['datastore_parts', 'events', 'migrations_core', 'required_versions']
 
 const routeTables = ['gateway_routes', 'apis']

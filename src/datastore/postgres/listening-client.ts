@@ -1,6 +1,7 @@
 // The part of a pg client that pg-listen uses, on a session that stays in its pool.
 //
-// The invariant: a session has one user at a time, so no statement of pg-listen runs in the transaction of another caller.
+// The invariant: a session has one user at a time, so no statement of pg-listen runs in the transaction of
+// another caller.
 import { EventEmitter } from 'node:events'
 import type pg from 'pg'
 import type { Connection } from './connection.ts'
@@ -65,7 +66,10 @@ export class ListeningClient extends EventEmitter<Events> {
     this.#held = undefined
   }
 
-  /** pg-listen sends LISTEN, and then only checks. A session that is in use, or has answered since the last check, needs none. */
+  /**
+   * pg-listen sends LISTEN, and then only checks. A session that is in use, or has answered since the last
+   * check, needs none.
+   */
   async query(text: string): Promise<void> {
     if (this.#held && text.startsWith('LISTEN')) return this.#subscribe(this.#held, text)
     const { pool, connectionOf } = this.#deps

@@ -1,8 +1,9 @@
 // Builds the indexes of the log while nodes write to it, with `create index concurrently`.
 //
-// A build runs outside of a transaction, and a pooler may keep no lock for it. So the build's own lock on the table tells other
-// nodes that it runs, and the lock for migrations covers the moment until it has that lock. A build whose node has ended
-// still has it. An invalid index without such a lock is the rest of a failed build.
+// A build runs outside of a transaction, and a pooler may keep no lock for it. So the build's own lock on the
+// table tells other nodes that it runs, and the lock for migrations covers the moment until it has that lock.
+// A build whose node has ended still has it. An invalid index without such a lock is the rest of a failed
+// build.
 import { sql } from 'kysely'
 import { type LogIndex, logIndexes } from '../../../migrations/log-indexes.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -37,7 +38,8 @@ const beginPollMs = 10
 const unlimited = { statement_timeout: 0, lock_timeout: 0 }
 
 /**
- * Builds the missing indexes, and replaces invalid ones. If all are there, that takes one query for each and no lock.
+ * Builds the missing indexes, and replaces invalid ones. If all are there, that takes one query for each and
+ * no lock.
  * @throws {DatastoreAway} {DatastoreError} a later call removes what the build has left
  */
 export async function buildLogIndexes(database: Database, options: BuildOptions): Promise<BuildOutcome> {
@@ -109,7 +111,10 @@ async function awaitBeginning(trx: AnyDatabase, statement: Promise<unknown>, clo
     await waitAtMost(clock, beginPollMs, ended)
 }
 
-/** True if a session has the lock of a concurrent build, or waits for it. Autovacuum has no user, and gives way. */
+/**
+ * True if a session has the lock of a concurrent build, or waits for it. Autovacuum has no user, and gives
+ * way.
+ */
 async function isMaintained(db: AnyDatabase): Promise<boolean> {
   // Within a transaction, pg_stat_activity stays as it was first read.
   await sql`select pg_stat_clear_snapshot()`.execute(db)

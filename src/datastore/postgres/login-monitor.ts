@@ -1,5 +1,5 @@
-// Knows whether the server still accepts the login. Open connections outlive a changed password, so a node would
-// otherwise learn of it when it restarts.
+// Knows whether the server still accepts the login. Open connections outlive a changed password, so a node
+// would otherwise learn of it when it restarts.
 import { systemClock, type Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { LoginRefused } from './errors.ts'

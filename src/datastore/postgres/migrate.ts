@@ -1,5 +1,5 @@
-// Migrates the schema: first the core's migrations, then each plugin's. Every module has its own record table. Any
-// node can migrate, but only one at a time.
+// Migrates the schema: first the core's migrations, then each plugin's. Every module has its own record
+// table. Any node can migrate, but only one at a time.
 import { CompiledQuery, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../../../migrations/migrations.ts'
@@ -62,8 +62,8 @@ const recordTablePrefix = 'migrations_'
 
 /**
  * The record `requires-<version>` is no migration: it comes with the first row that older nodes cannot serve
- * (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so adjacent versions can run side by
- * side.
+ * (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so adjacent
+ * versions can run side by side.
  */
 const requirementPrefix = 'requires-'
 
@@ -108,9 +108,9 @@ export async function hasPendingMigrations(
 }
 
 /**
- * Executes pending migrations in the given order, each module in one transaction, and stops after a failure. Each
- * transaction ends with a `reset` event, so that running nodes perform a full reload. Nodes that migrate at the
- * same time may take turns between modules.
+ * Executes pending migrations in the given order, each module in one transaction, and stops after a failure.
+ * Each transaction ends with a `reset` event, so that running nodes perform a full reload. Nodes that migrate
+ * at the same time may take turns between modules.
  *
  * @param db       must not have a client-side statement timeout
  * @param modules  the core first, since plugins refer to its tables
@@ -177,7 +177,10 @@ function waitOptions(clock: Clock, report: MigrationReport, signal?: AbortSignal
   }
 }
 
-/** Returns the modules that have pending migrations. @throws {DatastoreTooNew} */
+/**
+ * Returns the modules that have pending migrations.
+ * @throws {DatastoreTooNew}
+ */
 async function findPending(db: AnyDatabase, modules: readonly MigrationModule[]): Promise<Comparison[]> {
   const compared = await compare(db, modules)
   requireVersion(compared.flatMap(({ unknown }) => unknown))
@@ -239,8 +242,8 @@ export async function listMigrations(
 
 /**
  * Drops everything created by migrations, in one transaction, and keeps all other objects of the schema.
- * @throws {MigrationFailed} if another object, e.g. a view, depends on one of Troop's, or if a restore has omitted
- *         the comments that mark them; nothing is dropped then
+ * @throws {MigrationFailed} if another object, e.g. a view, depends on one of Troop's, or if a restore has
+ *   omitted the comments that mark them; nothing is dropped then
  */
 export async function resetDatabase(
   db: AnyDatabase,
@@ -304,8 +307,8 @@ async function readRecords(db: AnyDatabase, tables: readonly string[]): Promise<
 }
 
 /**
- * Executes the pending migrations of a module. Kysely's migrator cannot add the last steps to its transaction, and
- * rejects records of newer versions.
+ * Executes the pending migrations of a module. Kysely's migrator cannot add the last steps to its
+ * transaction, and rejects records of newer versions.
  */
 async function runModule(trx: AnyDatabase, { module, pending }: Comparison): Promise<void> {
   const record = sql.table(recordTable(module))

@@ -23,8 +23,8 @@ const waitMs = 30 * 60_000
 const pollMs = 200
 
 /**
- * While a session waits for an exclusive lock, all later queries on the table queue behind it. So each attempt is
- * shorter than a node's query timeout, and a pause lets the queries pass.
+ * While a session waits for an exclusive lock, all later queries on the table queue behind it. So each
+ * attempt is shorter than a node's query timeout, and a pause lets the queries pass.
  */
 const lockTimeoutMs = 1000
 const pauseMs = 4000
@@ -42,9 +42,9 @@ const settings = { statement_timeout: 0, lock_timeout: lockTimeoutMs }
 const key = sql`hashtextextended(concat('troop:migrations:', current_schema()), 0)`
 
 /**
- * Runs `act` in a transaction with the lock that excludes other migrating nodes. Lock and settings end with the
- * transaction, since a pooler may give the session to another client then. The lock is polled, so that a waiting node
- * occupies no connection of a pooler, and no timeout interrupts it.
+ * Runs `act` in a transaction with the lock that excludes other migrating nodes. Lock and settings end with
+ * the transaction, since a pooler may give the session to another client then. The lock is polled, so that a
+ * waiting node occupies no connection of a pooler, and no timeout interrupts it.
  */
 export async function exclusively<T>(
   db: AnyDatabase,
@@ -140,8 +140,8 @@ export async function whenUnlocked<T>(
 }
 
 /**
- * Cancels the build of an index of the log, and returns true if there was one. The build can wait for this transaction while it
- * holds the table, so neither would ever end. A node builds the index again later.
+ * Cancels the build of an index of the log, and returns true if there was one. The build can wait for this
+ * transaction while it holds the table, so neither would ever end. A node builds the index again later.
  */
 async function cancelBuild(trx: AnyDatabase): Promise<boolean> {
   const query = sql`
@@ -158,8 +158,8 @@ function isBlocked(error: unknown): boolean {
 }
 
 /**
- * Returns the session that has used a table of the schema for longest. Without the privilege to see that, returns
- * any.
+ * Returns the session that has used a table of the schema for longest. Without the privilege to see that,
+ * returns any.
  */
 async function oldestUser(session: AnyDatabase): Promise<string> {
   const query = sql<{ name: string }>`

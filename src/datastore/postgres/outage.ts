@@ -15,14 +15,20 @@ export function asOutage(error: unknown): unknown {
   return asRefusalOfWrites(error)
 }
 
-/** Like `asOutage`, for a start: its statements have no input of users, so any refusal is the datastore's fault. */
+/**
+ * Like `asOutage`, for a start: its statements have no input of users, so any refusal is the datastore's
+ * fault.
+ */
 export function asStartDelay(error: unknown): unknown {
   const outage = asOutage(error)
   if (outage || !(error instanceof DatastoreError)) return outage
   return new DatastoreAway(error, 'the datastore fails')
 }
 
-/** An interrupted migration was rolled back and can run again. A migration that was cancelled or took too long must not. */
+/**
+ * An interrupted migration was rolled back and can run again. A migration that was cancelled or took too long
+ * must not.
+ */
 function isInterruption(cause: unknown): boolean {
   return cause instanceof DatastoreAway || (isBusy(cause) && cause.sqlState !== queryCanceled)
 }

@@ -1,5 +1,6 @@
-// The parts of the schema on which the log and the constraints depend: tables, unique indexes, foreign keys and triggers.
-// A restore creates all but the tables after the rows, so a datastore that has every part also has all of its rows.
+// The parts of the schema on which the log and the constraints depend: tables, unique indexes, foreign keys
+// and triggers. A restore creates all but the tables after the rows, so a datastore that has every part also
+// has all of its rows.
 import { sql } from 'kysely'
 import { type AnyDatabase, one } from './migration-session.ts'
 
@@ -20,8 +21,8 @@ const presentParts = sql`(
   ) part)`
 
 /**
- * Selects a text such as `the trigger log_change of nodes`, or null if nothing is missing. An operator may drop the
- * tables of a custom plugin, so a table is demanded only if the list has it as a part.
+ * Selects a text such as `the trigger log_change of nodes`, or null if nothing is missing. An operator may
+ * drop the tables of a custom plugin, so a table is demanded only if the list has it as a part.
  */
 export const missingPart = sql<string | null>`(
   select concat('the ', kind, ' ', name, case when kind <> 'table' then ' of ' || "table" end)
@@ -29,7 +30,9 @@ export const missingPart = sql<string | null>`(
   where kind = 'table' or "table" in (select name from ${schemaTables} t)
   order by kind <> 'table', "table", kind, name limit 1)`
 
-/** The same for a datastore from before 0.4.0, which has no list: every table of the core has a primary key. */
+/**
+ * The same for a datastore from before 0.4.0, which has no list: every table of the core has a primary key.
+ */
 export const missingBasicPart = sql<string | null>`(
   select concat('the ', kind, ' of ', "table") from (
     (select name as "table", 'unique index' as kind from ${schemaTables} t where comment like 'troop: core%'
@@ -37,7 +40,10 @@ export const missingBasicPart = sql<string | null>`(
     except select "table", kind from ${presentParts} present
   ) missing order by "table" limit 1)`
 
-/** Replaces the list by the parts that exist now. Call it in the transaction of a migration, after its comments are set. */
+/**
+ * Replaces the list by the parts that exist now. Call it in the transaction of a migration, after its
+ * comments are set.
+ */
 export async function recordParts(trx: AnyDatabase): Promise<void> {
   const listed = sql<{ hasList: boolean }>`select to_regclass('datastore_parts') is not null as "hasList"`
   if (!(await one(trx, listed)).hasList) return

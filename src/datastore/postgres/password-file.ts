@@ -1,5 +1,5 @@
-// Reads libpq's password file (https://www.postgresql.org/docs/current/libpq-pgpass.html). pg has a reader too, but
-// prints a notice that it will be removed.
+// Reads libpq's password file (https://www.postgresql.org/docs/current/libpq-pgpass.html). pg has a reader
+// too, but prints a notice that it will be removed.
 import { readFile, stat } from 'node:fs/promises'
 import { LoginRefused } from './errors.ts'
 
@@ -11,7 +11,8 @@ export interface Login {
 }
 
 /**
- * Returns the password of the first line that fits. Returns undefined if none does, or the file cannot be read.
+ * Returns the password of the first line that fits. Returns undefined if none does, or the file cannot be
+ * read.
  * @throws {LoginRefused} if a line fits, but others than the owner have access to the file
  */
 export async function readPasswordFile(path: string, login: Login): Promise<string | undefined> {

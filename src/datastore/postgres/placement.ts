@@ -1,5 +1,6 @@
-// Chooses the schema of a session. Kong has tables with the names of Troop's, such as `consumers`, so Troop never has a
-// schema with Kong's tables in its search path. Each session decides from the catalog, so all nodes and commands agree.
+// Chooses the schema of a session. Kong has tables with the names of Troop's, such as `consumers`, so Troop
+// never has a schema with Kong's tables in its search path. Each session decides from the catalog, so all
+// nodes and commands agree.
 
 /** The schema for Troop's tables is named after the one with Kong's: `troop_beside_public`. */
 const besidePrefix = 'troop_beside_'
@@ -15,9 +16,9 @@ export interface Schemas {
 }
 
 /**
- * Kong records its migrations in `schema_meta`, and did so in `schema_migrations` before 0.15. Troop is known by a
- * function, since a failed start of 0.1.0 leaves its empty record table behind. The query runs on old servers too, which
- * are refused later with a better message.
+ * Kong records its migrations in `schema_meta`, and did so in `schema_migrations` before 0.15. Troop is known
+ * by a function, since a failed start of 0.1.0 leaves its empty record table behind. The query runs on old
+ * servers too, which are refused later with a better message.
  */
 export const schemasQuery = `select current_schemas(false)::text[] as path,
   array(select nspname::text from pg_class c
@@ -28,18 +29,24 @@ export const schemasQuery = `select current_schemas(false)::text[] as path,
   array(select nspname::text from pg_namespace where strpos(nspname, '${besidePrefix}') = 1) as beside`
 
 export interface Placement {
-  /** The only schema of the search path, which may be missing yet. Undefined for the search path of the user. */
+  /**
+   * The only schema of the search path, which may be missing yet. Undefined for the search path of the user.
+   */
   readonly schema: string | undefined
   /** The schema that would be in the search path if it did not have Kong's tables. */
   readonly avoided?: string
-  /** A schema that holds a gateway of Troop already, while `schema` would begin an empty one in place of `avoided`. */
+  /**
+   * A schema that holds a gateway of Troop already, while `schema` would begin an empty one in place of
+   * `avoided`.
+   */
   readonly inUse?: string
 }
 
 /**
  * @param configured  the value of `postgres.schema`
- * @param ofSession   the schema that the session had, which a pooler or another of its clients may have set. It counts
- *                    only if it has a gateway and the user's search path has not, as with PgBouncer's `connect_query`.
+ * @param ofSession   the schema that the session had, which a pooler or another of its clients may have set.
+ *   It counts only if it has a gateway and the user's search path has not, as with PgBouncer's
+ *   `connect_query`.
  */
 export function choosePlacement(
   schemas: Schemas,

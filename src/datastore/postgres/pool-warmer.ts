@@ -1,5 +1,6 @@
-// Keeps some connections of a pool open, so that requests after a quiet time need not wait for new ones. Many nodes
-// share the server's `max_connections`, so a node takes spare connections only while the server has plenty.
+// Keeps some connections of a pool open, so that requests after a quiet time need not wait for new ones. Many
+// nodes share the server's `max_connections`, so a node takes spare connections only while the server has
+// plenty.
 import type { Clock } from '../../base/clock.ts'
 
 export interface WarmedPool {
@@ -11,9 +12,14 @@ export interface WarmedPool {
   keepWarm(count: number): void
 }
 
-/** One for heartbeats and pulls, and three for requests at the same time. Further requests wait for one of these. */
+/**
+ * One for heartbeats and pulls, and three for requests at the same time. Further requests wait for one of
+ * these.
+ */
 const warmMax = 4
-/** Loads at which a node takes one more connection, and keeps only one. The gap keeps nodes from alternating. */
+/**
+ * Loads at which a node takes one more connection, and keeps only one. The gap keeps nodes from alternating.
+ */
 const growsBelow = 0.5
 const shrinksAbove = 0.75
 
@@ -22,7 +28,10 @@ const tickMs = 1000
 /** Time between two reads of the load while no connection is missing. */
 const loadIntervalMs = 30_000
 
-/** Runs until `signal` aborts. @param poolSize  limit of the pool */
+/**
+ * Runs until `signal` aborts.
+ * @param poolSize  limit of the pool
+ */
 export async function keepPoolWarm(
   pool: WarmedPool,
   poolSize: number,
@@ -46,7 +55,10 @@ export async function keepPoolWarm(
   }
 }
 
-/** Grows by one at a time, so that nodes which start together see each other's connections before they take more. */
+/**
+ * Grows by one at a time, so that nodes which start together see each other's connections before they take
+ * more.
+ */
 function nextWarm(warm: number, load: number): number {
   if (load > shrinksAbove) return 1
   return load < growsBelow ? Math.min(warm + 1, warmMax) : warm

@@ -12,7 +12,8 @@ const insufficientPrivilege = '42501'
 
 /**
  * Call it only if the schema is missing: the statement needs the right to create schemas in any case.
- * @throws {MigrationFailed} if the user lacks that right, or if the new schema would hide a gateway that is in use
+ * @throws {MigrationFailed} if the user lacks that right, or if the new schema would hide a gateway that is
+ *   in use
  */
 export async function createSchema(db: AnyDatabase, { schema, avoided, inUse }: Placement): Promise<void> {
   if (schema === undefined) return

@@ -1,7 +1,8 @@
 // Finds the server of a pool among the hosts of its URL, and again after a failover.
 //
-// All connections of a finder go to one server. It is kept until a connection fails and a search finds another one; then
-// the connections to the former server are closed at once, so that no caller waits for each of them to time out.
+// All connections of a finder go to one server. It is kept until a connection fails and a search finds
+// another one; then the connections to the former server are closed at once, so that no caller waits for each
+// of them to time out.
 import { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
@@ -22,8 +23,8 @@ export interface ServerFinderOptions {
 }
 
 /**
- * The next host is tried after this time, while the attempt before it goes on (as in RFC 8305). It is enough for a login
- * at 80 ms, so an earlier host that works wins.
+ * The next host is tried after this time, while the attempt before it goes on (as in RFC 8305). It is enough
+ * for a login at 80 ms, so an earlier host that works wins.
  */
 const headStartMs = 500
 
@@ -52,7 +53,10 @@ export class ServerFinder {
     return { route: this.#route as ConnectionTarget, socket }
   }
 
-  /** Searches in the background, e.g. after a connection broke. The current server stays unless another is found. */
+  /**
+   * Searches in the background, e.g. after a connection broke. The current server stays unless another is
+   * found.
+   */
   doubt(): void {
     this.find().catch((error) => this.#options.logger.debug('no datastore server found', { error }))
   }
@@ -73,7 +77,10 @@ export class ServerFinder {
     this.#stopping.abort()
   }
 
-  /** Searches, or joins the search that runs. @throws {DatastoreAway} {DatastoreError} */
+  /**
+   * Searches, or joins the search that runs.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
   find(): Promise<ConnectionTarget> {
     this.#search ??= this.#choose()
       .then((route) => this.#adopt(route), rethrowAsConnecting)

@@ -1,11 +1,12 @@
 // Opens, lends and closes the sessions with one server.
 //
-// Opening a session takes up to seven round trips, and a statement takes one. So a caller gets the first session that
-// becomes free, whichever was opened for it. pg's own pool makes it wait for the new one.
+// Opening a session takes up to seven round trips, and a statement takes one. So a caller gets the first
+// session that becomes free, whichever was opened for it. pg's own pool makes it wait for the new one.
 //
 // The invariants:
 //   - While the pool has a session, the server's refusal of another one is passed to no caller.
-//   - Writes hold all open sessions only if there is just one. So other statements go on while writes wait for a lock.
+//   - Writes hold all open sessions only if there is just one. So other statements go on while writes wait
+//     for a lock.
 import { systemClock, type Timer } from '../../base/clock.ts'
 import { nextTurn } from '../../base/event-loop.ts'
 import { isServerFull } from './failure.ts'
@@ -16,7 +17,9 @@ export interface SessionPoolOptions {
   readonly max: number
   /** Time that a caller waits for a session. */
   readonly waitMs: number
-  /** Time that a caller waits in addition if the server is full: as long as a statement may take. Default 0. */
+  /**
+   * Time that a caller waits in addition if the server is full: as long as a statement may take. Default 0.
+   */
   readonly fullWaitMs?: number
   /** A session that is unused for this long is closed, or tested if it is to stay warm. */
   readonly idleMs: number
@@ -52,10 +55,16 @@ export interface SessionListener {
   onClosed(error: unknown): void
 }
 
-/** Bounds how long a slow statement hides a notification. Lower opens more sessions to a server that is slow already. */
+/**
+ * Bounds how long a slow statement hides a notification. Lower opens more sessions to a server that is slow
+ * already.
+ */
 const busyMs = 1000
 
-/** Time for which no further session is opened after one has failed to open. Each attempt costs the server a process. */
+/**
+ * Time for which no further session is opened after one has failed to open. Each attempt costs the server a
+ * process.
+ */
 const openingPauseMs = 1000
 
 /** No session was free in time, or opening one took too long. */
@@ -128,8 +137,8 @@ export class SessionPool {
   }
 
   /**
-   * @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a timeout.
-   *                  A listening session is tested instead, since a full server would not replace it.
+   * @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a
+   *   timeout. A listening session is tested instead, since a full server would not replace it.
    */
   giveBack(session: PostgresSession, isBroken: boolean): void {
     this.#writing.delete(session)
@@ -144,19 +153,26 @@ export class SessionPool {
     this.#lend(listener.session)
   }
 
-  /** @param isSubscribed  closes the session as soon as it is free, since the server would go on sending notifications */
+  /**
+   * @param isSubscribed  closes the session as soon as it is free, since the server would go on sending
+   *   notifications
+   */
   removeListener(listener: SessionListener, isSubscribed: boolean): void {
     const { session } = listener
     if (!this.#listeners.delete(listener) || this.#listens(session)) return
     if (isSubscribed) this.#retire(session)
   }
 
-  /** Closes each session as soon as it is free, also a listening one. New sessions may reach another server. */
+  /**
+   * Closes each session as soon as it is free, also a listening one. New sessions may reach another server.
+   */
   retireAll(): void {
     for (const session of [...this.#sessions]) this.#retire(session)
   }
 
-  /** Keeps `count` sessions open while they are unused. Opens missing ones once; a failure shows in `size`. */
+  /**
+   * Keeps `count` sessions open while they are unused. Opens missing ones once; a failure shows in `size`.
+   */
   keepWarm(count: number): void {
     this.#warm = count
     while (!this.#ended && this.size < Math.min(count, this.#options.max)) void this.#open(undefined)
@@ -256,7 +272,10 @@ export class SessionPool {
     this.#proceed()
   }
 
-  /** A full server may also reset a login or let it time out, so a thrifty pool relies on its open sessions in any case. */
+  /**
+   * A full server may also reset a login or let it time out, so a thrifty pool relies on its open sessions in
+   * any case.
+   */
   #onOpeningFailed(error: unknown, waiter: Waiter | undefined): void {
     const isRefused = this.size > 0 && isServerFull(error)
     if (isRefused) this.#refusedAtMs = systemClock.monotonic()
@@ -331,7 +350,9 @@ export class SessionPool {
     else if (!this.#handOver(session)) this.#enterIdle(session)
   }
 
-  /** A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last. */
+  /**
+   * A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last.
+   */
   #enterIdle(session: PostgresSession): void {
     const isSurplus = this.size > 1 && !this.#listens(session)
     const idleMs = this.thrift && isSurplus ? this.thrift.surplusMs : this.#options.idleMs
@@ -340,13 +361,18 @@ export class SessionPool {
     this.#idle.sort((a, b) => rank(a.session) - rank(b.session))
   }
 
-  /** Sessions that are opening do not count: a full pooler lets them wait, and would give this one's place to another client. */
+  /**
+   * Sessions that are opening do not count: a full pooler lets them wait, and would give this one's place to
+   * another client.
+   */
   #review(session: PostgresSession): void {
     if (this.size - this.#opening.size > this.#warm && !this.#listens(session)) this.#close(session)
     else void this.#test(session)
   }
 
-  /** A firewall or a failover can end a session without a word. A test finds that out before a request does. */
+  /**
+   * A firewall or a failover can end a session without a word. A test finds that out before a request does.
+   */
   async #test(session: PostgresSession): Promise<void> {
     try {
       await this.#lend(session).query('select')

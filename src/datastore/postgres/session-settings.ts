@@ -1,5 +1,6 @@
-// Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run in
-// another session of the server, which other programs use too. There, settings must begin and end with a transaction.
+// Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run
+// in another session of the server, which other programs use too. There, settings must begin and end with a
+// transaction.
 import pg from 'pg'
 import { codeOf } from '../../base/errors.ts'
 import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
@@ -16,7 +17,9 @@ export interface Statement {
   readonly query_timeout?: number
 }
 
-/** A statement that begins a transaction. It must come first, since no query may precede an isolation level. */
+/**
+ * A statement that begins a transaction. It must come first, since no query may precede an isolation level.
+ */
 export const opening = /^(begin|start transaction)\b[^;]*/
 
 const unknownSetting = '42704'
@@ -51,8 +54,9 @@ export class SessionSettings {
   }
 
   /**
-   * Changes the session if it belongs to this client alone. A pooler shows by the process id in its handshake, which
-   * it must invent, since it has not chosen a session yet. Only a database with Kong's tables costs a second round trip.
+   * Changes the session if it belongs to this client alone. A pooler shows by the process id in its
+   * handshake, which it must invent, since it has not chosen a session yet. Only a database with Kong's
+   * tables costs a second round trip.
    */
   async apply(): Promise<void> {
     if (Object.keys(this.#settings).length === 0) return
@@ -76,7 +80,9 @@ export class SessionSettings {
     if (this.#placement.schema !== configured) await this.#client.query(change())
   }
 
-  /** pg reports an error before it learns that the transaction has failed, and then only a rollback can run. */
+  /**
+   * pg reports an error before it learns that the transaction has failed, and then only a rollback can run.
+   */
   beginsTransaction(text: string): boolean {
     return this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
   }
@@ -95,7 +101,10 @@ export class SessionSettings {
       : this.#queryText(preludes, statement)
   }
 
-  /** An old server lacks some settings. Its session must open, so that `requirePostgres15` can name the real fault. */
+  /**
+   * An old server lacks some settings. Its session must open, so that `requirePostgres15` can name the real
+   * fault.
+   */
   async #excuseOldServer(error: unknown): Promise<undefined> {
     if (codeOf(error) !== unknownSetting) throw error
     const { rows } = await this.#client.query(
@@ -129,7 +138,10 @@ export class SessionSettings {
   }
 }
 
-/** Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one text. */
+/**
+ * Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one
+ * text.
+ */
 export function setConfig(settings: Settings, scope: Scope): string {
   const calls = Object.entries(settings).map(
     ([name, value]) =>
@@ -151,8 +163,8 @@ const Query = pg.Query as unknown as new (
 ) => DrivenQuery
 
 /**
- * Sends other statements ahead of one with values, and drops their results. No Sync message separates them, so they
- * share a transaction.
+ * Sends other statements ahead of one with values, and drops their results. No Sync message separates them,
+ * so they share a transaction.
  * @see https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING
  */
 class QueryWithPreludes extends Query {

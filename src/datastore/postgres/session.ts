@@ -30,8 +30,8 @@ type Connected = (error: Error | null, client?: PostgresSession) => void
 const closeLimitMs = 500
 
 /**
- * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores libpq's
- * variables, which pg would use for missing options, except for those of `defaultPassword`.
+ * Sends the settings as the first statement, since PgBouncer rejects them as startup parameters. Ignores
+ * libpq's variables, which pg would use for missing options, except for those of `defaultPassword`.
  */
 export class PostgresSession extends pg.Client {
   readonly settings: SessionSettings
@@ -57,7 +57,10 @@ export class PostgresSession extends pg.Client {
     return undefined
   }
 
-  /** Use it instead of `end`, which waits for the server: the socket to a silent one would keep the process alive. */
+  /**
+   * Use it instead of `end`, which waits for the server: the socket to a silent one would keep the process
+   * alive.
+   */
   async close(): Promise<void> {
     await waitAtMost(systemClock, closeLimitMs, this.end())
     this.connection.stream.destroy()

@@ -4,14 +4,16 @@ import type { PostgresSession } from './session.ts'
 import type { Tables } from './tables.ts'
 
 /**
- * Other clients of the pooler can hide the sharing in one round, by taking and returning sessions. A node that
- * starts does that several times in a row. Only a pooler in session mode costs all rounds, once for each listener.
+ * Other clients of the pooler can hide the sharing in one round, by taking and returning sessions. A node
+ * that starts does that several times in a row. Only a pooler in session mode costs all rounds, once for each
+ * listener.
  */
 const rounds = 10
 
 /**
- * Returns true if a connection does not keep its session of the server between transactions. A pooler that prefers
- * the session used last gives the same one to two connections. A pooler that takes turns gives two to one connection.
+ * Returns true if a connection does not keep its session of the server between transactions. A pooler that
+ * prefers the session used last gives the same one to two connections. A pooler that takes turns gives two to
+ * one connection.
  *
  * @param probe  a new connection, which is opened and closed here
  * @param other  uses other connections to the same pooler
@@ -24,7 +26,8 @@ export async function probeSharing(probe: PostgresSession, other: Kysely<Tables>
     await probe.connect()
     const first = await ownPid()
     for (let round = 0; round < rounds; round++) {
-      // The probe asks twice in a row. If it alternated with `other`, each could keep one of two rotating sessions.
+      // The probe asks twice in a row. If it alternated with `other`, each could keep one of two rotating
+      // sessions.
       if ((await ownPid()) !== first || (await ownPid()) !== first) return true
       if ((await otherPid()) === first) return true
     }

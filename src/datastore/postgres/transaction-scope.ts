@@ -6,8 +6,8 @@ interface Queryable {
 }
 
 /**
- * A pool of one connection, for kysely. Statements wait for each other, since pg allows one at a time. After the
- * transaction, they are rejected, since they would run outside of it.
+ * A pool of one connection, for kysely. Statements wait for each other, since pg allows one at a time. After
+ * the transaction, they are rejected, since they would run outside of it.
  */
 export class TransactionScope implements PostgresPool {
   readonly options = {}

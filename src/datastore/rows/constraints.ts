@@ -1,6 +1,6 @@
 // Translates violated constraints into errors that name the attribute. Migrations name constraints
-// <table>_<column>_key (unique), <table>_once (several columns) and <table>_<column>_fkey (foreign key). Entities define
-// messages for others.
+// <table>_<column>_key (unique), <table>_once (several columns) and <table>_<column>_fkey (foreign key).
+// Entities define messages for others.
 import type { Json, Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
@@ -43,7 +43,10 @@ export function toViolation(error: unknown, entity: Table, rows: readonly Row[])
   return new DoesNotExist(`does not exist with value '${formatValue(value)}'`, attribute, value, error)
 }
 
-/** Returns the reason why a commit was refused by migrations/gateway/0002_required_versions.ts, or `error` itself. */
+/**
+ * Returns the reason why a commit was refused by migrations/gateway/0002_required_versions.ts, or `error`
+ * itself.
+ */
 export function toRefusal(error: unknown): unknown {
   const { cause } = (error ?? {}) as { cause?: Refusal & { message: string; hint: string } }
   return cause?.constraint === 'require_version' ? new NodesTooOld(cause, error) : error

@@ -1,5 +1,5 @@
-// Reads the pages that are requested in one tick with one statement, so that several tables cost one round trip and
-// one connection.
+// Reads the pages that are requested in one tick with one statement, so that several tables cost one round
+// trip and one connection.
 import type { Kysely } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Stamped } from '../../base/stamp.ts'

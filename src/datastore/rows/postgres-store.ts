@@ -1,5 +1,5 @@
-// Stores entities in Postgres. Rows are read and written as `to_jsonb` images, like in events, so no column needs its
-// own conversion.
+// Stores entities in Postgres. Rows are read and written as `to_jsonb` images, like in events, so no column
+// needs its own conversion.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
@@ -73,8 +73,9 @@ export class PostgresStore extends PostgresReader implements Store {
     { beforeCommit, ...options }: WriteOptions = {},
   ): Promise<WriteResult> {
     const run = async (trx: Kysely<Tables>) => {
-      // Triggers and foreign key checks keep query plans that were made for empty tables, and would scan a table for each row.
-      // A scan that has no alternative then seems costly, and Postgres would compile it each time.
+      // Triggers and foreign key checks keep query plans that were made for empty tables, and would scan a
+      // table for each row. A scan that has no alternative then seems costly, and Postgres would compile it
+      // each time.
       if (options.fillsTables) await sql`set local enable_seqscan = off; set local jit = off`.execute(trx)
       if (options.isBulk) await sql`set local troop.bulk = on`.execute(trx)
       const transaction = new PostgresTransaction(trx)
@@ -93,8 +94,8 @@ export class PostgresStore extends PostgresReader implements Store {
 }
 
 /**
- * Returns undefined without relations, or if Postgres refuses the statement. The fault may lie in a related table, such
- * as that of a custom plugin, and must not fail requests that do not use this table.
+ * Returns undefined without relations, or if Postgres refuses the statement. The fault may lie in a related
+ * table, such as that of a custom plugin, and must not fail requests that do not use this table.
  */
 async function tryWithRelated(
   db: Kysely<Tables>,

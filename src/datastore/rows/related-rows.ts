@@ -6,7 +6,10 @@ import type { RelatedRows, Relation } from './store.ts'
 /** A longer list is left to a lookup of its own, so that requests which never use it do not wait for it. */
 export const relatedRowsMax = 100
 
-/** A row with the result of `selectRelated`: for each relation the rows that it leads to, or null if there are no such rows. */
+/**
+ * A row with the result of `selectRelated`: for each relation the rows that it leads to, or null if there are
+ * no such rows.
+ */
 export interface RowTree {
   readonly image: Row
   readonly related: readonly (readonly RowTree[] | null)[]

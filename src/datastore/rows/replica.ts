@@ -1,5 +1,5 @@
-// Reads from the read replica if it answers, otherwise from the primary. Lookups never wait for a failed replica; it
-// is tested in the background.
+// Reads from the read replica if it answers, otherwise from the primary. Lookups never wait for a failed
+// replica; it is tested in the background.
 import { sql } from 'kysely'
 import { type Clock, waitAtMost, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -14,7 +14,10 @@ export interface ReplicaDeps {
   readonly logger: Logger
 }
 
-/** Lookups take a few milliseconds. Higher tolerates a busy replica, and delays the first lookup after it fails. */
+/**
+ * Lookups take a few milliseconds. Higher tolerates a busy replica, and delays the first lookup after it
+ * fails.
+ */
 const answerTimeoutMs = 1000
 /** Time between tests of a failed replica. */
 const trialIntervalMs = 10_000
@@ -33,7 +36,9 @@ export class Replica {
     this.#deps = deps
   }
 
-  /** Runs `read`, a single statement, on the replica, or on the primary if the replica is unusable or fails. */
+  /**
+   * Runs `read`, a single statement, on the replica, or on the primary if the replica is unusable or fails.
+   */
   async read<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
     this.#tryIfDue()
     const answer = this.#isUsable ? await this.#ask(read) : undefined
@@ -41,7 +46,8 @@ export class Replica {
   }
 
   /**
-   * Runs `read` on the replica only. It is for an outage of the primary, so it waits for the replica's first test.
+   * Runs `read` on the replica only. It is for an outage of the primary, so it waits for the replica's first
+   * test.
    * @throws {NoReplica}
    */
   async readAlone<T>(read: (connections: Connections) => Promise<T>): Promise<T> {

@@ -1,5 +1,5 @@
-// Writes many rows of several tables in one transaction, whatever unique values they exchange, unless one of them changed
-// since they were read.
+// Writes many rows of several tables in one transaction, whatever unique values they exchange, unless one of
+// them changed since they were read.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -11,8 +11,9 @@ import { arrayOf, StatementBatch } from './statement-batch.ts'
 import type { RowChange, StoreTransaction } from './store.ts'
 
 /**
- * Rows per statement, and roughly per message, since the client's time limit covers a whole message. Inserting them takes
- * about 25 ms. Deleting consumers takes up to a second, as Postgres looks for the rows that refer to each.
+ * Rows per statement, and roughly per message, since the client's time limit covers a whole message.
+ * Inserting them takes about 25 ms. Deleting consumers takes up to a second, as Postgres looks for the rows
+ * that refer to each.
  */
 const rowsAtOnce = 1000
 
@@ -129,8 +130,9 @@ function* lockRows(
 }
 
 /**
- * Selects the first event after `since` that changes one of the rows or refers to a deleted one, or a null event if the
- * log no longer reaches back so far. It must follow the locks in a later statement, so that no change is missed.
+ * Selects the first event after `since` that changes one of the rows or refers to a deleted one, or a null
+ * event if the log no longer reaches back so far. It must follow the locks in a later statement, so that no
+ * change is missed.
  */
 function selectConflict({ updated, deleted }: SortedChanges, since: Position): RawBuilder<unknown> {
   const names = [...updated, ...deleted].map(({ entity, before }) => `${entity.name} ${before?.id}`)
@@ -147,8 +149,8 @@ function selectConflict({ updated, deleted }: SortedChanges, since: Position): R
 }
 
 /**
- * Selects the columns of custom plugins that refer to tables with replaced rows. A plan lacks their rows if these are
- * issued, or if this node does not have the plugin, so only Postgres knows all of these tables.
+ * Selects the columns of custom plugins that refer to tables with replaced rows. A plan lacks their rows if
+ * these are issued, or if this node does not have the plugin, so only Postgres knows all of these tables.
  */
 function selectReferences({ entities, deleted }: SortedChanges): RawBuilder<unknown> {
   const targets = new Set(deleted.filter(({ after }) => after).map(({ entity }) => entity.name))

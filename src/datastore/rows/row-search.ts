@@ -1,4 +1,5 @@
-// Searches, sorts and counts rows for people who browse them. It reads whole tables, which takes some 10 ms for 10,000 rows.
+// Searches, sorts and counts rows for people who browse them. It reads whole tables, which takes some 10 ms
+// for 10,000 rows.
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'

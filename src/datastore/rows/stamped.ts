@@ -1,4 +1,5 @@
-// Reads rows together with the head of the log in one snapshot, so that the stamp tells exactly how new they are.
+// Reads rows together with the head of the log in one snapshot, so that the stamp tells exactly how new they
+// are.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
@@ -88,9 +89,9 @@ export function headOf(rows: readonly unknown[]): Stamp {
 }
 
 /**
- * Joins the head of the log to the images in `found`. It must be one statement, which has one snapshot. A position
- * from another statement, or from a function that ignores the snapshot, would make old rows look new. The outer join
- * returns the head even without rows.
+ * Joins the head of the log to the images in `found`. It must be one statement, which has one snapshot. A
+ * position from another statement, or from a function that ignores the snapshot, would make old rows look
+ * new. The outer join returns the head even without rows.
  */
 function withHead(found: RawBuilder<unknown>): RawBuilder<StampedRow> {
   return sql<StampedRow>`

@@ -1,5 +1,5 @@
-// Sends several statements of a transaction in one message. Postgres still runs them one after the other, each with a
-// snapshot and a time limit of its own, and stops at the first error.
+// Sends several statements of a transaction in one message. Postgres still runs them one after the other,
+// each with a snapshot and a time limit of its own, and stops at the first error.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import pg from 'pg'
 import type { Row } from '../../base/json.ts'
@@ -22,14 +22,18 @@ export class StatementBatch {
     return this.#rowCount
   }
 
-  /** A message with several statements can have no parameters, so values must come from `rows`, `ids` or `arrayOf`. */
+  /**
+   * A message with several statements can have no parameters, so values must come from `rows`, `ids` or
+   * `arrayOf`.
+   */
   add(...statements: readonly RawBuilder<unknown>[]): void {
     this.#statements.push(...statements)
   }
 
   /**
-   * Returns a `jsonb` expression for `rows`, valid until `send`. Rows hold secrets, and Postgres logs the text of a
-   * statement that fails. So they travel ahead as parameters, into settings that end with the transaction.
+   * Returns a `jsonb` expression for `rows`, valid until `send`. Rows hold secrets, and Postgres logs the
+   * text of a statement that fails. So they travel ahead as parameters, into settings that end with the
+   * transaction.
    */
   rows(rows: readonly Row[]): RawBuilder<unknown> {
     this.#rowCount += rows.length

@@ -89,11 +89,16 @@ export interface WriteOptions {
   readonly message?: string | undefined
   /** Time per statement, the commit included. Default: that of the connection. */
   readonly timeoutMs?: number
-  /** Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret. */
+  /**
+   * Transactions with the same text run one after the other, on whichever nodes. The text may hold a secret.
+   */
   readonly subject?: string | undefined
   /** True if the transaction may write many more rows than the datastore has, as an import does. */
   readonly fillsTables?: boolean
-  /** True if one statement may change many rows. The log then gets their events at once (migrations/gateway/0003_bulk_changes.ts). */
+  /**
+   * True if one statement may change many rows. The log then gets their events at once
+   * (migrations/gateway/0003_bulk_changes.ts).
+   */
   readonly isBulk?: boolean
   /** Called with the written rows right before the commit, which can still fail. */
   readonly beforeCommit?: (rows: readonly WrittenRow[]) => void
@@ -112,8 +117,8 @@ export interface WriteResult {
 export type TakeRows = (entity: Table, rows: readonly Row[]) => void
 
 /**
- * A replica may lag, as its stamp shows. If no replica answers, `replica` reads from the primary, and `replica-only` fails
- * as an unreachable datastore does.
+ * A replica may lag, as its stamp shows. If no replica answers, `replica` reads from the primary, and
+ * `replica-only` fails as an unreachable datastore does.
  */
 export type ReadSource = 'primary' | 'replica' | 'replica-only'
 
@@ -155,9 +160,9 @@ export interface StampedReader {
     relations?: readonly Relation[],
   ): Promise<FoundRows>
   /**
-   * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those that
-   * `Table.whole` describes. Rows come in no order and in small batches, so that no thread is blocked for long. If it
-   * fails, the batches are useless.
+   * Reads all rows of some entities from one snapshot of the primary, one entity after the other, or those
+   * that `Table.whole` describes. Rows come in no order and in small batches, so that no thread is blocked
+   * for long. If it fails, the batches are useless.
    * @param take  called with each batch
    * @returns the number of rows
    */
@@ -180,8 +185,9 @@ export interface RowReader {
 }
 
 /**
- * The rows as a transaction sees them: its own writes, and what others committed before each call. Calls run one after
- * the other. After a violated constraint, all further calls and the commit fail with the same error.
+ * The rows as a transaction sees them: its own writes, and what others committed before each call. Calls run
+ * one after the other. After a violated constraint, all further calls and the commit fail with the same
+ * error.
  */
 export interface StoreTransaction extends RowReader {
   /** Missing columns get the table's defaults. */
@@ -189,15 +195,15 @@ export interface StoreTransaction extends RowReader {
   /** Inserts rows by one statement. Columns that no row has get the table's defaults. */
   insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]>
   /**
-   * Locks the matching row and replaces all columns by the result of `revise`, except `id` and a `created_at` that is
-   * `readOnly`. `revise` may use this transaction. Returns null if no row matches.
+   * Locks the matching row and replaces all columns by the result of `revise`, except `id` and a `created_at`
+   * that is `readOnly`. `revise` may use this transaction. Returns null if no row matches.
    */
   update(entity: Table, where: Filter, revise: (current: Row) => Row | Promise<Row>): Promise<Row | null>
   /** Locks the matching row and deletes it, unless `agree` throws. Returns null if no row matches. */
   remove(entity: Table, where: Filter, agree?: (current: Row) => void | Promise<void>): Promise<Row | null>
   /**
-   * Deletes the matching, unexpired row without reading it first. Of several concurrent callers, only one gets the row.
-   * The others get null.
+   * Deletes the matching, unexpired row without reading it first. Of several concurrent callers, only one
+   * gets the row. The others get null.
    */
   take(entity: Table, where: Filter): Promise<Row | null>
   /**
@@ -212,7 +218,8 @@ export interface StoreTransaction extends RowReader {
 /** All methods throw {DatastoreAway} or {DatastoreError}. */
 export interface Store extends StampedReader, RowReader {
   /**
-   * Runs `work` in one transaction, whose events every node applies as one step. Any error in `work` rolls back.
+   * Runs `work` in one transaction, whose events every node applies as one step. Any error in `work` rolls
+   * back.
    *
    * @param actor  recorded in the events
    * @param work   must await its calls; the transaction is invalid afterwards

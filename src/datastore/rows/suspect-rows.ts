@@ -23,7 +23,8 @@ export interface SuspectTable {
 const rowsMax = 5000
 
 /**
- * Returns the rows by the name of their table, from one statement. Rows that every node has in memory are left out.
+ * Returns the rows by the name of their table, from one statement. Rows that every node has in memory are
+ * left out.
  * @throws {DatastoreAway} {DatastoreError}
  */
 export async function readSuspects(

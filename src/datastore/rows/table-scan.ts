@@ -1,5 +1,5 @@
-// Reads whole tables, as the same images that `to_jsonb` makes of their rows. Asking Postgres for these would take it five
-// times as long, and this thread twice as long.
+// Reads whole tables, as the same images that `to_jsonb` makes of their rows. Asking Postgres for these would
+// take it five times as long, and this thread twice as long.
 import { type RawBuilder, sql } from 'kysely'
 import { nextTurn } from '../../base/event-loop.ts'
 import type { Json } from '../../base/json.ts'
@@ -10,18 +10,21 @@ import { hasValues } from './postgres-reader.ts'
 import { headOf, selectHead } from './stamped.ts'
 import type { TakeRows } from './store.ts'
 
-/** Rows per turn of the event loop. Processing them takes a few milliseconds. Higher blocks the thread for longer. */
+/**
+ * Rows per turn of the event loop. Processing them takes a few milliseconds. Higher blocks the thread for
+ * longer.
+ */
 const scanRows = 200
 
 /**
- * Rows per round trip, which the unfinished tables share. Higher saves far nodes round trips, and holds more rows in
- * memory before they are taken.
+ * Rows per round trip, which the unfinished tables share. Higher saves far nodes round trips, and holds more
+ * rows in memory before they are taken.
  */
 const fetchRows = 4000
 
 /**
- * Reads the rows of some entities, table after table. A table's rows come in no order, since sorting a large one could
- * exceed the statement timeout. Small tables take two round trips together.
+ * Reads the rows of some entities, table after table. A table's rows come in no order, since sorting a large
+ * one could exceed the statement timeout. Small tables take two round trips together.
  *
  * @param read  from `Database.readTransaction`, so that the head and all tables come from one snapshot
  * @param take  called with up to `scanRows` rows
@@ -61,7 +64,9 @@ async function fetchAhead(read: ReadBatch, cursors: readonly Cursor[]): Promise<
 
 type Fetched = Record<string, Json>
 
-/** A cursor over one table, with the rows that were fetched and not yet taken. It ends with the transaction. */
+/**
+ * A cursor over one table, with the rows that were fetched and not yet taken. It ends with the transaction.
+ */
 class Cursor {
   readonly entity: Table
   readonly #name: RawBuilder<unknown>

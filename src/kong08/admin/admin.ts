@@ -1,5 +1,5 @@
-// The Admin API as a Koa app (docs/reference/kong-0.8.md). It authorises and parses requests and formats responses. The store
-// writes; `publish` delivers a write to the other nodes before its response is sent.
+// The Admin API as a Koa app (docs/reference/kong-0.8.md). It authorises and parses requests and formats
+// responses. The store writes; `publish` delivers a write to the other nodes before its response is sent.
 
 import type Router from '@koa/router'
 import type Koa from 'koa'

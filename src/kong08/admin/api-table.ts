@@ -7,7 +7,10 @@ import { toReply } from './row-reply.ts'
 const allApisKey = 'ALL_APIS_BY_DIC'
 
 export interface ApiCache extends NodeCache {
-  /** Returns the router's APIs; undefined after `purge`, or `drop` of their key, until the next request is routed. */
+  /**
+   * Returns the router's APIs; undefined after `purge`, or `drop` of their key, until the next request is
+   * routed.
+   */
   apis(): readonly Row[] | undefined
 }
 

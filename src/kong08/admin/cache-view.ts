@@ -10,8 +10,8 @@ import type { ApiCache } from './api-table.ts'
 const allApisKey = 'ALL_APIS_BY_DIC'
 
 /**
- * Troop always has its router. Clients of 0.8 wait until the table disappears and returns, so it is hidden from a
- * change of the APIs, a purge or its deletion until the next routed request.
+ * Troop always has its router. Clients of 0.8 wait until the table disappears and returns, so it is hidden
+ * from a change of the APIs, a purge or its deletion until the next routed request.
  */
 export class CacheView implements ApiCache {
   readonly #catalog: AgentCatalog

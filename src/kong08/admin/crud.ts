@@ -1,5 +1,5 @@
-// Request handlers for the collections and items of every entity. The entity's field table validates a row, the route
-// limits the rows in reach, and database constraints check a row against the others.
+// Request handlers for the collections and items of every entity. The entity's field table validates a row,
+// the route limits the rows in reach, and database constraints check a row against the others.
 
 import type { RouterContext } from '@koa/router'
 import { readParameters, type SentParameters } from '../../admin/server/body.ts'
@@ -208,7 +208,8 @@ export function whereId(id: string, attribute = 'id'): Filter {
 }
 
 /**
- * Nests the parameters of a write. Whether a repeated form field adds to a list or overrides a value depends on its type.
+ * Nests the parameters of a write. Whether a repeated form field adds to a list or overrides a value depends
+ * on its type.
  * @param fields  tell which attributes are lists
  */
 function nestAttributes({ query, form, json }: SentParameters, fields: TableFields): JsonObject {

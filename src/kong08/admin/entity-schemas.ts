@@ -1,5 +1,5 @@
-// OpenAPI schemas of the entities, by the names that routes refer to. For `apis`: `apis`, `apis-list`, `apis-new`,
-// `apis-change`, `apis-new-form` and `apis-change-form`.
+// OpenAPI schemas of the entities, by the names that routes refer to. For `apis`: `apis`, `apis-list`,
+// `apis-new`, `apis-change`, `apis-new-form` and `apis-change-form`.
 
 import {
   type Body,
@@ -47,7 +47,10 @@ export function bodyOf(entity: Table, purpose: 'new' | 'change', rule?: Schema):
   return { json: withRule(schemaRef(name)), form: withRule(schemaRef(`${name}-form`)) }
 }
 
-/** The column of the owner, which some paths set. Bodies must contain it on all others. Empty without an owner. */
+/**
+ * The column of the owner, which some paths set. Bodies must contain it on all others. Empty without an
+ * owner.
+ */
 export function ownerColumn(entity: Table): string {
   return entity.owner?.column ?? ''
 }

@@ -3,9 +3,8 @@ import type { Json, JsonObject } from '../../base/json.ts'
 import type { TableField, TableFields } from '../../model/tables/define.ts'
 
 /**
- * Uses the terms of Kong 0.8: `type`, `required`, `default`, `enum`, `regex`, `immutable`, `func`, and `schema` for
- * nested
- * tables, `flexible` if their keys are free. Functions read `"function"`.
+ * Uses the terms of Kong 0.8: `type`, `required`, `default`, `enum`, `regex`, `immutable`, `func`, and
+ * `schema` for nested tables, `flexible` if their keys are free. Functions read `"function"`.
  */
 export function describeSchema(fields: TableFields): JsonObject {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, describeField(field)]))

@@ -29,7 +29,8 @@ export function valueSchema({ type, enum: values, pattern }: TableField): Schema
 }
 
 /**
- * Describes a row in responses. Nested attributes are all optional: a stored row can be older than its field table.
+ * Describes a row in responses. Nested attributes are all optional: a stored row can be older than its field
+ * table.
  * @param expires  name of the expiry attribute, which is absent in rows that never expire
  */
 export function rowSchema(fields: TableFields, expires?: string): Schema {
@@ -122,8 +123,8 @@ function tableSchema(
 }
 
 /**
- * Flattens a body schema for forms: `config.minute`, and `config.limits.<any name>.minute` where names are free. Lists
- * are comma-separated text, and there is no null.
+ * Flattens a body schema for forms: `config.minute`, and `config.limits.<any name>.minute` where names are
+ * free. Lists are comma-separated text, and there is no null.
  */
 export function formSchema(body: Schema): Schema {
   const flat = flatten(body)

@@ -11,7 +11,10 @@ export const nameOtherApi: Middleware = (ctx, next) => {
   throw new AdminError(404, `Not found: ${hint}`)
 }
 
-/** Both APIs take the same calls for consumers and global plugins, so a write at the wrong port succeeds and guards nothing. */
+/**
+ * Both APIs take the same calls for consumers and global plugins, so a write at the wrong port succeeds and
+ * guards nothing.
+ */
 export function warnOfOtherApi(ctx: RouterContext, logger: Logger): void {
   const warning = 'a write to the Admin API of Kong 0.8 does not concern routes'
   ctx.append('X-Troop-Warning', `${warning}: ${hint}`)

@@ -15,13 +15,17 @@ export class PluginShapes {
     Object.freeze(this)
   }
 
-  /** Returns the shape for the plugin `name`. For a plugin that this node does not have, it refuses every row. */
+  /**
+   * Returns the shape for the plugin `name`. For a plugin that this node does not have, it refuses every row.
+   */
   readonly shapeOf = ({ name }: JsonObject): Shape => {
     const text = typeof name === 'string' ? name.trim() : ''
     return text === '' ? plugin : (this.#shapes.get(text) ?? unknownPlugin(text))
   }
 
-  /** Returns the fields of a stored configuration. `config` has none if this node does not have the plugin. */
+  /**
+   * Returns the fields of a stored configuration. `config` has none if this node does not have the plugin.
+   */
   fieldsOf({ name }: Row, isReader = false): TableFields {
     const fields = this.#shapes.get(String(name))?.fields ?? unknownPluginFields
     if (!isReader) return fields

@@ -37,7 +37,9 @@ export class ApiRoutes {
     this.#names = new Set(apis.map(({ name }) => String(name)))
   }
 
-  /** An API is matched by its host or by its path, a route by both. So an API with both becomes two routes. */
+  /**
+   * An API is matched by its host or by its path, a route by both. So an API with both becomes two routes.
+   */
   fieldsOf(api: Row): readonly JsonObject[] {
     const { name = null, request_host: host, request_path: path, preserve_host = false } = api
     const routes: JsonObject[] = []
@@ -60,8 +62,9 @@ export class ApiRoutes {
   }
 
   /**
-   * `/orders` of a route is also the beginning of `/orders2`. If another API has that, its requests must not change their
-   * upstream and plugins. Regular expressions have no length, so their priority tells the longer one.
+   * `/orders` of a route is also the beginning of `/orders2`. If another API has that, its requests must not
+   * change their upstream and plugins. Regular expressions have no length, so their priority tells the longer
+   * one.
    */
   #pathFields(path: string): JsonObject {
     const segments = path.split('/')

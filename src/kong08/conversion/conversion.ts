@@ -1,5 +1,6 @@
-// Converts the configuration of Kong 0.8 to services and routes, with their plugins, consumers and credentials. An API stays
-// one if a plugin of it works for APIs alone: its route would serve requests that the plugin refuses.
+// Converts the configuration of Kong 0.8 to services and routes, with their plugins, consumers and
+// credentials. An API stays one if a plugin of it works for APIs alone: its route would serve requests that
+// the plugin refuses.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
@@ -152,7 +153,9 @@ class ApiConversion {
     this.#noteDifferences(api, name, routes)
   }
 
-  /** Its own, and those for all APIs that it does not replace: a global plugin would be for other routes, too. */
+  /**
+   * Its own, and those for all APIs that it does not replace: a global plugin would be for other routes, too.
+   */
   #pluginsOf({ id = null }: Row): readonly Row[] {
     const own = this.#plugins.get(id) ?? []
     const general = (this.#plugins.get(null) ?? []).filter((row) => !row.consumer_id && row.enabled === true)

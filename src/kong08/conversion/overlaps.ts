@@ -1,5 +1,5 @@
-// Finds conflicts between converted APIs and existing services, consumers and plugins. A file updates the entity of the
-// same name, and global plugins run for new routes, too.
+// Finds conflicts between converted APIs and existing services, consumers and plugins. A file updates the
+// entity of the same name, and global plugins run for new routes, too.
 import type { Row } from '../../base/json.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Notes } from './notes.ts'

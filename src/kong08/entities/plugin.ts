@@ -1,9 +1,8 @@
 import { coreFields, defineEntity } from '../../model/tables/define.ts'
 
 /**
- * A plugin configuration for one API or all, and one consumer or all. `config` is validated by the Admin API, which
- * knows the
- * field tables of plugins.
+ * A plugin configuration for one API or all, and one consumer or all. `config` is validated by the Admin API,
+ * which knows the field tables of plugins.
  */
 export const plugin = defineEntity({
   name: 'plugins',

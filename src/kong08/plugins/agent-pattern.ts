@@ -1,5 +1,5 @@
-// Patterns of bot-detection for APIs. Version 0.1.0 had a syntax of its own, which RE2's nearly includes. The rest is
-// translated, so that RE2 matches all patterns, in linear time.
+// Patterns of bot-detection for APIs. Version 0.1.0 had a syntax of its own, which RE2's nearly includes. The
+// rest is translated, so that RE2 matches all patterns, in linear time.
 import { compilePattern, type Pattern } from '../../plugins/kit/pattern.ts'
 
 /** @throws {Error} as `compilePattern` */

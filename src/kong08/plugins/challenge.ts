@@ -1,5 +1,5 @@
-// The challenges of 401 replies. A 401 without one is invalid (RFC 9110, 15.5.2), and some clients, Java's HttpClient
-// among them, throw an exception instead of returning it.
+// The challenges of 401 replies. A 401 without one is invalid (RFC 9110, 15.5.2), and some clients, Java's
+// HttpClient among them, throw an exception instead of returning it.
 import { Refusal } from '../../plugins/api/plugin.ts'
 
 /** @param challenge  value of `WWW-Authenticate` */
@@ -7,7 +7,10 @@ export function unauthorized(body: string | object, challenge: string): Refusal 
   return new Refusal(401, body, { 'WWW-Authenticate': challenge })
 }
 
-/** The challenge of a scheme. That of `Basic` asks for UTF-8, since the default is Latin-1 in many clients (RFC 7617, 2.1). */
+/**
+ * The challenge of a scheme. That of `Basic` asks for UTF-8, since the default is Latin-1 in many clients
+ * (RFC 7617, 2.1).
+ */
 export function challengeOf(scheme: string): string {
   const charset = scheme.toLowerCase() === 'basic' ? ', charset="UTF-8"' : ''
   return `${scheme} realm="troop"${charset}`

@@ -82,7 +82,8 @@ const byKey = lookupBy(jwtSecret, 'key')
 const challenge = challengeOf('Bearer')
 
 /**
- * Returns the token of the first query parameter that has one, else of the header. @throws {Refusal} for none or
+ * Returns the token of the first query parameter that has one, else of the header.
+ * @throws {Refusal} for none or
  * several
  */
 function tokenOf(request: PluginRequest, config: JsonObject): string {

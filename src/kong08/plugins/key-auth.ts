@@ -51,7 +51,10 @@ export const keyAuth = defineShippedPlugin({
 
 const byKey = lookupBy(keyauthCredential, 'key')
 
-/** Tries the keys in turn. @throws {Refusal} if none is a consumer's */
+/**
+ * Tries the keys in turn.
+ * @throws {Refusal} if none is a consumer's
+ */
 function authenticate(
   request: PluginRequest,
   [key, ...others]: readonly Key[],

@@ -11,7 +11,9 @@ export const limitFields: TableFields = Object.fromEntries(
   periods.map((period) => [period, { type: 'number', help: 'amount allowed in a window of this length' }]),
 )
 
-/** Returns the error for missing limits, limits below one, and limits that a shorter period's limit exceeds. */
+/**
+ * Returns the error for missing limits, limits below one, and limits that a shorter period's limit exceeds.
+ */
 export function validateLimits(config: JsonObject): string | undefined {
   const set = Object.entries(limitsOf(config))
   if (set.length === 0) return `You need to set at least one limit: ${periods.join(', ')}`

@@ -1,4 +1,5 @@
-// The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as gauges.
+// The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as
+// gauges.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import type { TableFields } from '../../model/tables/define.ts'
 import type { Packing } from '../../plugins/kit/logging/udp-sender.ts'
@@ -42,7 +43,9 @@ export const metricFields = {
   timeout: timeoutField,
 } as const satisfies TableFields
 
-/** Datagrams fit into an Ethernet frame. The queue is small, as late metrics would count for the wrong minute. */
+/**
+ * Datagrams fit into an Ethernet frame. The queue is small, as late metrics would count for the wrong minute.
+ */
 export const metricPacking: Packing = { recordsAtOnce: 100, charsAtOnce: 1432, charsKept: 256 * 1024 }
 
 export function metricLines(record: JsonObject, wanted: Json | undefined): string[] {

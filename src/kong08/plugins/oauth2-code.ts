@@ -1,6 +1,9 @@
 import { commonFields, defineEntity } from '../../model/tables/define.ts'
 
-/** An authorization code, valid once for one client and API. Codes are not cached: exchanging one deletes its row. */
+/**
+ * An authorization code, valid once for one client and API. Codes are not cached: exchanging one deletes its
+ * row.
+ */
 export const oauth2AuthorizationCode = defineEntity({
   name: 'oauth2_authorization_codes',
   fields: {

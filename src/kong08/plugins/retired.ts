@@ -1,5 +1,5 @@
-// A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and logs a
-// warning.
+// A plugin of Kong 0.8 whose service no longer exists. Its configurations stay valid; it sends nothing and
+// logs a warning.
 
 import type { TableFields } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'

@@ -1,7 +1,10 @@
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 
-/** The `check` of a list of words: splits each element at blanks, so that `read write` is two scopes (RFC 6749, 3.3). */
+/**
+ * The `check` of a list of words: splits each element at blanks, so that `read write` is two scopes (RFC
+ * 6749, 3.3).
+ */
 export function splitAtBlanks(value: Json): FieldVerdict {
   const words = (value as readonly string[]).flatMap((element) => element.split(/\s+/))
   return { value: words.filter((word) => word !== '') }

@@ -6,8 +6,8 @@ import { PluginFailed } from '../../proxy/http/errors.ts'
 import type { Chain, PluginStep } from '../../proxy/pipeline/plugin-chains.ts'
 
 /**
- * Returns the certificate of the first plugin that has one for `serverName`. A missing plugin is ignored here: the
- * requests that follow are refused.
+ * Returns the certificate of the first plugin that has one for `serverName`. A missing plugin is ignored
+ * here: the requests that follow are refused.
  */
 export function chooseCertificate(
   chain: Chain,

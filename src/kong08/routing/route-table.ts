@@ -1,5 +1,5 @@
-// Indexes of APIs by host and path, updated API by API. A lookup takes a step for each label of the host and each
-// segment of the path, however many APIs there are.
+// Indexes of APIs by host and path, updated API by API. A lookup takes a step for each label of the host and
+// each segment of the path, however many APIs there are.
 
 import type { Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'

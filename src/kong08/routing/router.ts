@@ -1,5 +1,5 @@
-// Matches requests to APIs: by host first, by path only if no host matches (docs/reference/kong-0.8.md). A projection of the
-// table `apis`, patched row by row.
+// Matches requests to APIs: by host first, by path only if no host matches (docs/reference/kong-0.8.md). A
+// projection of the table `apis`, patched row by row.
 
 import type { Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'

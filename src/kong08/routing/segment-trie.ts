@@ -1,5 +1,5 @@
-// A trie of rows, found by the longest list of segments that begins another: in one step per segment. Path prefixes are
-// such lists, and so are host wildcards, from either end.
+// A trie of rows, found by the longest list of segments that begins another: in one step per segment. Path
+// prefixes are such lists, and so are host wildcards, from either end.
 import type { Row } from '../../base/json.ts'
 
 export class SegmentTrie {
@@ -54,7 +54,10 @@ export class SegmentTrie {
     return best
   }
 
-  /** Returns the row with the longest beginning of `path`, which starts with `/`. It is split only as far as there are rows. */
+  /**
+   * Returns the row with the longest beginning of `path`, which starts with `/`. It is split only as far as
+   * there are rows.
+   */
   longestOfPath(path: string): Row | undefined {
     let node = this.#root
     let best = node.rows[0]

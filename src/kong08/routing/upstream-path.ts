@@ -8,8 +8,8 @@ import type { FoundApi } from './router.ts'
 const upstreams = new WeakMap<Row, UpstreamUrl | undefined>()
 
 /**
- * Returns the parsed `upstream_url`, cached by row. Undefined if it is invalid: the Admin API rejects such a URL, but a
- * row can be written by hand.
+ * Returns the parsed `upstream_url`, cached by row. Undefined if it is invalid: the Admin API rejects such a
+ * URL, but a row can be written by hand.
  */
 export function upstreamOf(api: Row): UpstreamUrl | undefined {
   const known = upstreams.get(api)

@@ -17,8 +17,9 @@ export interface PlaceCluster {
 }
 
 /**
- * A failed call leads to shares, so this is longer than failure detection takes for a node that hangs. Failure detection cannot
- * end the wait for a connection that has gone silent, as long as other members reach the node.
+ * A failed call leads to shares, so this is longer than failure detection takes for a node that hangs.
+ * Failure detection cannot end the wait for a connection that has gone silent, as long as other members reach
+ * the node.
  */
 const callLimitMs = 5000
 /** A quarter of the time after which nodes count as apart. */

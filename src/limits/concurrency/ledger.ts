@@ -24,7 +24,10 @@ interface Line<C> {
   readonly held: Set<C>
   /** In the order of arrival. */
   readonly waiting: Set<C>
-  /** The last claim that came to wait. Its `conn` applies to the whole queue, since the configuration can change. */
+  /**
+   * The last claim that came to wait. Its `conn` applies to the whole queue, since the configuration can
+   * change.
+   */
   newest: C
 }
 
@@ -101,7 +104,10 @@ export class Ledger<C extends Claim> {
     this.#dropIfEmpty(key, line)
   }
 
-  /** Returns true if it has refused the claim. @param position  in the queue, from 1 */
+  /**
+   * Returns true if it has refused the claim.
+   * @param position  in the queue, from 1
+   */
   #refuseIfOver(claim: C, position: number): boolean {
     const limits = this.#rules.limitsOf(claim)
     if (!limits) return false

@@ -1,4 +1,5 @@
-// The places of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts them.
+// The places of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts
+// them.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { answerLimits } from '../../cluster/answer-limits.ts'
 import type { PlaceAsk, PlaceOutcome } from '../../plugins/api/shipped.ts'
@@ -75,7 +76,10 @@ export class NodePlaces {
     }
   }
 
-  /** Handles a call of another node. @throws if it is invalid */
+  /**
+   * Handles a call of another node.
+   * @throws if it is invalid
+   */
   receive(params: unknown): null {
     this.#link.receive(placeBatch.parse(params))
     return null

@@ -55,7 +55,10 @@ export class PeerOutbox {
     this.#isClosed = true
   }
 
-  /** Returns true if it has dropped the claim unsent. So clients that come and go faster than calls do leave no backlog. */
+  /**
+   * Returns true if it has dropped the claim unsent. So clients that come and go faster than calls do leave
+   * no backlog.
+   */
   #withdraw(id: number): boolean {
     for (const message of this.#unsentClaims.get(id) ?? []) this.#messages.delete(message)
     return this.#unsentClaims.delete(id)

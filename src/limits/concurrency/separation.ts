@@ -1,6 +1,9 @@
 // Measures how long this node and a member have been apart: without a connection, or with different views.
 
-/** Longer than a redial, the verdict on a killed node, or the spread of a new view. Higher makes requests wait longer in a partition. */
+/**
+ * Longer than a redial, the verdict on a killed node, or the spread of a new view. Higher makes requests wait
+ * longer in a partition.
+ */
 const apartLimitMs = 1000
 
 export class Separation {

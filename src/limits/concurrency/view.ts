@@ -1,5 +1,5 @@
-// The members that share the places, and how keys are spread over them: by rendezvous hashing (Thaler and Ravishankar, 1998).
-// All versions must compute the same owners and ids.
+// The members that share the places, and how keys are spread over them: by rendezvous hashing (Thaler and
+// Ravishankar, 1998). All versions must compute the same owners and ids.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 
@@ -22,7 +22,10 @@ export class View {
     return this.members[this.#ownerIndex(key)] as string
   }
 
-  /** Returns a member's part of `total`. The parts add up to it: the remainder goes to the members from the key's owner on. */
+  /**
+   * Returns a member's part of `total`. The parts add up to it: the remainder goes to the members from the
+   * key's owner on.
+   */
   shareOf(member: string, key: string, total: number): number {
     const count = this.members.length
     const distance = (this.members.indexOf(member) - this.#ownerIndex(key) + count) % count
@@ -36,7 +39,10 @@ export class View {
   }
 }
 
-/** The finalizer of MurmurHash3. CRC-32 alone is linear, and would give some members far more keys than others. */
+/**
+ * The finalizer of MurmurHash3. CRC-32 alone is linear, and would give some members far more keys than
+ * others.
+ */
 function mix(value: number): number {
   const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b)
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35)

@@ -1,5 +1,5 @@
-// Counts calls in memory that all threads of a node share: a hash table of fixed size with a lock per bucket. Checking
-// and counting are one step for all periods, which takes about a microsecond.
+// Counts calls in memory that all threads of a node share: a hash table of fixed size with a lock per bucket.
+// Checking and counting are one step for all periods, which takes about a microsecond.
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, windowEndsAt, windowsAt } from '../../base/calendar.ts'
@@ -23,12 +23,15 @@ const entryWords = 16
 const bucketBytes = lockBytes + bucketEntries * entryWords * Uint32Array.BYTES_PER_ELEMENT
 
 /**
- * Layout of an entry in 32-bit words. `key`: 64 bits of a hash, 0 if the entry is free. `expires`: end of its longest
- * window, in seconds since 1970. `windows` and `counts`: one word per period.
+ * Layout of an entry in 32-bit words. `key`: 64 bits of a hash, 0 if the entry is free. `expires`: end of its
+ * longest window, in seconds since 1970. `windows` and `counts`: one word per period.
  */
 const word = { key: 0, expires: 2, windows: 4, counts: 4 + periods.length } as const
 
-/** An entry for one window size has these words after `expires`. Evictions read `sum` in place of the count of the year. */
+/**
+ * An entry for one window size has these words after `expires`. Evictions read `sum` in place of the count of
+ * the year.
+ */
 const sized = {
   number: word.windows,
   current: word.counts,
@@ -46,7 +49,9 @@ const free = 0
 /** About 100 µs. A lock is only held longer by a thread that was preempted or has ended. */
 const triesMax = 5000
 const waitMs = 1
-/** After 2 s the lock's owner counts as blocked. Locks of ended threads are freed sooner by `releaseLocks`. */
+/**
+ * After 2 s the lock's owner counts as blocked. Locks of ended threads are freed sooner by `releaseLocks`.
+ */
 const waitsMax = 2000
 
 export function localCountersBuffer(identifiers = identifiersMax): SharedArrayBuffer {
@@ -113,8 +118,8 @@ export class LocalCounters implements Counting, LocalWindowCounting {
   }
 
   /**
-   * Each size has an entry and a lock of its own. So the call is counted in one after the other, and taken back if a later
-   * one refuses it. No limit is ever exceeded.
+   * Each size has an entry and a lock of its own. So the call is counted in one after the other, and taken
+   * back if a later one refuses it. No limit is ever exceeded.
    */
   takeWindows(ask: WindowAsk): WindowTally {
     const taken: { seconds: number; number: number }[] = []
@@ -142,7 +147,10 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds, (count) => count))
   }
 
-  /** Moves the entry of one size to the current window, and runs `act` under its lock. @throws {CountersAway} */
+  /**
+   * Moves the entry of one size to the current window, and runs `act` under its lock.
+   * @throws {CountersAway}
+   */
   #withWindow(
     { key, slides }: WindowAsk,
     seconds: number,
@@ -228,7 +236,8 @@ export class LocalCounters implements Counting, LocalWindowCounting {
       if (this.#evictionCost(entry, nowSeconds) < this.#evictionCost(least, nowSeconds)) least = entry
     }
     const hasEvicted = this.#evictionCost(least, nowSeconds) > 0
-    // In this order: if the thread ends in between, the entry is free instead of having another client's counts.
+    // In this order: if the thread ends in between, the entry is free instead of having another client's
+    // counts.
     this.#words.fill(0, least, least + entryWords)
     this.#words[least + word.key] = a
     this.#words[least + word.key + 1] = b
@@ -236,8 +245,8 @@ export class LocalCounters implements Counting, LocalWindowCounting {
   }
 
   /**
-   * Calls that are lost if an entry is evicted. The lowest count goes first, so that many one-time clients evict each
-   * other and not clients near their limit.
+   * Calls that are lost if an entry is evicted. The lowest count goes first, so that many one-time clients
+   * evict each other and not clients near their limit.
    */
   #evictionCost(entry: number, nowSeconds: number): number {
     return this.#at(entry + word.expires) <= nowSeconds

@@ -1,5 +1,5 @@
-// Counts batches of all workers in Postgres. It runs one statement at a time and collects further batches for the next
-// one.
+// Counts batches of all workers in Postgres. It runs one statement at a time and collects further batches for
+// the next one.
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -7,7 +7,8 @@ import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.t
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
 /**
- * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is noticed.
+ * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
+ * noticed.
  */
 const statementMs = 2000
 
@@ -32,7 +33,10 @@ export class PostgresCounters {
     this.#options = options
   }
 
-  /** Returns results in the same order. @throws {CountersAway} */
+  /**
+   * Returns results in the same order.
+   * @throws {CountersAway}
+   */
   async count(requests: readonly CountRequest[]): Promise<readonly CountResult[]> {
     if (this.#options.isAway()) throw new CountersAway('the datastore does not answer')
     if (this.#isLate) throw timeoutError()

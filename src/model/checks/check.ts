@@ -1,4 +1,5 @@
-// Checks a value by its field: type, inner values, then the other attributes. The first fault of a field counts.
+// Checks a value by its field: type, inner values, then the other attributes. The first fault of a field
+// counts.
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { Fault, type Faults, RecordFaults } from '../fault.ts'
 import type { Field, FieldType, Shape } from '../schema.ts'

@@ -1,4 +1,5 @@
-// The attributes of a field besides its type, in the order in which Kong looks at them: the first broken one is told.
+// The attributes of a field besides its type, in the order in which Kong looks at them: the first broken one
+// is told.
 import { isObject, type Json } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
 import { validateRegex } from '../regex/regex.ts'

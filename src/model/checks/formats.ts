@@ -100,7 +100,9 @@ export const publicKey: Format = (value) =>
     ? new Fault('plugin', 'invalid key')
     : undefined
 
-/** Requires scheme and host. Private-use schemes need no host: `com.example.app:/callback` (RFC 8252, 7.1). */
+/**
+ * Requires scheme and host. Private-use schemes need no host: `com.example.app:/callback` (RFC 8252, 7.1).
+ */
 const absolute = /^(?:https?:\/\/[^/?#\s\p{Cc}]|(?!https?:)[a-z][a-z0-9+.-]*:\/)[^\s\p{Cc}]*$/iu
 
 export const redirectUri: Format = (value) => {
@@ -135,7 +137,10 @@ function parseOr<T>(parse: () => T): T | string {
   }
 }
 
-/** What keeps its percent-encoding, since decoded it would mean something else (RFC 3986, 2.2), and `%` itself. */
+/**
+ * What keeps its percent-encoding, since decoded it would mean something else (RFC 3986, 2.2), and `%`
+ * itself.
+ */
 const reserved = "!#$%&'()*+,/:;=?@[]"
 
 /** Decodes what needs no encoding and removes dot segments (RFC 3986, 6.2.2). */

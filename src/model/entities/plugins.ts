@@ -14,14 +14,19 @@ import {
 } from '../stream-plugins.ts'
 import { isGroupEntity } from './consumer-groups.ts'
 
-/** A plugin as its own schema document describes it: `config`, and what it changes of the fields of all plugins. */
+/**
+ * A plugin as its own schema document describes it: `config`, and what it changes of the fields of all
+ * plugins.
+ */
 /** Says how the Admin UI presents a plugin. */
 export interface PluginAbout {
   /** The purpose of the plugin, in one sentence. */
   readonly purpose?: string
   /** The heading under which the plugin is offered, such as `Limit`. */
   readonly group?: string
-  /** The fields of `config` that a form shows at once, in this order, with dots between records. Default: all. */
+  /**
+   * The fields of `config` that a form shows at once, in this order, with dots between records. Default: all.
+   */
   readonly usualFields?: readonly string[]
 }
 

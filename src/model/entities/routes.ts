@@ -260,7 +260,8 @@ function group(protocols: readonly string[], refused: readonly string[], ...chec
 }
 
 /**
- * A route needs something to match by. The messages follow Kong's default router, so they do not name `expression`.
+ * A route needs something to match by. The messages follow Kong's default router, so they do not name
+ * `expression`.
  * @param secure  the protocol of routes that can match by server name too
  */
 function matcher(

@@ -217,8 +217,8 @@ export const upstreams: Entity = {
 }
 
 /**
- * Only consistent hashing looks at `hash_on`, so each of the two decides about the other. An algorithm that is given
- * beside `none` stays: what a reply shows can be sent again without a change.
+ * Only consistent hashing looks at `hash_on`, so each of the two decides about the other. An algorithm that
+ * is given beside `none` stays: what a reply shows can be sent again without a change.
  */
 function chooseAlgorithm(input: JsonObject): JsonObject {
   const { algorithm = 'round-robin', hash_on } = input

@@ -1,5 +1,5 @@
-// IP addresses as texts: the family, then one character for each bit. A range is the beginning that its addresses share, so a
-// range of one family has no address of the other, as in Kong.
+// IP addresses as texts: the family, then one character for each bit. A range is the beginning that its
+// addresses share, so a range of one family has no address of the other, as in Kong.
 import { isIP } from 'node:net'
 
 /** Returns undefined if `address` is no IP address. */
@@ -9,7 +9,10 @@ export function addressBits(address: string): string | undefined {
   return `${family}${family === 4 ? dottedBits(address) : colonBits(address)}`
 }
 
-/** @param range  in CIDR notation @throws {SyntaxError} */
+/**
+ * @param range  in CIDR notation
+ * @throws {SyntaxError}
+ */
 export function parseRange(range: string): string {
   const [address = '', length] = range.split('/')
   const bits = addressBits(address)

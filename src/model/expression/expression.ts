@@ -1,4 +1,5 @@
-// The `expression` of a route, in the language of Kong's router, as a tree. parser.ts makes it, and the router evaluates it.
+// The `expression` of a route, in the language of Kong's router, as a tree. parser.ts makes it, and the
+// router evaluates it.
 import type { Subject } from './subjects.ts'
 import type { ValueRegex } from './value-regex.ts'
 

@@ -1,4 +1,5 @@
-// Parses the `expression` of a route, and checks its types. The grammar is Kong's, in which `||` binds tighter than `&&`:
+// Parses the `expression` of a route, and checks its types. The grammar is Kong's, in which `||` binds
+// tighter than `&&`:
 //
 //   expression  = choice { "&&" choice }
 //   choice      = term { "||" term }
@@ -11,7 +12,10 @@ import { Scanner } from './scanner.ts'
 import { parseSubject, type Subject, type ValueType } from './subjects.ts'
 import { valueRegexOf } from './value-regex.ts'
 
-/** Parentheses within each other. Parsing and matching recurse, so a deeper expression could exhaust the stack. */
+/**
+ * Parentheses within each other. Parsing and matching recurse, so a deeper expression could exhaust the
+ * stack.
+ */
 const depthMax = 200
 
 const operators: Readonly<Record<ValueType, readonly Operator[]>> = {
@@ -101,7 +105,10 @@ function nameRegex(regex: string): string {
   return /[A-Z]/.test(regex.replace(/\\./g, '')) ? `(?i)${regex}` : regex
 }
 
-/** The names in a request are compared in lower case and without the dot of the root, so the operand gets the same form. */
+/**
+ * The names in a request are compared in lower case and without the dot of the root, so the operand gets the
+ * same form.
+ */
 function nameOperand(operator: Operator, text: string): string {
   return operator === '^=' || operator === 'contains' ? text.toLowerCase() : comparedName(text)
 }

@@ -25,7 +25,10 @@ export class Scanner {
     return this.place === this.#text.length
   }
 
-  /** Returns the next piece if it is `wanted`, and moves past it. @param wanted  a text, or a sticky pattern */
+  /**
+   * Returns the next piece if it is `wanted`, and moves past it.
+   * @param wanted  a text, or a sticky pattern
+   */
   take(wanted: string | RegExp): string | undefined {
     const { place } = this
     const piece = this.#pieceAt(place, wanted)

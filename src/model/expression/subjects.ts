@@ -1,4 +1,5 @@
-// The fields of a request that an expression can compare. "Subject" keeps them apart from the fields of a row.
+// The fields of a request that an expression can compare. "Subject" keeps them apart from the fields of a
+// row.
 import { nearest } from '../../base/text.ts'
 
 export type ValueType = 'text' | 'integer' | 'address'

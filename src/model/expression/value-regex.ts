@@ -1,4 +1,5 @@
-// The regular expression after `~` in an expression. It matches anywhere in a value, unless it begins with `^`.
+// The regular expression after `~` in an expression. It matches anywhere in a value, unless it begins with
+// `^`.
 import { capturesOf, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
 import { withRe2Spelling } from '../regex/regex-dialect.ts'
 import { hasTexts, literalsOf } from '../regex/regex-literals.ts'
@@ -9,13 +10,22 @@ export interface ValueRegex {
   readonly beginning: string
   /** Why the expression can't run. */
   readonly fault: string | undefined
-  /** True also if the expression can't run and the value could be meant. @param value  starts with `beginning` */
+  /**
+   * True also if the expression can't run and the value could be meant.
+   * @param value  starts with `beginning`
+   */
   matches(value: string): boolean
-  /** Takes several times as long as `matches`. @param value  one that matches */
+  /**
+   * Takes several times as long as `matches`.
+   * @param value  one that matches
+   */
   match(value: string): RegexMatch
 }
 
-/** Anchored expressions run like regexes in `paths`, so that routes which differ only in their beginning share one program. */
+/**
+ * Anchored expressions run like regexes in `paths`, so that routes which differ only in their beginning share
+ * one program.
+ */
 export function valueRegexOf(regex: string): ValueRegex {
   const anchored = regex.startsWith('^') ? new PathRegex(PathRegex.mark + regex.slice(1)) : undefined
   // Without a beginning, the anchor may belong to the first alternative alone.

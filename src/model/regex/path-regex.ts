@@ -64,7 +64,10 @@ export class PathRegex {
     return hasTexts(text, this.#texts) && (regexProgram(this.#regex, text)?.test(text) ?? true)
   }
 
-  /** Takes several times as long as `matches`. @param path  one that matches */
+  /**
+   * Takes several times as long as `matches`.
+   * @param path  one that matches
+   */
   match(path: string): RegexMatch {
     const text = path.slice(this.#skipped)
     const matcher = this.#regex === undefined ? undefined : regexProgram(this.#regex, text)?.matcher(text)
@@ -74,7 +77,10 @@ export class PathRegex {
   }
 }
 
-/** Returns undefined for an expression without groups. @param matcher  has found `matched` */
+/**
+ * Returns undefined for an expression without groups.
+ * @param matcher  has found `matched`
+ */
 export function capturesOf(matcher: Matcher, matched: string): Captures | undefined {
   if (matcher.groupCount() === 0) return undefined
   const captures: Record<string, string> = Object.create(null)

@@ -1,5 +1,5 @@
-// RE2 refuses counts above 1,000, and multiplies nested ones. PCRE and Rust take larger counts, so this file spells them as
-// several small ones.
+// RE2 refuses counts above 1,000, and multiplies nested ones. PCRE and Rust take larger counts, so this file
+// spells them as several small ones.
 import { tokensOf } from './regex-tokens.ts'
 
 /** A part of an expression. */
@@ -34,8 +34,10 @@ const noAtom = /^[|*+?]$|^\(\?[a-zA-Z-]*\)$/
 const quantifier = /^[*+?]|^\{\d/
 
 /**
- * Returns an expression that matches the same texts, with counts that RE2 takes. Faults of syntax are left for RE2 to report.
- * @param lengthMax  of these texts. An upper count that they cannot exceed is left out, which keeps the program small.
+ * Returns an expression that matches the same texts, with counts that RE2 takes. Faults of syntax are left
+ * for RE2 to report.
+ * @param lengthMax  of these texts. An upper count that they cannot exceed is left out, which keeps the
+ *   program small.
  * @throws {RangeError} if the program would be too large
  */
 export function withSmallCounts(regex: string, lengthMax: number): string {
@@ -114,8 +116,9 @@ function repeat(piece: Piece, count: Count): Piece {
 }
 
 /**
- * `a{0,2500}` becomes `a{1000}(?:a{1000}a{0,500}|a{0,999})|a{0,999}`. In the shorter `a{0,1000}a{0,1000}a{0,500}`, each
- * character could belong to any of the parts, and matching would follow a thousand ways at once.
+ * `a{0,2500}` becomes `a{1000}(?:a{1000}a{0,500}|a{0,999})|a{0,999}`. In the shorter
+ * `a{0,1000}a{0,1000}a{0,500}`, each character could belong to any of the parts, and matching would follow a
+ * thousand ways at once.
  */
 function inChunks(atom: string, { least, most, laziness }: Count, chunk: number): string {
   const counts = (from: number, to: number) => atom + spell({ least: from, most: to, laziness })

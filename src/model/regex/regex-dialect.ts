@@ -1,5 +1,5 @@
-// Files of Kong have regular expressions for the Rust crate `regex`, and Troop runs them with RE2. The two are nearly the same;
-// this file has the differences.
+// Files of Kong have regular expressions for the Rust crate `regex`, and Troop runs them with RE2. The two
+// are nearly the same; this file has the differences.
 import { type Token, tokensOf } from './regex-tokens.ts'
 
 /** Rewrites what RE2 spells in another way: `\u0061`, `\p{Script=Latin}`, `a++`, `a{1, 3}`. */
@@ -23,7 +23,10 @@ function respell(token: string): string {
     .replace(/^\{ *(\d+) *(?:(,) *(\d*) *)?\}$/, '{$1$2$3}')
 }
 
-/** Names a construct that RE2 would compile with another meaning than it has in Kong, or than its author can mean. */
+/**
+ * Names a construct that RE2 would compile with another meaning than it has in Kong, or than its author can
+ * mean.
+ */
 export function findOtherMeaning(regex: string): string | undefined {
   const tokens = tokensOf(regex)
   const boundary = tokens.find(({ text, inClass }) => !inClass && (text === '\\<' || text === '\\>'))
@@ -61,8 +64,8 @@ const unicodeClasses: Readonly<Record<string, string>> = {
 }
 
 /**
- * Widens `\d`, `\w` and `\s` from ASCII to Unicode, as in Kong. `\b`, and `\W` and `\S` between brackets, remain those of
- * ASCII.
+ * Widens `\d`, `\w` and `\s` from ASCII to Unicode, as in Kong. `\b`, and `\W` and `\S` between brackets,
+ * remain those of ASCII.
  */
 export function withUnicodeClasses(regex: string): string {
   return tokensOf(regex)

@@ -1,4 +1,5 @@
-// The plain texts in a regular expression of a route. They narrow the choice among routes before any expression is compiled.
+// The plain texts in a regular expression of a route. They narrow the choice among routes before any
+// expression is compiled.
 import { tokensOf } from './regex-tokens.ts'
 
 /** What follows a character that may be absent or repeated. */
@@ -40,14 +41,14 @@ export function literalsOf(regex: string): Literals {
 }
 
 /**
- * After these, a character need not stand for itself: flags that ignore case or blanks, escapes with an argument that
- * `tokensOf` does not know, and a bracket between brackets.
+ * After these, a character need not stand for itself: flags that ignore case or blanks, escapes with an
+ * argument that `tokensOf` does not know, and a bracket between brackets.
  */
 const otherMeaning = /\(\?\w*[ix]|\\[UNcgko]|\[[^\]]*\[/
 
 /**
- * True if `text` has all `parts`, in their order. Asked before an expression is: of thousands that could match a request, most
- * would have to be compiled for it.
+ * True if `text` has all `parts`, in their order. Asked before an expression is: of thousands that could
+ * match a request, most would have to be compiled for it.
  */
 export function hasTexts(text: string, parts: readonly string[]): boolean {
   let from = 0

@@ -1,5 +1,5 @@
-// Compiles the regular expressions of routes, for the router and for the check of a write alike. They run in linear time, since
-// clients choose the text.
+// Compiles the regular expressions of routes, for the router and for the check of a write alike. They run in
+// linear time, since clients choose the text.
 import QuickLRU from 'quick-lru'
 import type { RE2JS } from 're2js'
 import { describeError } from '../../base/errors.ts'
@@ -20,7 +20,10 @@ type Compiled = Program | string
 const usualPrograms = new QuickLRU<string, Compiled>({ maxSize: 500 })
 const rarePrograms = new QuickLRU<string, Compiled>({ maxSize: 50 })
 
-/** Nearly all paths and values of headers are shorter than the first length, and all are shorter than the second. */
+/**
+ * Nearly all paths and values of headers are shorter than the first length, and all are shorter than the
+ * second.
+ */
 const usualLength = 512
 const lengthMax = 65_535
 
@@ -32,8 +35,8 @@ export function validateProgram(regex: string): string | undefined {
 
 /**
  * Returns the program that searches `text`; undefined if `regex` has a fault.
- * Programs in which `\d`, `\w` and `\s` know all of Unicode are larger and slower, so they serve only text outside ASCII.
- * Likewise, a large count is written out only for a text that is long enough to exceed it.
+ * Programs in which `\d`, `\w` and `\s` know all of Unicode are larger and slower, so they serve only text
+ * outside ASCII. Likewise, a large count is written out only for a text that is long enough to exceed it.
  */
 export function regexProgram(regex: string, text: string): RE2JS | undefined {
   const usual = usualProgram(regex)

@@ -1,4 +1,5 @@
-// Splits a regular expression of a route into its smallest parts, so that it can be read without being compiled.
+// Splits a regular expression of a route into its smallest parts, so that it can be read without being
+// compiled.
 
 export interface Token {
   readonly text: string
@@ -7,7 +8,10 @@ export interface Token {
   readonly inClass: boolean
 }
 
-/** An escape, the start of a character class, which can begin with a `]`, a number of repetitions, or one character. */
+/**
+ * An escape, the start of a character class, which can begin with a `]`, a number of repetitions, or one
+ * character.
+ */
 const outside =
   /\\(?:[pPxuU]\{[^}]*\}|[pP].|x..|u[\da-fA-F]{4}|[0-7]{1,3}|Q.*?(?:\\E|$)|.)|\[\^?\]?|\{[\d, ]*\}|./suy
 /** Between brackets: an escape, a class such as `[:alpha:]`, or one character. */

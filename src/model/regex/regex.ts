@@ -1,4 +1,5 @@
-// Regular expressions in what people configure: whether they compile, and whether they can run in linear time.
+// Regular expressions in what people configure: whether they compile, and whether they can run in linear
+// time.
 
 /** Why `regex` does not compile; undefined when it does. */
 export function validateRegex(regex: string): string | undefined {

@@ -1,5 +1,5 @@
-// Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its requests to other
-// routes, which may lack the plugins of this one.
+// Checks the patterns of a route with the code that runs them. A pattern that never matched would leave its
+// requests to other routes, which may lack the plugins of this one.
 import type { Row } from '../../base/json.ts'
 import { validateExpression } from '../expression/checks.ts'
 import { HeaderRegex } from './header-regex.ts'

@@ -1,5 +1,5 @@
-// Rows of Kong 3's entities without their secrets. A masked row keeps its form: records have their names, a map stays a map,
-// and an unset field stays null.
+// Rows of Kong 3's entities without their secrets. A masked row keeps its form: records have their names, a
+// map stays a map, and an unset field stays null.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../base/json.ts'
 import { RecordFaults } from '../fault.ts'
@@ -20,7 +20,8 @@ interface PlainTexts {
 
 /**
  * @param row       as it is stored, or as the model has it, but without aliases
- * @param isReader  false for a token that can write, which sees the texts that custom plugins do not declare as secrets
+ * @param isReader  false for a token that can write, which sees the texts that custom plugins do not declare
+ *   as secrets
  */
 export function maskRow(entity: Entity, row: Row, isReader = true): Row {
   const shape = chooseShape(entity, row, undefined)
@@ -81,7 +82,10 @@ function hidingAll(fields: Fields, prefix: string, plain: PlainTexts | undefined
   )
 }
 
-/** Gives `redact` to all free texts that are neither among the plain paths nor declared with `encrypted: false`. */
+/**
+ * Gives `redact` to all free texts that are neither among the plain paths nor declared with
+ * `encrypted: false`.
+ */
 function hiding(field: Field, path: string, plain: PlainTexts | undefined): Field {
   if (!plain || plain.paths.includes(path) || field.encrypted === false) return field
   if (field.redact || field.abstract) return field
@@ -113,7 +117,10 @@ function maskRecord(fields: Fields, record: JsonObject): JsonObject {
   )
 }
 
-/** A field that takes references to a vault may hold a secret, and so may a field that this node does not know. */
+/**
+ * A field that takes references to a vault may hold a secret, and so may a field that this node does not
+ * know.
+ */
 export function maskField(field: Field | undefined, value: Json): Json {
   if (value === null) return null
   if (!field || field.encrypted || field.referenceable) return maskAll(value)

@@ -1,5 +1,5 @@
-// Field tables as a token that can only read sees them, for Kong 0.8 and for custom plugins. masked-row.ts has the
-// same rule for the fields of Kong 3's model.
+// Field tables as a token that can only read sees them, for Kong 0.8 and for custom plugins. masked-row.ts
+// has the same rule for the fields of Kong 3's model.
 import { isDeepStrictEqual } from 'node:util'
 import type { Table, TableField, TableFields } from '../tables/define.ts'
 import { holdsSecret, maskWithNames } from '../tables/masks.ts'

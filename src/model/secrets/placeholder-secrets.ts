@@ -1,4 +1,5 @@
-// Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text gets in.
+// Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text
+// gets in.
 import { isObject, type Row } from '../../base/json.ts'
 import { RecordFaults } from '../fault.ts'
 import { chooseShape } from '../model.ts'
@@ -13,7 +14,9 @@ export interface PlaceholderSecret {
   readonly isCertain: boolean
 }
 
-/** Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`. */
+/**
+ * Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`.
+ */
 const certain: readonly RegExp[] = [
   /^\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}$/,
   /^\$\([A-Z_]\w*\)$/,
@@ -32,7 +35,9 @@ const likely: readonly RegExp[] = [
   /\{\{ [^{}]+ \}\}/,
 ]
 
-/** Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls. */
+/**
+ * Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls.
+ */
 const admittingPlugins: readonly unknown[] = ['session', 'oauth2', 'standard-webhooks']
 
 /** @param row  with its defaults */

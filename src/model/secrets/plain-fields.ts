@@ -1,5 +1,6 @@
-// Lists the texts of shipped plugins and entities that are no secrets. Every other text that users can choose is masked, so a
-// new field stays hidden until it is listed here. Custom plugins declare their plain texts at their fields.
+// Lists the texts of shipped plugins and entities that are no secrets. Every other text that users can choose
+// is masked, so a new field stays hidden until it is listed here. Custom plugins declare their plain texts at
+// their fields.
 //
 // A text is plain if it names something, such as a header or a host, or if the gateway sends it to clients.
 // A text that goes only to another service can be a key for that service.
@@ -35,27 +36,68 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
     'mtls-auth': ['ca_certificates', 'default_consumer', 'anonymous'],
     oauth2: [...ofAuthentication, 'scopes', 'auth_header_name'],
     oidc: [
-      ...['discovery', 'introspection_endpoint', 'realm', 'scope', 'filters', 'ignore_auth_filters'],
-      ...['bearer_jwt_auth_allowed_auds', 'bearer_jwt_auth_signing_algs', 'groups_claim'],
-      ...['redirect_uri', 'redirect_uri_path', 'recovery_page_path'],
-      ...['logout_path', 'redirect_after_logout_uri', 'post_logout_redirect_uri'],
-      ...['header_claims', 'header_names', 'userinfo_header_name'],
-      ...['id_token_header_name', 'access_token_header_name'],
+      'discovery',
+      'introspection_endpoint',
+      'realm',
+      'scope',
+      'filters',
+      'ignore_auth_filters',
+      'bearer_jwt_auth_allowed_auds',
+      'bearer_jwt_auth_signing_algs',
+      'groups_claim',
+      'redirect_uri',
+      'redirect_uri_path',
+      'recovery_page_path',
+      'logout_path',
+      'redirect_after_logout_uri',
+      'post_logout_redirect_uri',
+      'header_claims',
+      'header_names',
+      'userinfo_header_name',
+      'id_token_header_name',
+      'access_token_header_name',
     ],
     'openid-connect': [
-      ...['issuer', 'issuers_allowed', 'introspection_endpoint', 'scopes', 'audience', 'anonymous'],
-      ...['authorization_query_args_names', 'authorization_query_args_values'],
-      ...['redirect_uri', 'login_redirect_uri', 'session_cookie_name'],
-      ...['authorization_endpoint', 'token_endpoint', 'userinfo_endpoint', 'revocation_endpoint'],
-      ...['end_session_endpoint', 'jwks_endpoint', 'extra_jwks_uris'],
-      ...['unauthorized_redirect_uri', 'session_cookie_domain', 'upstream_user_info_header'],
-      ...['audience_required', 'scopes_required', 'roles_required', 'groups_required'],
+      'issuer',
+      'issuers_allowed',
+      'introspection_endpoint',
+      'scopes',
+      'audience',
+      'anonymous',
+      'authorization_query_args_names',
+      'authorization_query_args_values',
+      'redirect_uri',
+      'login_redirect_uri',
+      'session_cookie_name',
+      'authorization_endpoint',
+      'token_endpoint',
+      'userinfo_endpoint',
+      'revocation_endpoint',
+      'end_session_endpoint',
+      'jwks_endpoint',
+      'extra_jwks_uris',
+      'unauthorized_redirect_uri',
+      'session_cookie_domain',
+      'upstream_user_info_header',
+      'audience_required',
+      'scopes_required',
+      'roles_required',
+      'groups_required',
       'id_token_audiences',
-      ...['audience_claim', 'scopes_claim', 'roles_claim', 'groups_claim'],
-      ...['consumer_claim', 'credential_claim', 'authenticated_groups_claim'],
-      ...['upstream_headers_claims', 'upstream_headers_names'],
-      ...['upstream_access_token_header', 'upstream_id_token_header'],
-      ...['logout_uri_suffix', 'logout_redirect_uri', 'backchannel_logout_uri_suffix'],
+      'audience_claim',
+      'scopes_claim',
+      'roles_claim',
+      'groups_claim',
+      'consumer_claim',
+      'credential_claim',
+      'authenticated_groups_claim',
+      'upstream_headers_claims',
+      'upstream_headers_names',
+      'upstream_access_token_header',
+      'upstream_id_token_header',
+      'logout_uri_suffix',
+      'logout_redirect_uri',
+      'backchannel_logout_uri_suffix',
     ],
     opentelemetry: ofTracing,
     'post-function': [],
@@ -71,8 +113,13 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
     'response-ratelimiting': [...ofRedis, 'header_name'],
     'response-transformer': ['remove', 'rename'],
     session: [
-      ...['audience', 'cookie_name', 'cookie_path', 'cookie_domain', 'remember_cookie_name'],
-      ...['logout_query_arg', 'logout_post_arg'],
+      'audience',
+      'cookie_name',
+      'cookie_path',
+      'cookie_domain',
+      'remember_cookie_name',
+      'logout_query_arg',
+      'logout_post_arg',
     ],
     'standard-webhooks': [],
     statsd: ['host', 'allow_status_codes'],
@@ -83,7 +130,10 @@ export const plainFields: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 )
 
-/** These columns identify or name a row in every table, also in that of a custom plugin, unless it declares them as secret. */
+/**
+ * These columns identify or name a row in every table, also in that of a custom plugin, unless it declares
+ * them as secret.
+ */
 export const namingColumns: readonly string[] = ['id', 'name', 'username', 'custom_id', 'group', 'tags']
 
 /** By entity of Kong 3's model, besides `namingColumns`. */
@@ -108,23 +158,25 @@ export const plainEntityFields = withNamingColumns({
   oauth2_credentials: ['client_id', 'redirect_uris'],
   oauth2_tokens: ['authenticated_userid', 'scope'],
   plugins: ['instance_name'],
-  // The manual says that the conditions of a route and the path of a service are no place for a secret. With masks in them,
-  // decK would find a difference in most rows.
+  // The manual says that the conditions of a route and the path of a service are no place for a secret. With
+  // masks in them, decK would find a difference in most rows.
   routes: ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression'],
   services: ['host', 'path', 'ca_certificates'],
   sessions: [],
   snis: [],
   targets: ['target'],
   upstreams: [
-    ...[
-      'hash_on_header',
-      'hash_on_cookie',
-      'hash_on_cookie_path',
-      'hash_on_query_arg',
-      'hash_on_uri_capture',
-    ],
-    ...['hash_fallback_header', 'hash_fallback_query_arg', 'hash_fallback_uri_capture'],
-    ...['host_header', 'healthchecks.active.http_path', 'healthchecks.active.https_sni'],
+    'hash_on_header',
+    'hash_on_cookie',
+    'hash_on_cookie_path',
+    'hash_on_query_arg',
+    'hash_on_uri_capture',
+    'hash_fallback_header',
+    'hash_fallback_query_arg',
+    'hash_fallback_uri_capture',
+    'host_header',
+    'healthchecks.active.http_path',
+    'healthchecks.active.https_sni',
   ],
   vaults: ['prefix', 'description', 'config.prefix'],
 })

@@ -1,4 +1,5 @@
-// Hashes passwords and client secrets before they are stored. A hash takes up to 30 ms of a core, in Node's thread pool.
+// Hashes passwords and client secrets before they are stored. A hash takes up to 30 ms of a core, in Node's
+// thread pool.
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'

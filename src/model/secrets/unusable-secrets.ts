@@ -1,5 +1,5 @@
-// Finds stored secrets that let nobody in, because a reference to a vault stands in their place and has no value. Writes
-// refuse most of them, but older versions did not, and only a node knows its variables.
+// Finds stored secrets that let nobody in, because a reference to a vault stands in their place and has no
+// value. Writes refuse most of them, but older versions did not, and only a node knows its variables.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import { checkConstraints } from '../checks/constraints.ts'
 import { isVaultReference } from '../checks/formats.ts'
@@ -15,11 +15,12 @@ export interface UnusableSecret {
 }
 
 /**
- * The columns in which a reference can be seen, by the name that the tables of both models have without `gateway_`. A hash
- * hides it; the plugins refuse its text when a client sends it.
+ * The columns in which a reference can be seen, by the name that the tables of both models have without
+ * `gateway_`. A hash hides it; the plugins refuse its text when a client sends it.
  *
- * The list does not follow from the fields that are declared secret, because it states how these plugins behave. A custom
- * plugin may accept such a text, or work without that secret, so a report that its row lets nobody in could be false.
+ * The list does not follow from the fields that are declared secret, because it states how these plugins
+ * behave. A custom plugin may accept such a text, or work without that secret, so a report that its row lets
+ * nobody in could be false.
  */
 export const secretColumns: Readonly<Record<string, readonly string[]>> = {
   keyauth_credentials: ['key'],
@@ -32,7 +33,8 @@ export const secretColumns: Readonly<Record<string, readonly string[]>> = {
 const tablesWithVaults = ['gateway_hmacauth_credentials', 'gateway_jwt_secrets']
 
 /**
- * Says why a stored credential lets nobody in. Returns undefined if its secrets work, and for rows of other tables.
+ * Says why a stored credential lets nobody in. Returns undefined if its secrets work, and for rows of other
+ * tables.
  *
  * @param table  as in Postgres, e.g. `gateway_jwt_secrets` or `keyauth_credentials`
  * @param read   returns what a reference stands for on this node, see `readReference`

@@ -7,8 +7,8 @@ import type { Field, Fields } from '../schema.ts'
 type ReadReference = (reference: string, field: Field) => string | null
 
 /**
- * Returns `record` with values in place of the references in fields that allow them; `record` itself if it has none. Maps and
- * lists lose references without a value.
+ * Returns `record` with values in place of the references in fields that allow them; `record` itself if it
+ * has none. Maps and lists lose references without a value.
  */
 export function withVaultValues(record: JsonObject, fields: Fields, read: ReadReference): JsonObject {
   return mapValues(record, (value, name) => {
@@ -48,8 +48,8 @@ export interface VaultValue {
 
 /**
  * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON.
- * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables, which
- *                   `?prefix=` in the reference replaces
+ * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables,
+ *   which `?prefix=` in the reference replaces
  * @param envPrefix  the prefix of the vault `env`, which has no row
  */
 export function readReference(

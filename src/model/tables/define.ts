@@ -1,6 +1,5 @@
-// Entities as data. Validation, defaults, Admin API routes, cache keys, `/plugins/schema` and redaction derive from
-// these
-// tables.
+// Entities as data. Validation, defaults, Admin API routes, cache keys, `/plugins/schema` and redaction
+// derive from these tables.
 import type { Json, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 
@@ -38,23 +37,25 @@ export interface TableField {
   /** Optional at creation; once set, it can change but not be unset. */
   readonly lasting?: boolean
   /**
-   * True: redacted in logs and events, and text keeps its leading and trailing white space. False: shown to every token.
-   * Unset: a free text is masked for tokens that can only read.
+   * True: redacted in logs and events, and text keeps its leading and trailing white space. False: shown to
+   * every token. Unset: a free text is masked for tokens that can only read.
    */
   readonly secret?: boolean
   /** Masks the secret parts of a value in events. */
   readonly redact?: (value: Json) => Json
   /**
-   * Replaces a text before it is stored, usually by its hash, off this thread. Only for attributes of entities, not of
-   * tables
-   * within them. The stored text itself is kept, so sending back a row changes nothing.
+   * Replaces a text before it is stored, usually by its hash, off this thread. Only for attributes of
+   * entities, not of tables within them. The stored text itself is kept, so sending back a row changes
+   * nothing.
    */
   readonly seal?: (text: string, random: Random) => Promise<string>
   /** Collection that the ID refers to; the database has the foreign key. */
   readonly references?: string
   /** The row that the ID refers to can't be deleted. By default, this row is deleted with it. */
   readonly restricts?: boolean
-  /** Marks `consumer` of `credentialFields`. A table with a field of its own by that name is no credential. */
+  /**
+   * Marks `consumer` of `credentialFields`. A table with a field of its own by that name is no credential.
+   */
   readonly ownsCredential?: boolean
   /** Attributes of a `table` with fixed keys. PATCH merges it key by key. */
   readonly fields?: TableFields
@@ -66,8 +67,8 @@ export interface TableField {
    */
   readonly check?: (value: Json, row: Row) => FieldVerdict
   /**
-   * Says why a valid value will not do what its author means. The Admin API for APIs stores the value, and sends the
-   * text as `X-Troop-Warning`.
+   * Says why a valid value will not do what its author means. The Admin API for APIs stores the value, and
+   * sends the text as `X-Troop-Warning`.
    * @param row  as for `check`
    */
   readonly warn?: (value: Json, row: Row) => string | undefined
@@ -79,9 +80,8 @@ export type FieldVerdict = undefined | { readonly error: string } | { readonly v
 export type TableFields = { readonly [attribute: string]: TableField }
 
 /**
- * A query of the data plane, and so a family of cache keys. Events name the keys of their old and new row, so entities
- * need no
- * invalidation code.
+ * A query of the data plane, and so a family of cache keys. Events name the keys of their old and new row, so
+ * entities need no invalidation code.
  */
 export interface Lookup {
   /** First part of the cache key, e.g. `keyauth_credentials`. */
@@ -91,9 +91,8 @@ export interface Lookup {
   /** Caches a list of rows, possibly empty, instead of one. */
   readonly many?: boolean
   /**
-   * Rows without a value in these columns belong to all lists of `many`. For few rows that rarely change, since an
-   * event scans the
-   * whole cache.
+   * Rows without a value in these columns belong to all lists of `many`. For few rows that rarely change,
+   * since an event scans the whole cache.
    */
   readonly everywhere?: boolean
 }
@@ -124,31 +123,37 @@ export interface Table {
   readonly fields: TableFields
   readonly lookups: readonly Lookup[]
   /**
-   * Every worker has all rows, or those without a value in the column `unset`. Other rows are looked up. A plugin's
-   * entity has no such rows.
+   * Every worker has all rows, or those without a value in the column `unset`. Other rows are looked up. A
+   * plugin's entity has no such rows.
    */
   readonly whole?: true | { readonly unset: string }
   /** The name of a whole table. While that one is empty, this one is empty too. */
   readonly needs?: string
-  /** Columns of the constraint `<name>_once`: no two rows have the same values in all of them, or null in the same. */
+  /**
+   * Columns of the constraint `<name>_once`: no two rows have the same values in all of them, or null in the
+   * same.
+   */
   readonly once?: readonly string[]
   /** Unique attribute accepted in place of the ID in paths, e.g. `username`. */
   readonly alias?: string
   readonly owner?: Owner
   readonly collection?: OwnCollection
   /**
-   * Errors of database constraints over several columns, by constraint name. Errors of single columns are derived
-   * (datastore/rows/constraints.ts).
+   * Errors of database constraints over several columns, by constraint name. Errors of single columns are
+   * derived (datastore/rows/constraints.ts).
    */
   readonly constraints?: { readonly [constraint: string]: Readonly<Record<string, string>> }
   /** False for rows that no node caches, e.g. counters and codes: they create no events. Default true. */
   readonly logged?: boolean
-  /** True if the plugin makes these rows for the consumers of routes, as tokens. Files then neither have nor delete them. */
+  /**
+   * True if the plugin makes these rows for the consumers of routes, as tokens. Files then neither have nor
+   * delete them.
+   */
   readonly issued?: boolean
   /**
-   * Column with the expiry time. Any node deletes the row some time after it, with an event if rows are logged. Its
-   * type is
-   * `timestamp`, or `timestamptz` for rows that are not logged. Rows without a value never expire.
+   * Column with the expiry time. Any node deletes the row some time after it, with an event if rows are
+   * logged. Its type is `timestamp`, or `timestamptz` for rows that are not logged. Rows without a value
+   * never expire.
    */
   readonly expires?: string
   /** At least one of these attributes must be set. */
@@ -156,9 +161,8 @@ export interface Table {
   /** Highest schema version of row images that this code can read. Default 1. */
   readonly version?: number
   /**
-   * Validates attributes together. Returns errors by attribute, or under `message` if none is to blame. Skipped if an
-   * attribute
-   * that it reports has an error already.
+   * Validates attributes together. Returns errors by attribute, or under `message` if none is to blame.
+   * Skipped if an attribute that it reports has an error already.
    */
   readonly check?: (row: Row) => Readonly<Record<string, string>> | undefined
 }
@@ -168,7 +172,10 @@ export function wholeFilter({ whole = true }: Table): { readonly [column: string
   return whole === true ? {} : { [whole.unset]: null }
 }
 
-/** Returns the lookup that begins with `column`. @throws {TypeError} if the table has none */
+/**
+ * Returns the lookup that begins with `column`.
+ * @throws {TypeError} if the table has none
+ */
 export function lookupBy({ name, lookups }: Table, column: string): Lookup {
   for (const lookup of lookups) if (lookup.by[0] === column) return lookup
   throw new TypeError(`entity ${name}: no lookup by ${column}`)
@@ -200,7 +207,10 @@ function faultForRoutes({ fields, expires = 'expires_at' }: Table): string | und
   return sealed[0]?.default === undefined ? undefined : 'an attribute with seal cannot have a default'
 }
 
-/** Whether the rows of a custom plugin belong to the consumers of routes. The Admin API at `admin_listen` has them then. */
+/**
+ * Whether the rows of a custom plugin belong to the consumers of routes. The Admin API at `admin_listen` has
+ * them then.
+ */
 export function isForRoutes({ fields }: Table): boolean {
   return fields.consumer?.ownsCredential === true
 }

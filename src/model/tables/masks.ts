@@ -22,7 +22,10 @@ export function maskWithNames(value: Json): Json {
   return maskAll(value)
 }
 
-/** Masks the secrets that show by their form in a field that is not meant for one: a private key, and the login of a URL. */
+/**
+ * Masks the secrets that show by their form in a field that is not meant for one: a private key, and the
+ * login of a URL.
+ */
 export function maskStraySecrets(value: Json): Json {
   if (isObject(value)) return mapObject(value, maskStraySecrets)
   if (Array.isArray(value)) return value.map(maskStraySecrets)

@@ -1,19 +1,21 @@
-// Hashes of passwords: argon2id in the PHC string format (`$argon2id$v=19$m=…,t=…,p=…$salt$tag`), or the hex SHA-1 of
-// password and consumer ID that Kong stores. `$argon2id-sha1$…` is the argon2id of such a SHA-1: files that contain the
-// SHA-1 can still be compared with it.
+// Hashes of passwords: argon2id in the PHC string format (`$argon2id$v=19$m=…,t=…,p=…$salt$tag`), or the hex
+// SHA-1 of password and consumer ID that Kong stores. `$argon2id-sha1$…` is the argon2id of such a SHA-1:
+// files that contain the SHA-1 can still be compared with it.
 import { argon2, createHash, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Random } from '../../base/random.ts'
 
 /**
- * The minimum of OWASP's Password Storage Cheat Sheet: some 30 ms of a core and 19 MiB per hash. Higher values make
- * guessing costlier for a thief of the table, and first logins slower.
+ * The minimum of OWASP's Password Storage Cheat Sheet: some 30 ms of a core and 19 MiB per hash. Higher
+ * values make guessing costlier for a thief of the table, and first logins slower.
  */
 const today = { memory: 19_456, passes: 2, parallelism: 1 }
 const saltBytes = 16
 const tagBytes = 32
 
-/** Bounds of stored parameters, so that a row can't exhaust the node. Hashes beyond them match no password. */
+/**
+ * Bounds of stored parameters, so that a row can't exhaust the node. Hashes beyond them match no password.
+ */
 const most = { memory: 1_048_576, passes: 100, parallelism: 16 }
 
 interface Hashed {

@@ -1,6 +1,5 @@
-// Trims white space and empty list elements from input. Secrets are kept byte for byte: passwords may start and end
-// with blanks
-// (RFC 7617, 2), and HMAC keys are any bytes (RFC 2104).
+// Trims white space and empty list elements from input. Secrets are kept byte for byte: passwords may start
+// and end with blanks (RFC 7617, 2), and HMAC keys are any bytes (RFC 2104).
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { cleanList } from '../../base/list.ts'
 import type { TableField, TableFields } from './define.ts'
@@ -25,7 +24,10 @@ export function trimList({ secret }: Pick<TableField, 'secret'>, list: readonly 
   return secret === true ? list : cleanList(list)
 }
 
-/** Returns a stored table as plugins expect it: without unset fields, and with trimmed lists, also in nested tables. */
+/**
+ * Returns a stored table as plugins expect it: without unset fields, and with trimmed lists, also in nested
+ * tables.
+ */
 export function trimTable(fields: TableFields, table: JsonObject): JsonObject {
   const trimmed = Object.entries(table).flatMap(([name, value]): [string, Json][] => {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined

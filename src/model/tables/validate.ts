@@ -1,7 +1,7 @@
 // Validates input by an entity's field table. Each attribute passes default, coercion, enum, pattern, nested
 // attributes,
-// `required` and its own check, in this order; unknown attributes and rules over several follow. All errors are
-// reported at once.
+// `required` and its own check, in this order; unknown attributes and rules over several follow. All errors
+// are reported at once.
 
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
@@ -27,9 +27,8 @@ export type WriteMode =
   | { readonly mode: 'replace'; readonly current?: Row }
 
 /**
- * Returns a row with all columns, null if unset. It has `id` if given or stored, `created_at` only if stored. Null and
- * blank text
- * count as missing: the attribute gets its default, is unset, or is reported as required.
+ * Returns a row with all columns, null if unset. It has `id` if given or stored, `created_at` only if stored.
+ * Null and blank text count as missing: the attribute gets its default, is unset, or is reported as required.
  *
  * @param input  parsed JSON, or a form as nested text; not modified
  * @throws {ValidationError} with all errors, by dotted path
@@ -95,8 +94,8 @@ function checkField(name: string, field: TableField, needed: boolean, scope: Sco
 }
 
 /**
- * Accepts a stored value that fails the checks, as earlier versions checked less: it must not block changes of other
- * attributes.
+ * Accepts a stored value that fails the checks, as earlier versions checked less: it must not block changes
+ * of other attributes.
  */
 function isKept(name: string, field: TableField, value: Json, { stored, ...scope }: Scope): boolean {
   if (!stored || field.fields || field.each || !isDeepStrictEqual(value, own(stored, name))) return false
@@ -174,7 +173,10 @@ function reportUnknown(fields: TableFields, input: JsonObject, scope: Scope): vo
   }
 }
 
-/** Reports only attributes that a patch contains, if there are any: the blanked one, not the ones missing before. */
+/**
+ * Reports only attributes that a patch contains, if there are any: the blanked one, not the ones missing
+ * before.
+ */
 function reportRule(shape: Shape, row: Row, named: JsonObject, scope: Scope): void {
   const broken = Object.entries({ ...noneOf(shape, row), ...shape.check?.(row) })
   if (broken.some(([name]) => isFaulty(scope, name))) return

@@ -20,7 +20,10 @@ export class AdminAccessLog {
     this.#clock = clock
   }
 
-  /** Runs before all other middleware. The line is written when the response has ended, so also for an event stream. */
+  /**
+   * Runs before all other middleware. The line is written when the response has ended, so also for an event
+   * stream.
+   */
   readonly middleware: Middleware = (ctx, next) => {
     const { socket } = ctx.req
     const { remoteAddress = '', bytesWritten: writtenBefore } = socket
@@ -40,7 +43,10 @@ export class AdminAccessLog {
     return next()
   }
 
-  /** Logs a request that node:http could not read. @param response  as it was sent, with its head */
+  /**
+   * Logs a request that node:http could not read.
+   * @param response  as it was sent, with its head
+   */
   refused(socket: Socket, error: Error, response: string): void {
     const [head = '', body = ''] = response.split('\r\n\r\n')
     this.#log.refused(

@@ -125,7 +125,10 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
   return { ...all, tlsPolicy: tlsPolicyOf(config), trustedIps: config.trusted_ips, createApp }
 }
 
-/** Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them, too. */
+/**
+ * Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them,
+ * too.
+ */
 export function gatewayPluginOptions(
   plugins: readonly Plugin[],
 ): Pick<GatewayAdminOptions, 'plugins' | 'redaction'> {
@@ -136,7 +139,9 @@ export function gatewayPluginOptions(
   }
 }
 
-/** Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names. */
+/**
+ * Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names.
+ */
 function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
   const { name: table, fields } = gatewayTables.plugins
   return {
@@ -151,8 +156,8 @@ function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
 }
 
 /**
- * Returns the URL at which people on other machines reach the page, HTTPS if possible. A loopback address counts only if the
- * whole cluster is on one machine.
+ * Returns the URL at which people on other machines reach the page, HTTPS if possible. A loopback address
+ * counts only if the whole cluster is on one machine.
  * @param listeners   bound addresses by setting
  * @param advertised  this node's address in the cluster
  */

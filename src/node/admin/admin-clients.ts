@@ -1,5 +1,5 @@
-// Limits the Admin API's connections, and disconnects clients that read too slowly. node:http limits the time of
-// requests.
+// Limits the Admin API's connections, and disconnects clients that read too slowly. node:http limits the time
+// of requests.
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -24,8 +24,8 @@ export interface AdminLimits {
 }
 
 /**
- * Idle connections stay open for this much longer than clients are told. After a stall, timers run before reads, so a
- * connection could be closed with a request that arrived in time.
+ * Idle connections stay open for this much longer than clients are told. After a stall, timers run before
+ * reads, so a connection could be closed with a request that arrived in time.
  */
 const idleExtraMs = 30_000
 
@@ -125,8 +125,8 @@ export class AdminClients {
   }
 
   /**
-   * Closes a connection after an invalid request. The response to the previous one is completed first: some clients
-   * send an empty last chunk after a request without a body.
+   * Closes a connection after an invalid request. The response to the previous one is completed first: some
+   * clients send an empty last chunk after a request without a body.
    */
   #rejectInvalid(error: NodeJS.ErrnoException, socket: Socket): void {
     const client = this.#clients.get(socket)
@@ -171,7 +171,10 @@ export class AdminClients {
   }
 }
 
-/** Returns the response to a request that node:http cannot read. curl sends `-G -d username=café` as it is typed. */
+/**
+ * Returns the response to a request that node:http cannot read. curl sends `-G -d username=café` as it is
+ * typed.
+ */
 function refusalFor(code = ''): string {
   const head = `HTTP/1.1 ${statuses[code] ?? '400 Bad Request'}\r\nConnection: close\r\n`
   if (code !== 'HPE_INVALID_URL') return `${head}\r\n`

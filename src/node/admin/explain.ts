@@ -1,4 +1,5 @@
-// Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of real requests.
+// Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of
+// real requests.
 import type { Row } from '../../base/json.ts'
 import { DoesNotExist } from '../../datastore/rows/errors.ts'
 import type { Store } from '../../datastore/rows/store.ts'

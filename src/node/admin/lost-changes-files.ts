@@ -1,5 +1,5 @@
-// Writes lost changes to a file in the working directory, in the form of `GET /cluster/events` and without secrets. Each
-// file is a problem of the node until a person has read and removed it.
+// Writes lost changes to a file in the working directory, in the form of `GET /cluster/events` and without
+// secrets. Each file is a problem of the node until a person has read and removed it.
 import { closeSync, existsSync, openSync, readdirSync, readSync } from 'node:fs'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'

@@ -20,7 +20,10 @@ export interface PluginHostsDeps
   readonly plugins: () => readonly Plugin[]
 }
 
-/** Carries the questions of custom plugins. Those of shipped plugins are messages of their own, under their names. */
+/**
+ * Carries the questions of custom plugins. Those of shipped plugins are messages of their own, under their
+ * names.
+ */
 const customMethod = 'ask-plugin'
 
 /** Wire format: fields may only be added. */
@@ -45,7 +48,10 @@ export class PluginHosts {
     this.#deps = deps
   }
 
-  /** Returns the Admin routes of shipped and custom plugins. @param plugins  the plugins for APIs */
+  /**
+   * Returns the Admin routes of shipped and custom plugins.
+   * @param plugins  the plugins for APIs
+   */
   routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] {
     return routePlugins(plugins).flatMap((plugin) =>
       declaredRoutes(plugin).map((declared) => ({
@@ -111,7 +117,10 @@ export class PluginHosts {
   }
 }
 
-/** This node's own question and answer pass through JSON like those of other nodes, so that one node behaves as many do. */
+/**
+ * This node's own question and answer pass through JSON like those of other nodes, so that one node behaves
+ * as many do.
+ */
 function asSent(value: unknown): Json {
   return JSON.parse(JSON.stringify(value ?? null))
 }

@@ -1,4 +1,5 @@
-// Ends the open requests of a consumer or a route on all nodes: the question to the nodes, and the answer of each.
+// Ends the open requests of a consumer or a route on all nodes: the question to the nodes, and the answer of
+// each.
 import { z } from 'zod'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -48,7 +49,10 @@ export async function endRequests(
   }
 }
 
-/** A Postgres that hangs must not keep the requests open, so the position that this node knows is the fallback. */
+/**
+ * A Postgres that hangs must not keep the requests open, so the position that this node knows is the
+ * fallback.
+ */
 async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): Promise<Position> {
   const readHead = () => withTimeout(clock, limitMs, node.cluster.head(), () => new Error('no head in time'))
   const head = node.isAway() ? undefined : await readHead().catch(() => undefined)
@@ -63,8 +67,8 @@ interface AnsweringNode {
 }
 
 /**
- * A node first applies the changes that came before the call. If it still lacked the deletion of a key, a client could
- * connect again with that key. Such a node ends the requests all the same, but does not confirm.
+ * A node first applies the changes that came before the call. If it still lacked the deletion of a key, a
+ * client could connect again with that key. Such a node ends the requests all the same, but does not confirm.
  */
 export function endRequestsAnswers({ waitForPosition, workers }: AnsweringNode): Answers {
   return {

@@ -1,5 +1,5 @@
-// The listener of `status_listen`. It opens before all others and closes after them, so probes are answered while the node
-// starts, waits for Postgres and drains.
+// The listener of `status_listen`. It opens before all others and closes after them, so probes are answered
+// while the node starts, waits for Postgres and drains.
 
 import { createStatusApi, type StatusSources } from '../../admin/kong3/status-api.ts'
 import type { OpenServerOptions } from '../../admin/server/admin-server.ts'

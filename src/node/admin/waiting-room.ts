@@ -1,4 +1,5 @@
-// Stands in for a node that waits for Postgres at its start: says why, and answers probes on the ports of the Admin APIs.
+// Stands in for a node that waits for Postgres at its start: says why, and answers probes on the ports of the
+// Admin APIs.
 import Koa from 'koa'
 import { send } from '../../admin/server/reply.ts'
 import { type Health, readyPaths } from '../../admin/server/routes/information.ts'
@@ -27,10 +28,16 @@ export interface WaitingRoomOptions {
   readonly services: SystemServices
 }
 
-/** A person waits for a start in the background. This is enough for a Postgres that was started at the same time. */
+/**
+ * A person waits for a start in the background. This is enough for a Postgres that was started at the same
+ * time.
+ */
 const backgroundLimitMs = 10_000
 
-/** Like a wrong password, these do not heal by themselves. So a start that cannot use its copy fails, and says why. */
+/**
+ * Like a wrong password, these do not heal by themselves. So a start that cannot use its copy fails, and says
+ * why.
+ */
 const finalConditions: ReadonlySet<string> = new Set(['denied', 'read-only', 'full'])
 
 export class WaitingRoom {
@@ -57,7 +64,10 @@ export class WaitingRoom {
     return this.#publicReason
   }
 
-  /** Records a failed attempt to start. @throws the reason, if the node must not wait any longer */
+  /**
+   * Records a failed attempt to start.
+   * @throws the reason, if the node must not wait any longer
+   */
   async wait({ error, obstacle, isCatchingUp }: Delay): Promise<void> {
     const { config, foreground, services } = this.#options
     const isLimited = !foreground || config.strict_start

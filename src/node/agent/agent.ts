@@ -56,7 +56,10 @@ export interface AgentOptions {
   readonly copy?: CopyOptions | undefined
   /** Without it, the node writes no receipts and never starts from its copy. */
   readonly resumption?: ResumptionOptions | undefined
-  /** True if the node has entities in its files, so that an empty datastore of another cluster costs it nothing. */
+  /**
+   * True if the node has entities in its files, so that an empty datastore of another cluster costs it
+   * nothing.
+   */
   readonly bringsConfiguration?: () => Promise<boolean>
   readonly retention: Retention
   /** See `Applier`. Default: changes remove nothing that requests need. */
@@ -67,8 +70,8 @@ export interface AgentOptions {
 }
 
 /**
- * Time to apply a committed write. If Postgres fails in between, the response says that the change is committed but not
- * applied here.
+ * Time to apply a committed write. If Postgres fails in between, the response says that the change is
+ * committed but not applied here.
  */
 const applyLimitMs = 5000
 
@@ -269,7 +272,10 @@ export class Agent {
     return report
   }
 
-  /** Resolves when this node has applied `position`. @throws {NotReached} after `limitMs` */
+  /**
+   * Resolves when this node has applied `position`.
+   * @throws {NotReached} after `limitMs`
+   */
   waitForPosition(position: Position, limitMs: number): Promise<void> {
     return this.#follower.waitForPosition(position, limitMs)
   }
@@ -308,7 +314,10 @@ export class Agent {
     return this.#pull.reachability()
   }
 
-  /** Why a datastore that answers cannot be used, or only be read. Undefined if it can be used, or does not answer. */
+  /**
+   * Why a datastore that answers cannot be used, or only be read. Undefined if it can be used, or does not
+   * answer.
+   */
   get datastoreFault(): DatastoreUnusable | undefined {
     const failure = this.#pull.failure ?? asRefusalOfWrites(this.cluster.heartbeatFailure)
     return failure instanceof DatastoreUnusable ? failure : undefined
@@ -340,8 +349,9 @@ interface HeadObserver {
 }
 
 /**
- * Returns a store that reports the head of the log after each write. So a replaced datastore is detected at the next write
- * instead of the next poll: its head is lower than what this node has applied, or has another digest.
+ * Returns a store that reports the head of the log after each write. So a replaced datastore is detected at
+ * the next write instead of the next poll: its head is lower than what this node has applied, or has another
+ * digest.
  */
 function observedStore(
   store: Store,

@@ -9,7 +9,10 @@ import {
   toLoggedChange,
 } from '../../event-log/event-pages.ts'
 
-/** Watchers run in the tick that applies a change. Larger transactions are not passed on but read from the log. */
+/**
+ * Watchers run in the tick that applies a change. Larger transactions are not passed on but read from the
+ * log.
+ */
 const eventsMax = 100
 
 export class EventFeed implements LogView {

@@ -1,4 +1,5 @@
-// Keeps the indexes of the log built, in the background. An update or the restore of a dump can leave one missing.
+// Keeps the indexes of the log built, in the background. An update or the restore of a dump can leave one
+// missing.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'

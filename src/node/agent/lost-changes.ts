@@ -1,8 +1,10 @@
-// Reports the changes that this node had applied and the log no longer has, after a restore or a failover. A lost
-// deletion makes a revoked credential valid again, so the operator must learn which changes to make again.
+// Reports the changes that this node had applied and the log no longer has, after a restore or a failover. A
+// lost deletion makes a revoked credential valid again, so the operator must learn which changes to make
+// again.
 //
-// Two sources know of a loss: the recent transactions in memory, and the comparison of the former local copy with its
-// successor. Only the comparison is sure to be complete, and can tell that nothing was lost, so a report waits for it.
+// Two sources know of a loss: the recent transactions in memory, and the comparison of the former local copy
+// with its successor. Only the comparison is sure to be complete, and can tell that nothing was lost, so a
+// report waits for it.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -71,7 +73,9 @@ export class LostChanges {
     return this.#count
   }
 
-  /** Compares the tail with the log, and reports a loss. Waits for an unreachable datastore. Never rejects. */
+  /**
+   * Compares the tail with the log, and reports a loss. Waits for an unreachable datastore. Never rejects.
+   */
   check(tail: AppliedTail): Promise<void> {
     const { digest } = tail.transactions.at(-1)?.at(-1) ?? tail.base
     if (digest !== this.#lastDigest) this.#checked = this.#checked.then(() => this.#checkLog(tail))
@@ -79,7 +83,10 @@ export class LostChanges {
     return this.#checked
   }
 
-  /** Reports a loss if the log lacks the stamp of the last run's receipt. @throws the error of the read */
+  /**
+   * Reports a loss if the log lacks the stamp of the last run's receipt.
+   * @throws the error of the read
+   */
   async checkReceipt(base: Stamp): Promise<void> {
     if (base.digest === this.#lastDigest) return
     await this.#hold(await this.#findLoss({ base, transactions: [] }))
@@ -123,7 +130,9 @@ export class LostChanges {
     }
   }
 
-  /** Digests chain, so everything after the first lost transaction is lost too, and a binary search finds it. */
+  /**
+   * Digests chain, so everything after the first lost transaction is lost too, and a binary search finds it.
+   */
   async #findLoss({ base, transactions }: AppliedTail): Promise<LostEvents> {
     const stamps = [base, ...transactions.map((events) => events.at(-1) as LogEvent)]
     let [low, firstLost] = [0, stamps.length]

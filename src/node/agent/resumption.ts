@@ -1,4 +1,5 @@
-// Keeps the receipt up to date, and loads the catalog from the local copy if the receipt of the last run permits that.
+// Keeps the receipt up to date, and loads the catalog from the local copy if the receipt of the last run
+// permits that.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'

@@ -1,5 +1,5 @@
-// Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy, else it waits.
-// After a start from the copy, it runs the skipped steps when Postgres returns.
+// Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy,
+// else it waits. After a start from the copy, it runs the skipped steps when Postgres returns.
 
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -20,13 +20,16 @@ export interface StartSteps {
   /** Checks and migrates the schema before a registration. It is repeated while Postgres is away or busy. */
   readonly prepare?: () => Promise<void>
   /**
-   * Takes the place of `prepare` after a start from the copy, and is repeated while it throws. It must not migrate: the
-   * copy was made with all migrations, so a database that lacks some is empty or is being restored.
+   * Takes the place of `prepare` after a start from the copy, and is repeated while it throws. It must not
+   * migrate: the copy was made with all migrations, so a database that lacks some is empty or is being
+   * restored.
    */
   readonly checkSchema?: () => Promise<void>
   /** Called after each attempt that has failed. The start ends if it throws. Default: throws the error. */
   readonly onWaiting?: (delay: Delay) => void | Promise<void>
-  /** Called repeatedly while Postgres is away or busy between the registration and the end of the first load. */
+  /**
+   * Called repeatedly while Postgres is away or busy between the registration and the end of the first load.
+   */
   readonly onLoadStalled?: (error: unknown) => Promise<void>
   /** Called after a start from the copy, once Postgres is back and the node has registered again. */
   readonly onReturned?: () => void
@@ -66,7 +69,10 @@ const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 
 export class Startup {
   readonly #deps: StartupDeps
   readonly #stopping = new AbortController()
-  /** The phases of a start from the copy. It is `reloading` if Postgres has returned before the node could serve. */
+  /**
+   * The phases of a start from the copy. It is `reloading` if Postgres has returned before the node could
+   * serve.
+   */
   #phase: 'catching-up' | 'reloading' | 'serving' = 'catching-up'
   #resumedAtMs: number | undefined
 
@@ -74,7 +80,9 @@ export class Startup {
     this.#deps = deps
   }
 
-  /** Time since the start from the copy; undefined after another start, and once the skipped steps are done. */
+  /**
+   * Time since the start from the copy; undefined after another start, and once the skipped steps are done.
+   */
   get resumedMs(): number | undefined {
     if (this.#resumedAtMs === undefined) return undefined
     return Math.round(this.#deps.clock.monotonic() - this.#resumedAtMs)
@@ -98,7 +106,10 @@ export class Startup {
     }
   }
 
-  /** The order matters. Events before the registration are part of the load, and writers after it know this node. */
+  /**
+   * The order matters. Events before the registration are part of the load, and writers after it know this
+   * node.
+   */
   async #join(resources: CleanupStack, steps: StartSteps): Promise<Address> {
     const { cluster, pull } = this.#deps
     await steps.prepare?.()
@@ -111,8 +122,8 @@ export class Startup {
   }
 
   /**
-   * A registration voids the receipt of the last run. If it hangs, as without a synchronous standby, or if the load
-   * after it fails, the node has neither Postgres nor its copy.
+   * A registration voids the receipt of the last run. If it hangs, as without a synchronous standby, or if
+   * the load after it fails, the node has neither Postgres nor its copy.
    * And only the receipt knows which changes the node had confirmed.
    */
   async #checkBeforeVoiding(): Promise<void> {

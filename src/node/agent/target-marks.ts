@@ -1,4 +1,5 @@
-// Verdicts about targets that somebody sets by hand: they hold on all nodes, and nodes that start later take them over.
+// Verdicts about targets that somebody sets by hand: they hold on all nodes, and nodes that start later take
+// them over.
 import { z } from 'zod'
 import type { WriteDelivery } from '../../admin/server/delivery.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -21,7 +22,10 @@ export type TargetMark = z.infer<typeof targetMark>
 const setMethod = 'mark-target'
 const listMethod = 'marked-targets'
 
-/** Connecting to the other nodes takes some 10 ms. A node that does not answer must not delay the start for long. */
+/**
+ * Connecting to the other nodes takes some 10 ms. A node that does not answer must not delay the start for
+ * long.
+ */
 const adoptMs = 1000
 /** Nodes write their heartbeat every 10 s. */
 const silentMsMax = 20_000

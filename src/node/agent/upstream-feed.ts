@@ -1,5 +1,5 @@
-// Tells the health monitor about upstreams and their targets. It gets each change before the workers do, so that these find the
-// addresses of a new upstream with their first request to it.
+// Tells the health monitor about upstreams and their targets. It gets each change before the workers do, so
+// that these find the addresses of a new upstream with their first request to it.
 
 import type { Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'

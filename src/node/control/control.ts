@@ -82,7 +82,9 @@ const stopping = z
   .catch({ pauses: false })
 export type Stopping = z.infer<typeof stopping>
 
-/** With `triesLogin`, the node first tries whether Postgres accepts its login. Probes of health do without. */
+/**
+ * With `triesLogin`, the node first tries whether Postgres accepts its login. Probes of health do without.
+ */
 export const statusParams = z.object({ triesLogin: z.boolean().optional() }).nullish()
 
 export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
@@ -143,7 +145,8 @@ export const replyBytesMax = 8 << 20
  * Connects to a node and authenticates.
  * @param file  address and token, written by the node
  * @throws {ControlAway} if the node does not answer
- * @throws {ControlRefused} if this user may not read the token; a RemoteError with the same code if it is wrong
+ * @throws {ControlRefused} if this user may not read the token; a RemoteError with the same code if it is
+ *   wrong
  */
 export async function connectControl(file: string, clock: Clock): Promise<ControlClient> {
   const access = await readControlAccess(file)

@@ -1,5 +1,6 @@
-// Names the person who runs a command on a node's machine, for the history. The name is signed with the control token, which
-// only that machine's administrators can read, so the holder of an Admin token cannot write under another name.
+// Names the person who runs a command on a node's machine, for the history. The name is signed with the
+// control token, which only that machine's administrators can read, so the holder of an Admin token cannot
+// write under another name.
 import { createHmac } from 'node:crypto'
 import { hostname, userInfo } from 'node:os'
 import { sameToken } from './token.ts'

@@ -1,5 +1,5 @@
-// Asks a node whether it serves. Health checks do so every few seconds, so this client does without control.ts, whose
-// schemas take longer to load than Node takes to start.
+// Asks a node whether it serves. Health checks do so every few seconds, so this client does without
+// control.ts, whose schemas take longer to load than Node takes to start.
 import { readFile } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
 import { type Clock, withTimeout } from '../../base/clock.ts'

@@ -1,5 +1,6 @@
 // The file with the address and token of a node's control port. Read access to it permits all commands.
-// It also holds the id of the node's local copy, and then outlasts the node: see `Seal` in catalog/local-copy/receipt-file.ts.
+// It also holds the id of the node's local copy, and then outlasts the node: see `Seal` in
+// catalog/local-copy/receipt-file.ts.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { z } from 'zod'
@@ -39,7 +40,8 @@ export async function writeControlAccess(
 }
 
 /**
- * Returns undefined if the file does not exist or holds only the id of a copy: the node does not accept commands yet.
+ * Returns undefined if the file does not exist or holds only the id of a copy: the node does not accept
+ * commands yet.
  * @throws {ControlRefused} if this user may not read the file, or its content is invalid
  */
 export async function readControlAccess(path: string): Promise<ControlAccess | undefined> {

@@ -1,5 +1,5 @@
-// Takes errors from the configuration's process to the node. A message keeps the code of an error, but not its class, and a
-// start needs the class to tell a busy datastore from one that rejects the files.
+// Takes errors from the configuration's process to the node. A message keeps the code of an error, but not
+// its class, and a start needs the class to tell a busy datastore from one that rejects the files.
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { CallFailure } from '../../base/threads/thread-rpc.ts'
 import { isBusy, NoFreeConnection, ServerFull } from '../../datastore/postgres/errors.ts'

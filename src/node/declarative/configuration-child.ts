@@ -43,7 +43,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration({ ...options, readCopy }))
 }
 
-// Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8 flags.
+// Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
+// flags.
 flushCompileCache()
 
 const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()

@@ -1,5 +1,6 @@
-// Starts a process for a request about a large configuration, which takes seconds of computing. The node serves meanwhile,
-// and the memory is gone with the process. A thread would share the node's flags, so V8 would use all cores for its garbage.
+// Starts a process for a request about a large configuration, which takes seconds of computing. The node
+// serves meanwhile, and the memory is gone with the process. A thread would share the node's flags, so V8
+// would use all cores for its garbage.
 import { type ChildProcess, fork } from 'node:child_process'
 import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
@@ -40,12 +41,18 @@ const flags = [
   '--max-semi-space-size=8',
 ]
 
-/** The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a node. */
+/**
+ * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a
+ * node.
+ */
 const heapMbMax = { writer: 4096, reader: 1024 }
 
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
-  /** One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have their own queue. */
+  /**
+   * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
+   * their own queue.
+   */
   readonly #limiters = { writer: new ConcurrencyLimiter(1), reader: new ConcurrencyLimiter(1) }
   readonly #children = new Set<ConfigurationProcess>()
 

@@ -1,4 +1,5 @@
-// Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files change.
+// Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files
+// change.
 import { createHash } from 'node:crypto'
 import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
 import { charactersOf, createRun, type RunApart } from '../../admin/declarative/configuration-service.ts'
@@ -74,7 +75,8 @@ export class FileApplier {
 
   /**
    * Applies the files, and goes on doing so when they change.
-   * @param onOutage  called after each attempt that found the datastore away or busy; the start ends if it throws
+   * @param onOutage  called after each attempt that found the datastore away or busy; the start ends if it
+   *   throws
    * @returns  what was left out, for whoever starts the node
    * @throws {FilesRefused} with all errors
    * @throws {DatastoreAway} without `onOutage`
@@ -146,7 +148,8 @@ export class FileApplier {
   }
 
   /**
-   * @param isStart  the node serves nobody yet, so it does the work itself if Postgres has no connection for a process
+   * @param isStart  the node serves nobody yet, so it does the work itself if Postgres has no connection for
+   *   a process
    * @returns  what was left out
    * @throws {FilesRefused} {DatastoreAway}
    */

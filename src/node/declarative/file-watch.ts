@@ -7,8 +7,8 @@ import { findWriter } from '../../base/os/process.ts'
 import { FilesRefused } from '../host/errors.ts'
 
 /**
- * Files that stay the same for so long count as complete. They are read each time, since mounts of containers and
- * network file systems send no notifications.
+ * Files that stay the same for so long count as complete. They are read each time, since mounts of containers
+ * and network file systems send no notifications.
  */
 const intervalMs = 1000
 
@@ -70,8 +70,9 @@ export class FileWatch {
   }
 
   /**
-   * The mount of a single file keeps the old one after an editor has replaced it. That file can be opened although no
-   * folder has it. Any file may look so for an instant while it is replaced, so the second read counts.
+   * The mount of a single file keeps the old one after an editor has replaced it. That file can be opened
+   * although no folder has it. Any file may look so for an instant while it is replaced, so the second read
+   * counts.
    */
   async #reportReplaced(): Promise<void> {
     for (const file of this.#names) {

@@ -34,7 +34,10 @@ const validMs = 3650 * dayMs
 /** It is renewed at a start or reload when less time is left. */
 const leftMs = 30 * dayMs
 
-/** The pair that the settings of `owner` name, else the node's own. @throws {CertificateUnusable} */
+/**
+ * The pair that the settings of `owner` name, else the node's own.
+ * @throws {CertificateUnusable}
+ */
 export async function loadPair(
   owner: CertificateOwner,
   config: Config,
@@ -59,7 +62,10 @@ export async function loadConfiguredPair(files: PairFiles): Promise<KeyPair> {
   return (await readPair(files)).pair
 }
 
-/** Additional authorities for upstreams; undefined if none are configured. @throws {CertificateUnusable} */
+/**
+ * Additional authorities for upstreams; undefined if none are configured.
+ * @throws {CertificateUnusable}
+ */
 export async function loadUpstreamAuthorities(config: Config): Promise<string | undefined> {
   const setting = 'proxy.upstream_certificate_authority'
   const path = config[setting]
@@ -100,7 +106,10 @@ export async function certificateFaults(config: Config): Promise<ConfigIssue[]> 
   return results.flatMap((result) => (result.status === 'rejected' ? [toConfigIssue(result.reason)] : []))
 }
 
-/** Warns of the certificates that `config` names and that have ended, or end soon. They are served all the same. */
+/**
+ * Warns of the certificates that `config` names and that have ended, or end soon. They are served all the
+ * same.
+ */
 export async function certificateWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
   const warnings: ConfigIssue[] = []
   for (const owner of certificateOwners) {

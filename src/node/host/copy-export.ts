@@ -1,4 +1,5 @@
-// Writes a local copy as a file from which `troop config import` makes the same gateway. Each row of the copy is in the file.
+// Writes a local copy as a file from which `troop config import` makes the same gateway. Each row of the copy
+// is in the file.
 
 import { exportGateway } from '../../admin/declarative/export.ts'
 import type { StoredRows } from '../../admin/declarative/planning/matching.ts'
@@ -53,7 +54,10 @@ export async function exportCopy(folder: string, { config, path }: LoadedConfig)
   }
 }
 
-/** Returns the rows of an ordinary export. @throws {CopyUnusable} */
+/**
+ * Returns the rows of an ordinary export.
+ * @throws {CopyUnusable}
+ */
 export async function readConfiguredRows(
   folder: string,
   entities: ReadonlyMap<string, Entity>,

@@ -20,7 +20,9 @@ export interface CopyFolder {
   readonly receipts: ReceiptStorage
 }
 
-/** Returns undefined, and deletes the folder, if the node keeps no copy. A faulty folder never ends the start. */
+/**
+ * Returns undefined, and deletes the folder, if the node keeps no copy. A faulty folder never ends the start.
+ */
 export async function openCopyFolder(
   config: Config,
   seal: Seal,
@@ -30,7 +32,8 @@ export async function openCopyFolder(
   const { copyDir: path, receiptFile } = workingDirAt(config.working_dir)
   const warn = (sentence: string) => (error: unknown) => logger.scope('node').warn(sentence, { path, error })
   if (!keepsCopy(config)) {
-    // This run acknowledges without receipts, so the receipt of an earlier one must be void, even if its file stays.
+    // This run acknowledges without receipts, so the receipt of an earlier one must be void, even if its file
+    // stays.
     if (seal.copyId !== undefined) await seal.setCopyId(undefined)
     // The settings for Postgres may be missing by mistake, and then the copy may be the last backup.
     if (config['cluster.start_without_postgres'] !== 'never')

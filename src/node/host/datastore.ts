@@ -82,7 +82,10 @@ export async function openDatastore(
   }
   const { 'postgres.host': host, 'postgres.port': port, 'postgres.user': user } = config
   const options: DatabaseOptions = {
-    ...{ host, port, user, database: config['postgres.database'] },
+    host,
+    port,
+    user,
+    database: config['postgres.database'],
     ssl: config['postgres.ssl.enabled'] && { rejectUnauthorized: config['postgres.ssl.verify'] },
     authorityPath: config['postgres.ssl.certificate_authority'],
     ...common,
@@ -121,7 +124,10 @@ export async function agreeToDatastore({ ungated, gate }: Database): Promise<voi
   if (!inspection.isWanted && schema !== null) await recordAgreement(ungated)
 }
 
-/** Changes nothing. The gate demands the migrations. @throws {DatastoreTooNew} {DatastoreAway} */
+/**
+ * Changes nothing. The gate demands the migrations.
+ * @throws {DatastoreTooNew} {DatastoreAway}
+ */
 export async function requireOwnVersion(database: Database, plugins: readonly Plugin[]): Promise<void> {
   await hasPendingMigrations(database.primary, migrationModules(plugins))
 }
@@ -160,7 +166,10 @@ export async function migrateDatastore(
   }
 }
 
-/** Like `migrateDatastore`, but waits for other sessions without a limit. A long migration must not end the nodes behind it. */
+/**
+ * Like `migrateDatastore`, but waits for other sessions without a limit. A long migration must not end the
+ * nodes behind it.
+ */
 export const migratePatiently: typeof migrateDatastore = async (database, plugins, services, ...rest) => {
   for (;;) {
     try {

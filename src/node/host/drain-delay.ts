@@ -1,5 +1,6 @@
-// The time after `quit` in which a node is not ready and still serves, so that load balancers can turn away from it. The
-// node stays a full member of the cluster meanwhile, since its requests need the newest configuration.
+// The time after `quit` in which a node is not ready and still serves, so that load balancers can turn away
+// from it. The node stays a full member of the cluster meanwhile, since its requests need the newest
+// configuration.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 

@@ -113,7 +113,9 @@ export class CertificateUnusable extends TroopError {
   }
 }
 
-/** After a reload or a strict start, the node would lack a plugin that the datastore has configurations of. */
+/**
+ * After a reload or a strict start, the node would lack a plugin that the datastore has configurations of.
+ */
 export class PluginMissing extends TroopError {
   constructor(name: string) {
     super(

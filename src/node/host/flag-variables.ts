@@ -1,4 +1,5 @@
-// The flags of `troop start` and `kong start` reach the node as variables. Its status has them, so a restart keeps them.
+// The flags of `troop start` and `kong start` reach the node as variables. Its status has them, so a restart
+// keeps them.
 import type { NodeStatus } from '../control/control.ts'
 
 /** `troop status --json` prints the values, so the list has no secret. */

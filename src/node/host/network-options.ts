@@ -1,4 +1,5 @@
-// The settings for name resolution, connections to services, gzip and the TLS of listeners, as the options of the parts that use them.
+// The settings for name resolution, connections to services, gzip and the TLS of listeners, as the options of
+// the parts that use them.
 
 import type { Clock } from '../../base/clock.ts'
 import type { GzipOptions } from '../../proxy/compression/gzip-rule.ts'

@@ -1,4 +1,5 @@
-// The node that runs in a working directory. Commands use its control port, or signals if it does not respond.
+// The node that runs in a working directory. Commands use its control port, or signals if it does not
+// respond.
 
 import { systemClock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -69,8 +70,8 @@ export class NodeClient {
   }
 
   /**
-   * Stops the node and waits for the end of its process. `quit` lets requests finish, then becomes `stop`, which
-   * becomes SIGKILL.
+   * Stops the node and waits for the end of its process. `quit` lets requests finish, then becomes `stop`,
+   * which becomes SIGKILL.
    * @param timeoutMs  for `quit`, counted from the end of the node's `proxy.drain_delay`
    * @param warn  called with a line for each of these steps
    * @throws {WouldNotStop} if the process survives SIGKILL

@@ -1,5 +1,5 @@
-// The lock, the pid file and the control file, by which commands find a node. Cleaners of temporary directories delete
-// files that have not changed for days, so the node writes them again.
+// The lock, the pid file and the control file, by which commands find a node. Cleaners of temporary
+// directories delete files that have not changed for days, so the node writes them again.
 import { mkdir, rm, stat } from 'node:fs/promises'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
@@ -61,7 +61,10 @@ export class NodeFiles implements Seal {
     return this.#copyId
   }
 
-  /** Removes the address that a killed node has left, since commands should not try it. The id of the copy stays. */
+  /**
+   * Removes the address that a killed node has left, since commands should not try it. The id of the copy
+   * stays.
+   */
   async takeOver(): Promise<void> {
     this.#copyId = await readCopyId(this.#dir.controlFile)
     await this.#clearAccess()
@@ -80,8 +83,9 @@ export class NodeFiles implements Seal {
   }
 
   /**
-   * Writes the control file, and keeps all three files in place until `withdraw`. A failed write is repeated and does not
-   * end the start: the local copy may have filled the disk by now, and the node can serve without both.
+   * Writes the control file, and keeps all three files in place until `withdraw`. A failed write is repeated
+   * and does not end the start: the local copy may have filled the disk by now, and the node can serve
+   * without both.
    */
   async publish(access: ControlAccess, { clock, logger }: Services): Promise<void> {
     this.#lock.warnIfUnsupported(logger)
@@ -118,7 +122,9 @@ export class NodeFiles implements Seal {
     this.#isPublished = true
   }
 
-  /** On a full disk the address stays, as after a kill, since the node needs the id to start from its copy. */
+  /**
+   * On a full disk the address stays, as after a kill, since the node needs the id to start from its copy.
+   */
   async #clearAccess(): Promise<void> {
     this.#access = undefined
     await this.#write().catch(() => undefined)

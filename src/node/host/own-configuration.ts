@@ -1,4 +1,5 @@
-// Tells whether a node's files could fill an empty datastore. If they cannot, the node must hold on to its local copy.
+// Tells whether a node's files could fill an empty datastore. If they cannot, the node must hold on to its
+// local copy.
 
 import { inlineFiles, type NamedFile, readFiles } from '../../admin/declarative/reading/input-files.ts'
 import { parsePlainYaml } from '../../admin/declarative/yaml/plain-yaml.ts'

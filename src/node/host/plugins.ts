@@ -24,10 +24,12 @@ import { gatewayPlugins, storedEntities } from '../../plugins/shipped/plugins.ts
 import { PluginMissing } from './errors.ts'
 
 /**
- * Under these names, routes run the shipped plugin even beside a custom one, which then works for APIs alone. They came
- * together with routes, so every stored configuration for a route that has one of them is meant for the shipped plugin.
+ * Under these names, routes run the shipped plugin even beside a custom one, which then works for APIs alone.
+ * They came together with routes, so every stored configuration for a route that has one of them is meant for
+ * the shipped plugin.
  *
- * This list never grows: a custom plugin may already run on routes under the name of any plugin that Troop adds.
+ * This list never grows: a custom plugin may already run on routes under the name of any plugin that Troop
+ * adds.
  */
 const reservedForRoutes: ReadonlySet<string> = new Set([
   'grpc-web',
@@ -114,7 +116,8 @@ export function isFreeForRoutes(name: string): boolean {
 }
 
 /**
- * Returns the plugins for routes and services: the shipped ones that no custom one replaces, then the custom ones.
+ * Returns the plugins for routes and services: the shipped ones that no custom one replaces, then the custom
+ * ones.
  * @param plugins  for APIs: shipped and custom ones
  * @param shipped  for routes
  */
@@ -159,7 +162,9 @@ export function entitiesOf(plugins: readonly Plugin[]): readonly Table[] {
   return [...coreEntities, ...storedEntities, ...plugins.flatMap(({ entities }) => entities)]
 }
 
-/** Returns the names of plugins that the datastore has configurations of, and that are not among `plugins`. */
+/**
+ * Returns the names of plugins that the datastore has configurations of, and that are not among `plugins`.
+ */
 export async function findMissingPlugins(
   plugins: readonly Plugin[],
   store: Pick<Store, 'distinct'>,
@@ -189,8 +194,8 @@ export function requireRoutePlugins(plugins: readonly Plugin[], configured: read
 }
 
 /**
- * A node starts without a plugin that is in use: it serves all other requests, and its Admin API can delete the
- * configurations.
+ * A node starts without a plugin that is in use: it serves all other requests, and its Admin API can delete
+ * the configurations.
  * @throws the error of a custom plugin that failed to load, if no configuration lacks its plugin
  */
 export async function reportMissingPlugins(

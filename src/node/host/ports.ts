@@ -1,5 +1,5 @@
-// Checks that a node's ports are free. Workers share ports with SO_REUSEPORT, so a second node could silently take half
-// of the connections. An exclusive bind detects that.
+// Checks that a node's ports are free. Workers share ports with SO_REUSEPORT, so a second node could silently
+// take half of the connections. An exclusive bind detects that.
 
 import { codeOf } from '../../base/errors.ts'
 import { formatAddress } from '../../base/net/address.ts'

@@ -21,7 +21,8 @@ import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
 /**
  * @param wouldPause  asks the running node whether it would keep its lease
- * @throws the error with which a start would fail: the disk is full, or neither Postgres nor the local copy permits one
+ * @throws the error with which a start would fail: the disk is full, or neither Postgres nor the local copy
+ *   permits one
  */
 export async function requireRestartable(
   loaded: LoadedConfig,
@@ -54,7 +55,10 @@ export async function requireRestartable(
   }
 }
 
-/** The tests of a start, without its migrations. @throws {DatastoreAway} {PostgresTooOld} */
+/**
+ * The tests of a start, without its migrations.
+ * @throws {DatastoreAway} {PostgresTooOld}
+ */
 async function requireUsable(database: Database): Promise<void> {
   await requirePostgres15(database.ungated)
   const inspection = await inspect(database.ungated, neededMigrations(ownModules))

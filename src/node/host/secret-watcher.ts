@@ -6,7 +6,9 @@ import { type Config, rotatedConfig } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
 import { listSecretFiles } from '../../settings/secret-files.ts'
 
-/** The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses. */
+/**
+ * The files are small. Polling also sees a swapped link and a network file system, which `fs.watch` misses.
+ */
 const intervalMs = 1000
 
 /** A change counts if a second read confirms it, since editors empty or move a file while they save it. */

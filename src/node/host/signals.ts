@@ -1,4 +1,5 @@
-// Signal handlers of a node in the foreground. SIGSTOP and SIGCONT have none: see cluster/delivery/heartbeat.ts.
+// Signal handlers of a node in the foreground. SIGSTOP and SIGCONT have none: see
+// cluster/delivery/heartbeat.ts.
 
 export interface SignalHandlers {
   /** SIGTERM. */

@@ -1,4 +1,5 @@
-// Applies and exports files in a process that has a datastore but no node. Running nodes get the changes from the log.
+// Applies and exports files in a process that has a datastore but no node. Running nodes get the changes from
+// the log.
 
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
 import { separateCopy } from '../../cluster/membership/copied-datastore.ts'
@@ -21,8 +22,8 @@ export function openConfiguration(
 }
 
 /**
- * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create neither, so the next
- * node to start would have a secret that the others do not know yet.
+ * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create neither,
+ * so the next node to start would have a secret that the others do not know yet.
  */
 export function foundCluster(database: Database, services: SystemServices): Promise<void> {
   return separateCopy({ registry: new PostgresRegistry(database), ...services })

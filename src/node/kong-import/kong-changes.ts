@@ -16,7 +16,9 @@ export interface Comparison {
   readonly record: ImportRecord
   /** False also if Kong's tables have been emptied, since they then have nothing to import. */
   readonly hasChanged: boolean
-  /** True if an imported table was dropped. An import of the rest could leave routes without their plugins. */
+  /**
+   * True if an imported table was dropped. An import of the rest could leave routes without their plugins.
+   */
   readonly lacksTables: boolean
 }
 

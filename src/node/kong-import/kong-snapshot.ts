@@ -1,4 +1,5 @@
-// Reads Kong's tables as they were at one moment. All statements must run on Postgres 9.5, the oldest that Kong 3 supports.
+// Reads Kong's tables as they were at one moment. All statements must run on Postgres 9.5, the oldest that
+// Kong 3 supports.
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'

@@ -21,7 +21,8 @@ export async function convertRow(
   const fields = withoutUnset(entity, fieldsOf(entity, kongRow))
   const shape = chooseShape(entity, fields, undefined)
   if (shape instanceof RecordFaults) return { fault: describeFaults(shape) }
-  // The references only serve warnings. A write would refuse a plugin if its route has since changed its protocols.
+  // The references only serve warnings. A write would refuse a plugin if its route has since changed its
+  // protocols.
   const prepared = await model.prepare(entity, { input: withoutUnset(shape, fields) })
   if (prepared.kind !== 'valid') return { fault: describeFaults(prepared.faults) }
   const row = { ...prepared.row, updated_at: fields.updated_at ?? prepared.row.created_at ?? null }
@@ -64,8 +65,8 @@ function valueOfColumn(field: Field | undefined, value: Json): Json {
 }
 
 /**
- * Drops the nulls that stand for no choice. Kong's migrations leave new columns null, and Kong reads the null of a required
- * field as its default. A field of another version says nothing while it is null.
+ * Drops the nulls that stand for no choice. Kong's migrations leave new columns null, and Kong reads the null
+ * of a required field as its default. A field of another version says nothing while it is null.
  */
 function withoutUnset({ fields }: Pick<Shape, 'fields'>, record: JsonObject): JsonObject {
   return mapObject(record, (value, name) => {
@@ -75,7 +76,10 @@ function withoutUnset({ fields }: Pick<Shape, 'fields'>, record: JsonObject): Js
   })
 }
 
-/** Early versions of Kong stored `anonymous: ""`, and Kong 3 reads such a text as null. An empty secret stays an error. */
+/**
+ * Early versions of Kong stored `anonymous: ""`, and Kong 3 reads such a text as null. An empty secret stays
+ * an error.
+ */
 function readsEmptyAsNull({ type, len_min, required, auto }: Field): boolean {
   return type === 'string' && len_min !== 0 && !required && !auto
 }
@@ -86,7 +90,10 @@ function withoutUnsetWithin(field: Field | undefined, value: Json): Json {
   return withoutUnset({ fields: field.fields }, withoutLeftovers(field, value))
 }
 
-/** Kong's migrations leave a removed field in place if it is an empty list, such as `functions` of pre-function. */
+/**
+ * Kong's migrations leave a removed field in place if it is an empty list, such as `functions` of
+ * pre-function.
+ */
 function withoutLeftovers({ fields, shorthand_fields }: Field, record: JsonObject): JsonObject {
   return mapObject(record, (value, name) => {
     const isEmpty = (Array.isArray(value) || isObject(value)) && Object.keys(value).length === 0
@@ -94,7 +101,10 @@ function withoutLeftovers({ fields, shorthand_fields }: Field, record: JsonObjec
   })
 }
 
-/** Kong's `ttl` is a point in time. Logged tables store it in milliseconds, and others as Kong does (datastore/rows/expiry.ts). */
+/**
+ * Kong's `ttl` is a point in time. Logged tables store it in milliseconds, and others as Kong does
+ * (datastore/rows/expiry.ts).
+ */
 function expiryOf({ expires, isLogged }: Entity, { ttl }: Row): Row {
   if (!expires || typeof ttl !== 'string') return {}
   return { expires_at: isLogged === false ? ttl : Date.parse(ttl) }

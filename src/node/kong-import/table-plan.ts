@@ -36,7 +36,8 @@ export function planTables(entities: Iterable<Entity>, tables: readonly KongTabl
     return table ? [{ entity, table }] : []
   })
   const isImported = (name: string) => imported.some(({ table }) => table.name === name)
-  // Other programs, such as Konga, often share the schema. Their tables name neither a workspace nor one of Kong's entities.
+  // Other programs, such as Konga, often share the schema. Their tables name neither a workspace nor one of
+  // Kong's entities.
   const isEntity = ({ columns, parents }: KongTable) => columns.includes('ws_id') || parents.some(isImported)
   return { imported, left, unknown: candidates.filter((table) => !isImported(table.name) && isEntity(table)) }
 }

@@ -14,8 +14,8 @@ const findingsShown = 20
 const waysOn = '"troop config import-kong" repeats the import, and its --dry-run lists all errors'
 
 /**
- * Imports Kong's tables of the same database, unless another process has filled the gateway or Kong is older than 3.0.
- * A refused import is reported, and leaves the gateway as it was.
+ * Imports Kong's tables of the same database, unless another process has filled the gateway or Kong is older
+ * than 3.0. A refused import is reported, and leaves the gateway as it was.
  * @returns true if it has imported
  * @throws an outage, after which the import stays due
  */

@@ -226,7 +226,9 @@ export class ClusterActivity implements ActivityView {
   }
 }
 
-/** A node's own time counts. The writer's time of its acknowledgement stands in for a node that has lost it. */
+/**
+ * A node's own time counts. The writer's time of its acknowledgement stands in for a node that has lost it.
+ */
 function timesOf({ position, event }: Transaction, replies: Replies<readonly Arrival[]>['replies']) {
   const own = replies.flatMap(([node, arrivals]) => {
     const found = arrivals.find((arrival) => arrival.after < position && position <= arrival.position)

@@ -1,4 +1,5 @@
-// How far back the history reaches, for `troop status` and the metrics. It asks Postgres only when one of them is read.
+// How far back the history reaches, for `troop status` and the metrics. It asks Postgres only when one of
+// them is read.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Reach } from '../../reports/reach.ts'
 
@@ -20,7 +21,9 @@ export class HistoryReach {
     this.#deps = deps
   }
 
-  /** Returns the last known value if Postgres does not answer in time; undefined if there is no such value. */
+  /**
+   * Returns the last known value if Postgres does not answer in time; undefined if there is no such value.
+   */
   async read(): Promise<Reach | undefined> {
     const { isAway, clock } = this.#deps
     if (isAway()) return this.#known

@@ -1,4 +1,5 @@
-// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at grafana.com.
+// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at
+// grafana.com.
 
 import { kongVersion } from '../../base/os/version.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'

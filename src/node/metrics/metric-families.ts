@@ -1,5 +1,5 @@
-// All metrics of a node. docs/reference/metrics.md is generated from this table. Names and labels are only ever added:
-// alert rules depend on them.
+// All metrics of a node. docs/reference/metrics.md is generated from this table. Names and labels are only
+// ever added: alert rules depend on them.
 
 import type { CacheCounters } from '../../catalog/cache/cache.ts'
 import { upstreamFailureReasons, upstreamFailures } from '../../proxy/http/errors.ts'

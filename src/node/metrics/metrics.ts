@@ -135,7 +135,10 @@ export class Metrics {
   }
 }
 
-/** Includes families without series. @param custom  the families of custom plugins */
+/**
+ * Includes families without series.
+ * @param custom  the families of custom plugins
+ */
 export async function exposition(snapshot: MetricsSnapshot, custom: readonly Family[] = []): Promise<string> {
   // Imported on demand, to keep the start short.
   const { Registry } = await import('@prometheus-io/client')
@@ -146,8 +149,8 @@ export async function exposition(snapshot: MetricsSnapshot, custom: readonly Fam
 }
 
 /**
- * The library's metrics count for themselves. This object provides the part that `Registry` uses, which is less than
- * its type requires.
+ * The library's metrics count for themselves. This object provides the part that `Registry` uses, which is
+ * less than its type requires.
  */
 function metricOf({ name, type, help, read, isInMs }: Family, snapshot: MetricsSnapshot): Metric<string> {
   const unit = isInMs ? 1 : 1000

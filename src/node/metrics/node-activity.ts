@@ -25,7 +25,10 @@ import {
 const name = z.string().nullable()
 const reference = z.object({ id: z.string(), name }).nullable()
 
-/** The replies by method. Wire format: fields may only be added, with a default for the replies of older nodes. */
+/**
+ * The replies by method. Wire format: fields may only be added, with a default for the replies of older
+ * nodes.
+ */
 export const activityReplies = {
   arrivals: z.array(arrival).readonly(),
   problems: z.array(rowProblem).readonly(),

@@ -1,5 +1,5 @@
-// The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes. Those of targets
-// are kept for the recent minutes only.
+// The traffic of this node in the last hour: a sample a minute, for all requests and for the busiest routes.
+// Those of targets are kept for the recent minutes only.
 import { z } from 'zod'
 import {
   BusiestCounts,
@@ -150,7 +150,10 @@ export class TrafficSamples {
       .map(([id, counts]) => ({ id, counts, perSecond: this.#rateOf(newest.get(id) ?? []) }))
   }
 
-  /** Sums the samples from the minute of `sinceMs` on. So two results for the same time differ by the traffic between them. */
+  /**
+   * Sums the samples from the minute of `sinceMs` on. So two results for the same time differ by the traffic
+   * between them.
+   */
   readSince(sinceMs: number): z.infer<typeof nodeResponses> {
     const samples = this.#last(minutesMax).filter(({ at }) => at >= minuteOf(sinceMs))
     return {

@@ -1,7 +1,8 @@
-// Knows the stored rows that this node can't run, and the certificates that end, before a request meets them. It only reports:
-// workers refuse requests by their own checks.
+// Knows the stored rows that this node can't run, and the certificates that end, before a request meets them.
+// It only reports: workers refuse requests by their own checks.
 //
-// It checks all rows in the background at the start and after large changes, and each changed row as it is applied.
+// It checks all rows in the background at the start and after large changes, and each changed row as it is
+// applied.
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
@@ -203,7 +204,10 @@ export class ProblemMonitor {
   }
 }
 
-/** With a vault, any reference can have another value. With a stream route, any plugin can have come to close it. */
+/**
+ * With a vault, any reference can have another value. With a stream route, any plugin can have come to close
+ * it.
+ */
 function concernsOtherRows({ entity, old, new: row }: RowChange): boolean {
   if (entity === gatewayTables.routes.name) return [old, row].some((route) => route && isStreamRoute(route))
   return entity === gatewayTables.vaults.name

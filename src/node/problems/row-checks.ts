@@ -97,7 +97,8 @@ function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[
 
 function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
   const complete = completeConfig(plugin, row.config as Row)
-  // This thread opens no plugin, so it does not know their phases. Guards declare one of these for `troop explain`.
+  // This thread opens no plugin, so it does not know their phases. Guards declare one of these for
+  // `troop explain`.
   const canRefuse = plugin.foresees === true || plugin.authenticates !== undefined
   const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults), canRefuse)
   return fault ? [{ field: 'config', ...fault }] : []

@@ -1,4 +1,5 @@
-// Connects the Admin APIs and the status listener with the parts of the node. A reload calls for the options again.
+// Connects the Admin APIs and the status listener with the parts of the node. A reload calls for the options
+// again.
 
 import { hostname } from 'node:os'
 import { ChangeLog } from '../../admin/history/change-log.ts'

@@ -1,4 +1,5 @@
-// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other nodes yet.
+// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other
+// nodes yet.
 
 import assert from 'node:assert/strict'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'

@@ -1,4 +1,5 @@
-// Applies the files that describe the gateway (`troop start --apply`), before the proxy takes its first request.
+// Applies the files that describe the gateway (`troop start --apply`), before the proxy takes its first
+// request.
 import { appliedNames } from '../../settings/config.ts'
 import { ConfigurationProcesses } from '../declarative/configuration-processes.ts'
 import { FileApplier } from '../declarative/file-applier.ts'

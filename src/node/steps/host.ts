@@ -1,4 +1,5 @@
-// The first step of a start: the working directory, the pid file, the log and the signals. It also checks that the ports are free.
+// The first step of a start: the working directory, the pid file, the log and the signals. It also checks
+// that the ports are free.
 
 import { stat } from 'node:fs/promises'
 import { systemClock } from '../../base/clock.ts'

@@ -1,5 +1,5 @@
-// Starts the agent (agent/startup.ts): migrations, registration and the load of all whole tables. Without Postgres the node
-// serves from its local copy, or waits.
+// Starts the agent (agent/startup.ts): migrations, registration and the load of all whole tables. Without
+// Postgres the node serves from its local copy, or waits.
 
 import { ChangeLog } from '../../admin/history/change-log.ts'
 import { waitForOtherCluster } from '../../datastore/postgres/notes.ts'
@@ -46,7 +46,10 @@ export async function joinCluster(launched: WithWorkers): Promise<Joined> {
   return node
 }
 
-/** Other nodes can ask plugins as soon as the agent listens, and commands can ask a node that waits for Postgres. */
+/**
+ * Other nodes can ask plugins as soon as the agent listens, and commands can ask a node that waits for
+ * Postgres.
+ */
 function prepareToJoin(launched: WithWorkers): Joined {
   const { options, setup, services, life, later, agent, workers, database } = launched
   const pluginHosts = new PluginHosts({

@@ -11,8 +11,8 @@ import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 
 /**
- * Parts that an earlier part calls back. Each is undefined until its step has run, and the caller has to allow for that: a
- * signal, a probe or another node can come at any moment of the start.
+ * Parts that an earlier part calls back. Each is undefined until its step has run, and the caller has to
+ * allow for that: a signal, a probe or another node can come at any moment of the start.
  */
 export interface LaterParts {
   cluster?: Cluster

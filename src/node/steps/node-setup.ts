@@ -1,4 +1,5 @@
-// The settings, certificates and plugins of a node, which a reload replaces, and the values that follow from them.
+// The settings, certificates and plugins of a node, which a reload replaces, and the values that follow from
+// them.
 
 import type { Retention } from '../../event-log/log-pruner.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
@@ -33,7 +34,10 @@ interface SetupContext {
   readonly services: SystemServices
 }
 
-/** Reads the files that the settings name. @throws {CertificateUnusable} */
+/**
+ * Reads the files that the settings name.
+ * @throws {CertificateUnusable}
+ */
 export async function readListenerSetup(config: Config, place: SetupContext): Promise<ListenerSetup> {
   const proxy = await readProxySetup(config, place)
   const hasHttps = [...adminListeners(config), ...(config.status_listen ?? [])].some(({ ssl }) => ssl)

@@ -14,7 +14,10 @@ export interface WithProblems extends WithFiles {
   readonly expected: ExpectedConfiguration
 }
 
-/** The start waits this long for the check of stored rows, so that `troop status` has its result. A large one goes on. */
+/**
+ * The start waits this long for the check of stored rows, so that `troop status` has its result. A large one
+ * goes on.
+ */
 const firstScanMs = 500
 
 export async function watchProblems(node: WithFiles): Promise<WithProblems> {

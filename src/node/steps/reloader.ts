@@ -73,7 +73,10 @@ export class Reloader implements Reloading {
     return withPlugins(read, loaded)
   }
 
-  /** Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use goes. */
+  /**
+   * Migrates tables of new plugins, and checks that their Admin routes are free and that no plugin in use
+   * goes.
+   */
   async #prepareFor(plugins: readonly Plugin[]): Promise<void> {
     const { agent, admins, database, services, setup } = this.#node
     const differing = agent.catalog.findChangedLookups(entitiesOf(plugins))

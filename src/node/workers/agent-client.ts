@@ -1,4 +1,5 @@
-// The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the logs.
+// The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the
+// logs.
 
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'

@@ -10,7 +10,9 @@ import type { AgentClient } from './agent-client.ts'
 /** The agent confirms lines only after so many bytes, since each reply wakes the worker. */
 const confirmEveryBytes = 1024 * 1024
 
-/** Returns a function that drops lines while the agent is too far behind, since a message port has no limit. */
+/**
+ * Returns a function that drops lines while the agent is too far behind, since a message port has no limit.
+ */
 export function lineRelay(
   agent: Pick<AgentClient, 'postLines' | 'sendLines'>,
   services: Pick<PluginHost, 'clock' | 'logger'>,

@@ -1,5 +1,5 @@
-// Series that workers count and the agent adds up. Each scrape takes what the workers have counted since the one before, so a
-// worker that dies loses no more than that.
+// Series that workers count and the agent adds up. Each scrape takes what the workers have counted since the
+// one before, so a worker that dies loses no more than that.
 import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
 import type { SeriesMetric, SeriesWriter } from '../../plugins/api/host.ts'
@@ -7,7 +7,10 @@ import type { SeriesMetric, SeriesWriter } from '../../plugins/api/host.ts'
 /** Some 20 MB in the agent, if most are histograms. Prometheus would take minutes for many more. */
 const seriesMax = 10_000
 
-/** Series that have not grown for so long make room for others. Prometheus sees a restart of the counter if they come back. */
+/**
+ * Series that have not grown for so long make room for others. Prometheus sees a restart of the counter if
+ * they come back.
+ */
 const idleMs = 3_600_000
 
 /** The increment of one series. */
@@ -23,7 +26,10 @@ interface CountedSeries extends SeriesGrowth {
   grownAt: number
 }
 
-/** A metric whose declaration changes at a reload is another one, since its old numbers may not fit its buckets. */
+/**
+ * A metric whose declaration changes at a reload is another one, since its old numbers may not fit its
+ * buckets.
+ */
 interface KnownMetric {
   /** Its series, by their labels. */
   index: Branch
@@ -31,7 +37,9 @@ interface KnownMetric {
   readonly metric: SeriesMetric
 }
 
-/** A tree with a level for each label. Walking it is several times faster than joining the labels to a key. */
+/**
+ * A tree with a level for each label. Walking it is several times faster than joining the labels to a key.
+ */
 interface Branch {
   series: CountedSeries | undefined
   byLabel: Map<string, Branch> | undefined

@@ -1,5 +1,5 @@
-// Selects the APIs, routes or services with their own metrics: the oldest, up to a limit. All others are summed, and counts of
-// removed ones move to that sum, so that it never falls.
+// Selects the APIs, routes or services with their own metrics: the oldest, up to a limit. All others are
+// summed, and counts of removed ones move to that sum, so that it never falls.
 
 import type { Row } from '../../base/json.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
@@ -33,8 +33,8 @@ export interface SubjectSeriesOptions {
 export const otherSubjects = 'other'
 
 /**
- * Runs before workers get a change, so that they count a subject from its first request. A renamed one gets a new series,
- * which starts at zero.
+ * Runs before workers get a change, so that they count a subject from its first request. A renamed one gets a
+ * new series, which starts at zero.
  */
 export class SubjectSeries implements ChangeListener {
   readonly #options: SubjectSeriesOptions
@@ -112,7 +112,9 @@ export class SubjectSeries implements ChangeListener {
   }
 }
 
-/** Inserts `row` into `oldest`, which is sorted and at most `most` long. Most rows need only one comparison. */
+/**
+ * Inserts `row` into `oldest`, which is sorted and at most `most` long. Most rows need only one comparison.
+ */
 function insertOldest(oldest: Row[], row: Row, most: number): void {
   const last = oldest.at(-1)
   const isFull = oldest.length === most

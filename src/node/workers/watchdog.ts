@@ -1,10 +1,13 @@
-// Detects workers that block in an endless loop or system call. If the whole process was stopped or lacks CPU time, no
-// worker is to blame; cluster/delivery/heartbeat.ts has what a node does after a pause.
+// Detects workers that block in an endless loop or system call. If the whole process was stopped or lacks CPU
+// time, no worker is to blame; cluster/delivery/heartbeat.ts has what a node does after a pause.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ThreadTimes } from '../../base/os/process.ts'
 
 export interface ThreadSample {
-  /** Grows ten times within the limit while the event loop runs, and with each request, since one turn of a busy loop can take seconds. */
+  /**
+   * Grows ten times within the limit while the event loop runs, and with each request, since one turn of a
+   * busy loop can take seconds.
+   */
   readonly beats: number
   /** Undefined if the system does not provide them. */
   readonly times: ThreadTimes | undefined
@@ -12,7 +15,9 @@ export interface ThreadSample {
 
 /** Measures how long a thread has blocked, without time for which it is not to blame. */
 export class StallTimer {
-  /** Longer gaps between samples are cut to this: this thread was delayed, and the other may have been too. */
+  /**
+   * Longer gaps between samples are cut to this: this thread was delayed, and the other may have been too.
+   */
   readonly #gapMaxMs: number
   #sample: ThreadSample | undefined
   #at = 0

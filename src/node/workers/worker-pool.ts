@@ -158,7 +158,10 @@ export class WorkerPool {
     this.#launched = this.#slots.map((slot) => this.#spawn(slot))
   }
 
-  /** Resolves once all launched workers listen. @throws {WorkerFailed} if one has ended since, too */
+  /**
+   * Resolves once all launched workers listen.
+   * @throws {WorkerFailed} if one has ended since, too
+   */
   async open(): Promise<void> {
     const threads = this.#launched
     await Promise.all(threads.map((thread) => thread.prepare()))
@@ -250,7 +253,10 @@ export class WorkerPool {
     return Promise.all(this.#threads().map((thread) => thread.heap()))
   }
 
-  /** Changes the setup of all workers, or of none if one fails. Connections stay open. @throws {WorkerFailed} */
+  /**
+   * Changes the setup of all workers, or of none if one fails. Connections stay open.
+   * @throws {WorkerFailed}
+   */
   async reload(proxy: ProxySetup): Promise<void> {
     const threads = this.#threads()
     const outcomes = await Promise.allSettled(threads.map((thread) => thread.reload(proxy)))
@@ -262,7 +268,10 @@ export class WorkerPool {
     this.#proxy = proxy
   }
 
-  /** Asks one worker, as all do the same. @throws {WorkerFailed} */
+  /**
+   * Asks one worker, as all do the same.
+   * @throws {WorkerFailed}
+   */
   async explain(question: Omit<ExplainedRequest, 'ports'>): Promise<RequestExplanation> {
     const thread = this.#threads().find(({ isListening }) => isListening)
     if (!thread) throw new WorkerFailed('no worker thread serves requests')

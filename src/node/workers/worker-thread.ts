@@ -43,8 +43,8 @@ export interface WorkerThreadOptions {
 }
 
 /**
- * Loading plugins and a first snapshot of 100,000 APIs takes seconds on a busy machine. Among a hundred nodes that
- * start on two cores, even listening can take over ten seconds.
+ * Loading plugins and a first snapshot of 100,000 APIs takes seconds on a busy machine. Among a hundred nodes
+ * that start on two cores, even listening can take over ten seconds.
  */
 const prepareLimitMs = 60_000
 /** Comparing 100,000 routes beside traffic takes up to a second. */
@@ -119,12 +119,18 @@ export class WorkerThread implements WatchedThread {
     this.#prepared.catch(() => undefined)
   }
 
-  /** Resolves once the worker can serve requests. @throws {WorkerFailed} */
+  /**
+   * Resolves once the worker can serve requests.
+   * @throws {WorkerFailed}
+   */
   async prepare(): Promise<void> {
     this.#name = await this.#limit(this.#prepared, prepareLimitMs, 'get ready')
   }
 
-  /** Listens, and returns the bound addresses. @throws {WorkerFailed} */
+  /**
+   * Listens, and returns the bound addresses.
+   * @throws {WorkerFailed}
+   */
   async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
     this.#mayHaveRequests = true
     const bound = await this.#limit(this.#worker.call('open', listen), prepareLimitMs, 'listen')
@@ -132,7 +138,10 @@ export class WorkerThread implements WatchedThread {
     return bound
   }
 
-  /** Keeps the previous setup if it fails. @throws {WorkerFailed} */
+  /**
+   * Keeps the previous setup if it fails.
+   * @throws {WorkerFailed}
+   */
   async reload(proxy: ProxySetup): Promise<void> {
     await this.#limit(this.#worker.call('reload', proxy), prepareLimitMs, 'reload')
   }
@@ -142,7 +151,10 @@ export class WorkerThread implements WatchedThread {
     return this.#limit(this.#worker.call('explain', request), explainLimitMs, 'explain the request')
   }
 
-  /** Does not ask a worker that still loads, which may block it for long. @throws {WorkerFailed} */
+  /**
+   * Does not ask a worker that still loads, which may block it for long.
+   * @throws {WorkerFailed}
+   */
   async endRequests(owner: RequestOwner, limitMs: number): Promise<EndedCounts | undefined> {
     if (!this.#mayHaveRequests) return undefined
     return this.#limit(this.#worker.call('endRequests', owner), limitMs, 'end the requests')

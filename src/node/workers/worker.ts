@@ -1,4 +1,5 @@
-// The thread that serves traffic: creates and connects its catalog, router, plugins, listeners and upstream connections.
+// The thread that serves traffic: creates and connects its catalog, router, plugins, listeners and upstream
+// connections.
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'

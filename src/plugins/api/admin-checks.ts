@@ -1,4 +1,5 @@
-// Checks the form of the Admin routes that a custom plugin declares. The Admin API checks that their paths are free.
+// Checks the form of the Admin routes that a custom plugin declares. The Admin API checks that their paths
+// are free.
 import { isObject } from '../../base/json.ts'
 
 const methods: readonly unknown[] = ['get', 'post', 'put', 'patch', 'delete']

@@ -1,4 +1,5 @@
-// The routes that a plugin adds to the Admin API, and the services of the node's main thread that they can use.
+// The routes that a plugin adds to the Admin API, and the services of the node's main thread that they can
+// use.
 import type { Clock } from '../../base/clock.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -6,8 +7,8 @@ import type { SharedCache } from '../../base/threads/shared-cache.ts'
 import type { Writer } from './host.ts'
 
 /**
- * A route of the Admin API for services and routes. Its handler runs in the node's main thread, which shares no variables
- * with the workers that run the phases.
+ * A route of the Admin API for services and routes. Its handler runs in the node's main thread, which shares
+ * no variables with the workers that run the phases.
  */
 export interface AdminRoute {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
@@ -55,7 +56,10 @@ export interface AdminHost {
   readonly nodeName: string
   readonly logger: Logger
   readonly clock: Clock
-  /** Throws the datastore's own errors. Uncaught, they get the statuses that they have in other routes, such as 409 and 503. */
+  /**
+   * Throws the datastore's own errors. Uncaught, they get the statuses that they have in other routes, such
+   * as 409 and 503.
+   */
   readonly writer: Writer
   /** @deprecated It belongs to the plugin proxy-cache. */
   readonly responseCache: SharedCache

@@ -1,22 +1,32 @@
-// The memory of a body, counted against the worker's budget (docs/reference/overload.md, "Bodies in memory"). For shipped plugins only.
+// The memory of a body, counted against the worker's budget (docs/reference/overload.md, "Bodies in memory").
+// For shipped plugins only.
 import { TroopError } from '../../base/errors.ts'
 
 /**
- * A hold of this size is not counted, and always has room. One read from a socket takes as much, so the bound on connections
- * is the bound on such bodies.
+ * A hold of this size is not counted, and always has room. One read from a socket takes as much, so the bound
+ * on connections is the bound on such bodies.
  */
 export const smallBodyBytes = 64 * 1024
 
-/** Each method sets the whole size of the hold, and replaces the size before. The hold ends with its request at the latest. */
+/**
+ * Each method sets the whole size of the hold, and replaces the size before. The hold ends with its request
+ * at the latest.
+ */
 export interface BodyHold {
-  /** For a body that the request can do without. Returns false, and keeps the size before, if there is no room. */
+  /**
+   * For a body that the request can do without. Returns false, and keeps the size before, if there is no
+   * room.
+   */
   keep(bytes: number): boolean
   /**
    * For a body that the request needs.
-   * @returns  undefined if there is room; otherwise a promise that resolves when there is, or rejects with {BodyBudgetSpent}
+   * @returns  undefined if there is room; otherwise a promise that resolves when there is, or rejects with
+   *   {BodyBudgetSpent}
    */
   need(bytes: number): Promise<void> | undefined
-  /** Like `need`, but returns false rather than wait: for a body that would take its memory during the wait. */
+  /**
+   * Like `need`, but returns false rather than wait: for a body that would take its memory during the wait.
+   */
   needNow(bytes: number): boolean
   /** For a copy that exists already. It counts whether there is room or not. */
   count(bytes: number): void
@@ -33,7 +43,10 @@ export const uncountedHold: BodyHold = {
   release() {},
 }
 
-/** This is no `Refusal`: plugins take that for a body that is too large to search, and may let the request pass. */
+/**
+ * This is no `Refusal`: plugins take that for a body that is too large to search, and may let the request
+ * pass.
+ */
 export class BodyBudgetSpent extends TroopError {
   constructor() {
     super('body-budget', 'the worker has no memory left for the bodies of this route', {
@@ -63,8 +76,9 @@ export async function collectChunks(
 }
 
 /**
- * Adds `chunk` to `chunks`, and joins them if they are many and small. Each chunk takes some 200 bytes besides its content, so a
- * body that is sent byte by byte would otherwise take far more memory than its hold counts.
+ * Adds `chunk` to `chunks`, and joins them if they are many and small. Each chunk takes some 200 bytes
+ * besides its content, so a body that is sent byte by byte would otherwise take far more memory than its hold
+ * counts.
  * @param bytes  length of all chunks
  */
 export function appendChunk(chunks: Uint8Array[], chunk: Uint8Array, bytes: number): void {

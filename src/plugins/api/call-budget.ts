@@ -1,11 +1,15 @@
-// Bounds the calls to other services that the plugins of one worker have open, so that a callee that hangs leaves room for the others.
+// Bounds the calls to other services that the plugins of one worker have open, so that a callee that hangs
+// leaves room for the others.
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { Refusal } from './plugin.ts'
 import type { PluginCounters } from './plugin-counters.ts'
 
-/** A callee may hold this many times the places that are still free: four fifths if it is alone, and four fifths of the rest for the next. */
+/**
+ * A callee may hold this many times the places that are still free: four fifths if it is alone, and four
+ * fifths of the rest for the next.
+ */
 const heldPerFree = 4
 
 export interface CallBudgetOptions {
@@ -15,7 +19,10 @@ export interface CallBudgetOptions {
   readonly clock: Clock
 }
 
-/** The call was not sent. That says nothing about the callee, so no setting for an outage may let the request pass. */
+/**
+ * The call was not sent. That says nothing about the callee, so no setting for an outage may let the request
+ * pass.
+ */
 export class TooManyCalls extends Refusal {
   constructor() {
     super(503, 'Too many calls to another service are open', { 'Retry-After': '1' })

@@ -3,8 +3,8 @@ import type { JsonObject } from '../../base/json.ts'
 import type { TableField, TableFields } from '../../model/tables/define.ts'
 
 /**
- * A validated configuration. Fields without `required` and `default` are optional. A table whose fields are not literal
- * types holds any JSON.
+ * A validated configuration. Fields without `required` and `default` are optional. A table whose fields are
+ * not literal types holds any JSON.
  */
 export type ConfigOf<F extends TableFields> = string extends keyof F
   ? JsonObject

@@ -1,5 +1,6 @@
-// Reads the members `about`, `adminRoutes` and `metrics` of a plugin. A plugin that is older than these members can have one of the
-// same name for a purpose of its own, such as a counter. Troop therefore ignores a value of another form.
+// Reads the members `about`, `adminRoutes` and `metrics` of a plugin. A plugin that is older than these
+// members can have one of the same name for a purpose of its own, such as a counter. Troop therefore ignores
+// a value of another form.
 import { isObject } from '../../base/json.ts'
 import type { Plugin } from './plugin.ts'
 

@@ -1,5 +1,5 @@
-// Identifies the code of a plugin by a hash of its folder. The hash is part of the URL of its modules, as a thread
-// loads a module again only under another URL.
+// Identifies the code of a plugin by a hash of its folder. The hash is part of the URL of its modules, as a
+// thread loads a module again only under another URL.
 import { createHash } from 'node:crypto'
 import type { Dirent } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
@@ -9,12 +9,15 @@ const endings = new Set(['.ts', '.mts', '.cts', '.js', '.mjs', '.cjs', '.json', 
 
 /** Directory entries read, nearest first: the folder of a plugin may hold many other files. */
 const entriesMaxDefault = 2000
-/** A larger file is data rather than code, so its size and modification time are hashed instead of its content. */
+/**
+ * A larger file is data rather than code, so its size and modification time are hashed instead of its
+ * content.
+ */
 const bytesMax = 256 * 1024
 
 /**
- * Hashes the sources in the folder of `entry` and below, except hidden folders and `node_modules`. Equal sources have
- * the same hash on every node.
+ * Hashes the sources in the folder of `entry` and below, except hidden folders and `node_modules`. Equal
+ * sources have the same hash on every node.
  */
 export async function fingerprintOf(entry: string, entriesMax = entriesMaxDefault): Promise<string> {
   const hash = createHash('sha256')

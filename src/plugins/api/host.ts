@@ -28,7 +28,10 @@ export interface PluginHost {
   readonly authorities?: string | undefined
   /** For calls that leave the network, with `HttpClient`. Undefined without the setting `outgoing_proxy`. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
-  /** Returns the row of `ca_certificates` with this id, from memory. It is the same object until the row changes. */
+  /**
+   * Returns the row of `ca_certificates` with this id, from memory. It is the same object until the row
+   * changes.
+   */
   readonly caCertificate?: (id: string) => Row | null
   /** @deprecated It is a setting of the shipped logging plugins. */
   readonly verifiesLogReceivers?: boolean
@@ -78,7 +81,9 @@ export interface SeriesMetric {
   readonly name: string
   readonly help: string
   readonly labels: readonly string[]
-  /** Labels with few values. Once a node has 10,000 series, further ones have `other` in all labels but these. */
+  /**
+   * Labels with few values. Once a node has 10,000 series, further ones have `other` in all labels but these.
+   */
   readonly keptLabels?: readonly string[]
   /** Upper bounds of the buckets of a histogram; a metric without them is a counter. */
   readonly bounds?: readonly number[]
@@ -87,8 +92,8 @@ export interface SeriesMetric {
 /**
  * Writes rows of the plugin's own entities, without validation. This node applies the change at once.
  *
- * All methods throw `write-failed` if a write failed or its outcome is unknown, with the code of the cause as `reason`.
- * An uncaught one in `access` becomes a 503.
+ * All methods throw `write-failed` if a write failed or its outcome is unknown, with the code of the cause as
+ * `reason`. An uncaught one in `access` becomes a 503.
  */
 export interface Writer {
   /** Reads the row that matches `where` from Postgres, past the caches. */
@@ -100,21 +105,24 @@ export interface Writer {
    */
   update(entity: Table, where: Where, values: Row): Promise<boolean>
   /**
-   * Inserts a row. For a logged entity it resolves once all nodes have the row, as Admin API writes do; nodes that are
-   * unreachable within `cluster.ack_timeout` get it later.
+   * Inserts a row. For a logged entity it resolves once all nodes have the row, as Admin API writes do; nodes
+   * that are unreachable within `cluster.ack_timeout` get it later.
    *
    * @returns  the row with the defaults of its table
    */
   insert(entity: Table, values: Row): Promise<Row>
   /**
-   * Replaces the row of `from` that matches `where` by one of `to`, atomically: one caller in the cluster wins. Expired
-   * rows (`Table.expires`) don't match. The new row takes `values`, and shared columns of the old one except `id` and
-   * `created_at`. It waits for other nodes like `insert`.
+   * Replaces the row of `from` that matches `where` by one of `to`, atomically: one caller in the cluster
+   * wins. Expired rows (`Table.expires`) don't match. The new row takes `values`, and shared columns of the
+   * old one except `id` and `created_at`. It waits for other nodes like `insert`.
    *
    * @returns  the new row, or null if no row matches
    */
   exchange(from: Table, where: Where, to: Table, values: Row): Promise<Row | null>
-  /** Deletes the row that matches `where`, and waits for other nodes like `insert`. Returns false if no row matches. */
+  /**
+   * Deletes the row that matches `where`, and waits for other nodes like `insert`. Returns false if no row
+   * matches.
+   */
   remove(entity: Table, where: Where): Promise<boolean>
 }
 
@@ -131,8 +139,8 @@ export interface Counters {
 
 export interface Counting {
   /**
-   * Counts a request in the current window of every period, or in none if a limit is reached. Never throws; a promise
-   * rejects with {CountersAway} if counting failed or its outcome is unknown.
+   * Counts a request in the current window of every period, or in none if a limit is reached. Never throws; a
+   * promise rejects with {CountersAway} if counting failed or its outcome is unknown.
    */
   take(ask: Ask): Tally | Promise<Tally>
   /** Returns the counts of the current windows. It fails in the same way as `take`. */
@@ -166,7 +174,8 @@ export interface Tally {
 
 export interface VaultValues {
   /**
-   * Returns `record` with values in place of the references in its `referenceable` fields, and null for a missing value.
+   * Returns `record` with values in place of the references in its `referenceable` fields, and null for a
+   * missing value.
    * @param owner  its `name` and `id` are logged if a value is missing
    */
   fill(record: JsonObject, fields: ShapeFields, owner: Row): JsonObject

@@ -18,15 +18,20 @@ export interface JobTools {
   readonly authorities: string | undefined
   /** For calls that leave the network, with `HttpClient`. Undefined without the setting `outgoing_proxy`. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
-  /** Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks differ. */
+  /**
+   * Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks
+   * differ.
+   */
   datastoreTime(): Promise<number>
   /** Returns the rows of a table that the node has in memory, such as routes and certificates. */
   rows(table: Table): readonly Row[]
   /** Reads all rows of a table from Postgres. */
   list(table: Table): Promise<readonly Row[]>
   /**
-   * Runs `work` in one transaction, without validation, and waits for the other nodes as an Admin API write does.
-   * @param subject  transactions of this plugin with the same subject run one after the other, on whichever nodes
+   * Runs `work` in one transaction, without validation, and waits for the other nodes as an Admin API write
+   * does.
+   * @param subject  transactions of this plugin with the same subject run one after the other, on whichever
+   *   nodes
    */
   transact<T>(subject: string, work: (rows: JobRows) => Promise<T>): Promise<Transacted<T>>
   /** Calls `listener` after rows of these tables have changed, until `signal` aborts. It must not throw. */

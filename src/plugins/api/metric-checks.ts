@@ -1,4 +1,5 @@
-// Checks the metrics that a custom plugin declares: a single wrong name makes Prometheus reject a whole scrape.
+// Checks the metrics that a custom plugin declares: a single wrong name makes Prometheus reject a whole
+// scrape.
 import { isObject } from '../../base/json.ts'
 import { declaredMetrics } from './declared-parts.ts'
 import type { Plugin } from './plugin.ts'
@@ -8,7 +9,10 @@ const namePattern = /^[a-zA-Z]\w*$/
 /** Troop can add metrics with these prefixes in any version. */
 const reservedPattern = /^(troop|kong)_/
 
-/** Returns the first error in the member `metrics` of a plugin. @param others  the plugins that are loaded already */
+/**
+ * Returns the first error in the member `metrics` of a plugin.
+ * @param others  the plugins that are loaded already
+ */
 export function validateMetrics(metrics: readonly unknown[], others: readonly Plugin[]): string | undefined {
   const taken = others.flatMap(declaredMetrics).map(({ name }) => name)
   for (const metric of metrics) {

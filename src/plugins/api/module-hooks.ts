@@ -1,5 +1,5 @@
-// Resolves imports of plugins: `troop` is the installation that runs the plugin, and a plugin's own files have its
-// version (fingerprint.ts).
+// Resolves imports of plugins: `troop` is the installation that runs the plugin, and a plugin's own files
+// have its version (fingerprint.ts).
 import { createRequire, registerHooks } from 'node:module'
 import { dirname, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'

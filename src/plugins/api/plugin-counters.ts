@@ -1,4 +1,5 @@
-// Counts what the plugins of one worker hold and lose, in memory that the main thread reads for `GET /metrics`.
+// Counts what the plugins of one worker hold and lose, in memory that the main thread reads for
+// `GET /metrics`.
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
 
 /** metric-families.ts explains each of these. */

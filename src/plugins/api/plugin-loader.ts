@@ -51,8 +51,8 @@ export async function pluginFolders(customNames: readonly string[], fromDir: str
  * @param customNames  names of shipped plugins (ignored), package names, or paths that start with `.` or `/`
  * @param fromDir      base of paths and of package resolution
  * @param versions     versions of plugins that are files; default: the current ones
- * @throws {TroopError} `plugin-not-installed` if a module is missing, `plugin-broken` if it fails to load or exports no
- * plugin
+ * @throws {TroopError} `plugin-not-installed` if a module is missing, `plugin-broken` if it fails to load or
+ *   exports no plugin
  */
 export async function loadPlugins(
   shipped: Shipped,

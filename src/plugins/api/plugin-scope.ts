@@ -1,5 +1,6 @@
-// Tells whether an error that nobody handles belongs to a custom plugin. Such an error is logged and the thread goes on. Any other
-// one must end the thread: if Troop's own code stops halfway through a change, the thread could serve outdated configuration.
+// Tells whether an error that nobody handles belongs to a custom plugin. Such an error is logged and the
+// thread goes on. Any other one must end the thread: if Troop's own code stops halfway through a change, the
+// thread could serve outdated configuration.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeOf } from '../../base/errors.ts'
 import { packageFile } from '../../base/package-file.ts'
@@ -17,7 +18,10 @@ const handedOver = new WeakSet<object>()
 
 const ownRoot = packageFile('src/').href
 
-/** A frame remains in the bundle if its source map cannot be read. It then counts as Troop's own, and not as a tool. */
+/**
+ * A frame remains in the bundle if its source map cannot be read. It then counts as Troop's own, and not as a
+ * tool.
+ */
 const bundleRoot = packageFile('dist/').href
 
 /** The folders with the tools that plugins call. These keep no configuration. */
@@ -47,7 +51,10 @@ export function scopedRoute(plugin: Plugin, route: AdminRoute): AdminRoute {
   return Object.create(route, { handle: { value: handle } })
 }
 
-/** Returns a promise for a plugin. If it rejects, the error is the plugin's to handle, wherever Troop has created it. */
+/**
+ * Returns a promise for a plugin. If it rejects, the error is the plugin's to handle, wherever Troop has
+ * created it.
+ */
 export function handOver<T>(work: Promise<T>): Promise<T> {
   return work.catch((error) => {
     if (error instanceof Error) handedOver.add(error)
@@ -55,7 +62,10 @@ export function handOver<T>(work: Promise<T>): Promise<T> {
   })
 }
 
-/** Returns a signal that runs its listeners in the scope of the calling plugin. These would otherwise run in the scope that aborts `signal`. */
+/**
+ * Returns a signal that runs its listeners in the scope of the calling plugin. These would otherwise run in
+ * the scope that aborts `signal`.
+ */
 export function scopedSignal(signal: AbortSignal): AbortSignal {
   const plugin = scope.getStore()
   if (plugin === undefined || signal.aborted) return signal
@@ -85,8 +95,8 @@ export function openInScope(plugin: Plugin, open: () => Phases): Phases {
 }
 
 /**
- * Returns the custom plugin that is to blame, or undefined if the error may be Troop's own. Call it in the handler of
- * `uncaughtException`, which runs in the scope of the error.
+ * Returns the custom plugin that is to blame, or undefined if the error may be Troop's own. Call it in the
+ * handler of `uncaughtException`, which runs in the scope of the error.
  */
 export function culpritOf(error: unknown, isRejection: boolean): { readonly plugin?: string } | undefined {
   const plugin = scope.getStore()
@@ -97,14 +107,18 @@ export function culpritOf(error: unknown, isRejection: boolean): { readonly plug
     const isOfBody = folders.every((folder) => folder === undefined || folder === 'proxy')
     return isRejection && isFromPlugin && isOfBody ? {} : undefined
   }
-  // Work that Troop begins for a plugin, such as loading a row, inherits the scope. The stack tells its errors apart.
+  // Work that Troop begins for a plugin, such as loading a row, inherits the scope. The stack tells its
+  // errors apart.
   const isExpected =
     error instanceof Refusal || handedOver.has(error as object) || expectedCodes.includes(codeOf(error))
   const isOfTools = folders.every((folder) => folder !== undefined && toolFolders.includes(folder))
   return isFromPlugin || isExpected || isOfTools ? { plugin } : undefined
 }
 
-/** Returns Troop's folder for each frame of the stack, and undefined for a plugin's file. It leaves out Node and libraries. */
+/**
+ * Returns Troop's folder for each frame of the stack, and undefined for a plugin's file. It leaves out Node
+ * and libraries.
+ */
 function foldersOf(error: unknown): (string | undefined)[] {
   const stack = error instanceof Error ? sourcePlaces.inStack(String(error.stack)) : ''
   return [...stack.matchAll(/^ +at (?:async )?(?:.*? \()?((?:file:)?\/.*)$/gm)].flatMap(([, file = '']) => {

@@ -1,5 +1,5 @@
-// Plugins as Kong 3's model knows them. One without a `schema` has its field table, which also has the last word: it
-// checks and converts what the schema made from it has let pass.
+// Plugins as Kong 3's model knows them. One without a `schema` has its field table, which also has the last
+// word: it checks and converts what the schema made from it has let pass.
 import type { JsonObject } from '../../base/json.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'

@@ -1,5 +1,6 @@
-// A plugin is a value: name, priority, configuration fields, entities and phases. It imports nothing of the node, which
-// lists it in plugins.ts or loads it from `custom_plugins`. proxy/pipeline/plugin-chains.ts calls the phases with their configuration.
+// A plugin is a value: name, priority, configuration fields, entities and phases. It imports nothing of the
+// node, which lists it in plugins.ts or loads it from `custom_plugins`. proxy/pipeline/plugin-chains.ts calls
+// the phases with their configuration.
 import type { Migration } from 'kysely/migration'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
@@ -21,26 +22,36 @@ export interface Plugin {
   readonly name: string
   /** The line, the group and the usual fields that the Admin UI shows. */
   readonly about?: PluginAbout
-  /** Plugins with a higher priority run earlier, in every phase (docs/reference/plugins.md lists the shipped ones). */
+  /**
+   * Plugins with a higher priority run earlier, in every phase (docs/reference/plugins.md lists the shipped
+   * ones).
+   */
   readonly priority: number
   /** Allows configurations for single consumers; false for plugins that run before the consumer is known. */
   readonly perConsumer: boolean
   readonly config: TableFields
-  /** The credential by which `access` finds the consumer, e.g. `key`. `troop explain --consumer` then stands in for it. */
+  /**
+   * The credential by which `access` finds the consumer, e.g. `key`. `troop explain --consumer` then stands
+   * in for it.
+   */
   readonly authenticates?: string
-  /** True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then calls it. */
+  /**
+   * True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then
+   * calls it.
+   */
   readonly foresees?: boolean
   /** @deprecated Only shipped plugins need it. Use the phase `logs` to save the making of a record. */
   readonly addsToRecord?: boolean
   /**
-   * The plugin's part in the connections of routes for `tcp`, `tls` and `tls_passthrough`: it `guards` them in `preread`, `logs`
-   * them, or `skips` them because it refuses nothing. Without this member it may be a guard that can't run there, so a
-   * configuration on such a route or on its service closes the route.
+   * The plugin's part in the connections of routes for `tcp`, `tls` and `tls_passthrough`: it `guards` them
+   * in `preread`, `logs` them, or `skips` them because it refuses nothing. Without this member it may be a
+   * guard that can't run there, so a configuration on such a route or on its service closes the route.
    */
   readonly streams?: StreamRole
   /**
-   * With this member, TLS clients are asked for a certificate if they name a server of a route that has the plugin. It returns the
-   * ids of the `ca_certificates` to name to them. The handshake accepts any certificate or its absence: `access` has to verify it.
+   * With this member, TLS clients are asked for a certificate if they name a server of a route that has the
+   * plugin. It returns the ids of the `ca_certificates` to name to them. The handshake accepts any
+   * certificate or its absence: `access` has to verify it.
    */
   readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
@@ -48,8 +59,9 @@ export interface Plugin {
   /** Says why a valid configuration for APIs will not have the intended effect. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /**
-   * Says why this node can't run a stored configuration, such as one of an older version. Requests that it applies to then get
-   * 503, and `troop status` names the row. Values of vaults are filled in; a missing one is null.
+   * Says why this node can't run a stored configuration, such as one of an older version. Requests that it
+   * applies to then get 503, and `troop status` names the row. Values of vaults are filled in; a missing one
+   * is null.
    */
   readonly checkStored?: (config: JsonObject) => string | undefined
   /** @deprecated Troop sets it when it loads a folder with Lua. */
@@ -65,17 +77,24 @@ export interface Plugin {
   readonly entities: readonly Table[]
   /** @deprecated Use `entities`. */
   readonly gatewayEntities?: readonly Entity[]
-  /** Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger `log_changes`. */
+  /**
+   * Run after the core's migrations, under the plugin's name. Each entity's table gets the trigger
+   * `log_changes`.
+   */
   readonly migrations: Readonly<Record<string, Migration>>
-  /** Served as long as the plugin is loaded, with or without configurations. Of two that match, the earlier one wins. */
+  /**
+   * Served as long as the plugin is loaded, with or without configurations. Of two that match, the earlier
+   * one wins.
+   */
   readonly adminRoutes?: readonly AdminRoute[]
   /** What the Admin routes can ask all nodes with `askAll`, by the name of the question. */
   readonly answers?: Readonly<Record<string, Answer>>
   /** What the plugin counts with `host.series`. `GET /metrics` shows these, and no others. */
   readonly metrics?: readonly SeriesMetric[]
   /**
-   * Runs in the main thread of every node while the plugin has an enabled configuration for all routes. A change of that
-   * configuration aborts `tools.signal` and calls it again. It gets the same host as the Admin routes.
+   * Runs in the main thread of every node while the plugin has an enabled configuration for all routes. A
+   * change of that configuration aborts `tools.signal` and calls it again. It gets the same host as the Admin
+   * routes.
    */
   readonly backgroundJob?: (host: AdminHost, tools: JobTools) => Promise<void>
   /** Called once per worker thread; `stop` releases the resources that it opens. */
@@ -83,15 +102,16 @@ export interface Plugin {
 }
 
 /**
- * `access` returns nothing to let the request pass, returns an answer, or throws a Refusal; other errors become a 500.
- * It runs again on a fresh request if a lookup finds that the configuration has changed: see `AccessTools.once`.
- * `headers` and `log` run for every request,
- * even if the gateway or an earlier plugin answered it.
+ * `access` returns nothing to let the request pass, returns an answer, or throws a Refusal; other errors
+ * become a 500. It runs again on a fresh request if a lookup finds that the configuration has changed: see
+ * `AccessTools.once`. `headers` and `log` run for every request, even if the gateway or an earlier plugin
+ * answered it.
  */
 export interface Phases<Config = JsonObject> {
   /**
-   * Like `access`, but before that phase of all plugins, and also for requests without a route. It gets the configuration
-   * for all routes, even if the route has its own. It cannot change the route, and does not run for APIs.
+   * Like `access`, but before that phase of all plugins, and also for requests without a route. It gets the
+   * configuration for all routes, even if the route has its own. It cannot change the route, and does not run
+   * for APIs.
    */
   rewrite?(
     request: PluginRequest,
@@ -106,11 +126,15 @@ export interface Phases<Config = JsonObject> {
   headers?(response: PluginResponse, config: Config, request: PluginRequest): void
   /** The record of a connection comes without `request` and `times`. */
   log?(record: LogRecord, config: Config, request?: PluginRequest, times?: RequestTimes): void | Promise<void>
-  /** False if `log` has nothing to do with this configuration or request, which can save the making of the record. */
+  /**
+   * False if `log` has nothing to do with this configuration or request, which can save the making of the
+   * record.
+   */
   logs?(config: Config, request?: PluginRequest): boolean
   /**
-   * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns one wins.
-   * Return the same object for the same pair, as its TLS context is cached by it. An error ends the handshake.
+   * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns
+   * one wins. Return the same object for the same pair, as its TLS context is cached by it. An error ends the
+   * handshake.
    */
   certificate?(
     serverName: string,
@@ -118,8 +142,8 @@ export interface Phases<Config = JsonObject> {
     tools: AccessTools,
   ): undefined | KeyPair | Promise<undefined | KeyPair>
   /**
-   * Runs for a new connection if the plugin has `streams`, before any TLS handshake. An answer, a Refusal or any other error closes
-   * the connection; only the log record gets the status.
+   * Runs for a new connection if the plugin has `streams`, before any TLS handshake. An answer, a Refusal or
+   * any other error closes the connection; only the log record gets the status.
    */
   preread?(
     connection: PluginConnection,
@@ -129,7 +153,10 @@ export interface Phases<Config = JsonObject> {
 }
 
 export interface AccessTools {
-  /** A consistent view for this request or handshake. Don't catch the error `unknown` of a lookup: it becomes a 503. */
+  /**
+   * A consistent view for this request or handshake. Don't catch the error `unknown` of a lookup: it becomes
+   * a 503.
+   */
   readonly catalog: View
   /** The plugin's row: `id`, and its scope in `route` and `service`, for APIs in `api_id`. */
   readonly plugin: Row
@@ -138,13 +165,15 @@ export interface AccessTools {
   /** Undefined for a request that an API has matched. */
   readonly groups?: GroupFinder | undefined
   /**
-   * Calls `start` the first time that this plugin uses `key` for this request, and returns the same result, or the same
-   * promise, in every further run of `rewrite` and `access`. Nothing is kept if `start` throws, or in `certificate`.
+   * Calls `start` the first time that this plugin uses `key` for this request, and returns the same result,
+   * or the same promise, in every further run of `rewrite` and `access`. Nothing is kept if `start` throws,
+   * or in `certificate`.
    */
   readonly once: <T>(key: string, start: () => T) => T
   /**
-   * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g. `413 of 900
-   * used this minute`. A plugin that cannot tell the outcome of this request adds `unknown`, and returns nothing.
+   * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g.
+   * `413 of 900 used this minute`. A plugin that cannot tell the outcome of this request adds `unknown`, and
+   * returns nothing.
    */
   readonly explain?: (reason: string, outcome?: 'unknown') => void
 }
@@ -204,8 +233,8 @@ export function definePlugin<const Schema extends Shape>(
   definition: Definition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
 ): Plugin
 /**
- * Validates the name and fills in defaults. Pass `phases`, or `open` for a plugin that holds resources. TypeScript
- * infers the type of the configuration if `config` stands before them.
+ * Validates the name and fills in defaults. Pass `phases`, or `open` for a plugin that holds resources.
+ * TypeScript infers the type of the configuration if `config` stands before them.
  */
 export function definePlugin<const C extends TableFields>(
   definition: Definition<ConfigOf<C>> & { readonly config?: C },
@@ -223,7 +252,8 @@ export function definePlugin(definition: Definition<never>): Plugin {
 }
 
 /**
- * Calls `next` with the value, synchronously if possible: a request whose lookups are cached then stays in one tick.
+ * Calls `next` with the value, synchronously if possible: a request whose lookups are cached then stays in
+ * one tick.
  */
 export function andThen<T, U>(value: T | Promise<T>, next: (value: T) => U | Promise<U>): U | Promise<U> {
   return value instanceof Promise ? value.then(next) : next(value)

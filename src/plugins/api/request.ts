@@ -31,7 +31,10 @@ export interface PluginRequest {
   readonly service: Row | null
   /** The captures of the route's regular expression, by number from 1 and by name. */
   readonly captures: Readonly<Record<string, string>> | undefined
-  /** The client's path as routes are compared with it: decoded, and without `..` and `//`. Undefined for an API. */
+  /**
+   * The client's path as routes are compared with it: decoded, and without `..` and `//`. Undefined for an
+   * API.
+   */
   readonly matchedPath?: string | undefined
   /** The beginning of the path that the route has cut off. */
   readonly prefix?: string | undefined
@@ -43,27 +46,38 @@ export interface PluginRequest {
   /** Sent upstream as is, one character per byte. `path` starts with `/`; `query` has no `?`. */
   path: string
   query: string | undefined
-  /** Values that replace fields of the service for this request, such as `host` and `port`. APIs ignore them. */
+  /**
+   * Values that replace fields of the service for this request, such as `host` and `port`. APIs ignore them.
+   */
   serviceChanges?: Row | undefined
   /** @deprecated Only shipped plugins need it. */
   recordEdits?: readonly ((record: LogRecord) => void)[] | undefined
-  /** Set by a tracing plugin. The access log, the log record and the node's log lines about the request then have its id. */
+  /**
+   * Set by a tracing plugin. The access log, the log record and the node's log lines about the request then
+   * have its id.
+   */
   trace?: RequestTrace | undefined
-  /** Run when the request has ended, after `log`, even if their run of `access` was discarded. They must not throw. */
+  /**
+   * Run when the request has ended, after `log`, even if their run of `access` was discarded. They must not
+   * throw.
+   */
   cleanups?: readonly (() => void)[] | undefined
   /** Limit of the body; plugins may only lower it. */
   bodyLimit: BodyLimit | undefined
   consumer: Row | null
   credential: Row | null
-  /** Tells apart callers that share a credential, as the users of an application do: each can get other responses. */
+  /**
+   * Tells apart callers that share a credential, as the users of an application do: each can get other
+   * responses.
+   */
   callerToken?: string | undefined
   /** @deprecated The plugin jwt sets it for Lua. */
   verifiedJwt?: string | undefined
   /** Groups of the caller that an authentication plugin has got from elsewhere, for `acl` on routes. */
   authenticatedGroups: readonly string[] | null
   /**
-   * Buffers the body, which otherwise streams through. Returns it with the changes of earlier plugins; empty without a
-   * body. It still goes upstream.
+   * Buffers the body, which otherwise streams through. Returns it with the changes of earlier plugins; empty
+   * without a body. It still goes upstream.
    * @param bytesMax  default and upper bound: the setting `proxy.held_body_max`
    * @throws {Refusal} for a larger body: 413, or the answer of `bodyLimit`; don't catch it
    */
@@ -73,8 +87,8 @@ export interface PluginRequest {
   /** Replaces the body. Sets `Content-Length` and drops trailers. */
   setBody(body: Uint8Array): void
   /**
-   * Transforms the body as it streams through; it goes upstream in chunks, without trailers. Not called without a body.
-   * An error in `pipe` aborts the request, with a 500 if no response has begun.
+   * Transforms the body as it streams through; it goes upstream in chunks, without trailers. Not called
+   * without a body. An error in `pipe` aborts the request, with a 500 if no response has begun.
    */
   pipeBody(pipe: BodyPipe): void
   /** Shows the upstream's response to `observer`, as it was before plugins change it. */
@@ -115,15 +129,18 @@ export interface ResponseObserver {
   onHead(status: number, headers: PluginHeaders): void
   /** The chunk stays as it is. */
   onData(chunk: Uint8Array): void
-  /** Not called for a response that breaks off. @param trailers  names and values in turn */
+  /**
+   * Not called for a response that breaks off.
+   * @param trailers  names and values in turn
+   */
   onEnd(trailers: readonly string[]): void
   /** Called last for every response, whether it ended or broke off. */
   onClose?(): void
 }
 
 /**
- * Applies to bodies of unknown length, too, without buffering: once the limit is exceeded, the upstream request is
- * aborted and the client gets `answer`, or is disconnected if a response has begun.
+ * Applies to bodies of unknown length, too, without buffering: once the limit is exceeded, the upstream
+ * request is aborted and the client gets `answer`, or is disconnected if a response has begun.
  */
 export interface BodyLimit {
   readonly bytesMax: number
@@ -135,7 +152,10 @@ export interface PluginHeaders {
   get(name: string): string | undefined
   all(name: string): string[]
   has(name: string): boolean
-  /** Replaces all fields of that name. @throws {TypeError} for an invalid name or value */
+  /**
+   * Replaces all fields of that name.
+   * @throws {TypeError} for an invalid name or value
+   */
   set(name: string, value: string): void
   /** @throws {TypeError} as `set` */
   append(name: string, value: string): void
@@ -145,8 +165,8 @@ export interface PluginHeaders {
 }
 
 /**
- * Usually an async generator from the chunks of a body to the chunks that are sent. The next chunk is read once the
- * last output was taken. Returning early drops the rest of the body.
+ * Usually an async generator from the chunks of a body to the chunks that are sent. The next chunk is read
+ * once the last output was taken. Returning early drops the rest of the body.
  */
 export type BodyPipe = (body: AsyncIterable<Buffer>) => AsyncIterable<Uint8Array>
 
@@ -154,7 +174,10 @@ export interface PluginAnswer {
   readonly status: number
   /** Bytes and text are sent as they are, an object as JSON with a newline; undefined sends no body. */
   readonly body?: object | string | undefined
-  /** In `rewrite` and `access`: the client gets nothing, and its connection or stream is closed. Only logs have the status. */
+  /**
+   * In `rewrite` and `access`: the client gets nothing, and its connection or stream is closed. Only logs
+   * have the status.
+   */
   readonly isSilent?: boolean
   readonly headers?: Readonly<Record<string, string>>
 }

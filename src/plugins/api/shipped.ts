@@ -1,5 +1,6 @@
-// The members that only shipped plugins and Lua use. The package does not export these types, so a new member belongs here
-// unless docs/reference/writing-plugins.md explains it. The public types repeat the members that 0.3.0 had, as deprecated.
+// The members that only shipped plugins and Lua use. The package does not export these types, so a new member
+// belongs here unless docs/reference/writing-plugins.md explains it. The public types repeat the members that
+// 0.3.0 had, as deprecated.
 
 import type { ErrorTemplates } from '../../base/http/error-templates.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
@@ -31,33 +32,46 @@ import type { PluginResponse } from './response.ts'
 export interface ShippedPlugin extends Plugin {
   /** True if `log` only adds to the record for other plugins. Without these, no record is made. */
   readonly addsToRecord?: boolean
-  /** True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in Kong. */
+  /**
+   * True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in
+   * Kong.
+   */
   readonly isLua?: boolean
-  /** True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has no route in that phase. */
+  /**
+   * True if `rewrite` must run before the route is chosen, as the code of Lua expects. The request then has
+   * no route in that phase.
+   */
   readonly rewritesFirst?: (config: JsonObject) => boolean
-  /** Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them. */
+  /**
+   * Returns the configuration that the phases get, for a plugin that needs parts of its row in all of them.
+   */
   readonly configOfRow?: (config: JsonObject, row: Row) => JsonObject
   /** True if `access` reads `NotedRequest.variantKey`. */
   readonly needsVariant?: boolean
   /** A valid configuration, if the defaults alone are not one. */
   readonly example?: JsonObject
   /**
-   * How configurations for routes and services are checked: the field `config`, and what differs from other plugins in
-   * `consumer`, `protocols` … (plugin-type.ts). Default: made from `config` and `checkConfig`.
+   * How configurations for routes and services are checked: the field `config`, and what differs from other
+   * plugins in `consumer`, `protocols` … (plugin-type.ts). Default: made from `config` and `checkConfig`.
    */
   readonly schema?: Shape
-  /** Checks the files that a valid configuration for routes and services names, on the node that takes the write. */
+  /**
+   * Checks the files that a valid configuration for routes and services names, on the node that takes the
+   * write.
+   */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
   /**
-   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order that references
-   * need. Those of `entities` that have `credentialFields` join them.
+   * The entities that a shipped plugin adds to Kong 3's model, in the language of `schema` and in the order
+   * that references need. Those of `entities` that have `credentialFields` join them.
    */
   readonly gatewayEntities?: readonly Entity[]
   readonly open: (host: NodeHost) => Phases
 }
 
 export interface ShippedPhases extends Phases {
-  /** Sets `NotedRequest.variantKey` ahead of this plugin's turn, for an earlier plugin with `needsVariant`. */
+  /**
+   * Sets `NotedRequest.variantKey` ahead of this plugin's turn, for an earlier plugin with `needsVariant`.
+   */
   readonly noteVariant?:
     | ((request: NotedRequest, config: JsonObject, tools: AccessTools) => void | Promise<void>)
     | undefined
@@ -77,7 +91,9 @@ export interface NodeHost extends PluginHost {
   readonly verifiesLogReceivers?: boolean
   /** The setting `proxy.trace_sampling_rate`. */
   readonly traceSamplingRate?: number
-  /** Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node. */
+  /**
+   * Appends lines to a file or a standard stream, by the one writer of the node; undefined outside of a node.
+   */
   readonly writeLines?: WriteLines
   /** True if an upstream of Kong 3's model has this name; undefined outside of a node. */
   readonly hasUpstream?: (name: string) => boolean
@@ -87,7 +103,10 @@ export interface NodeHost extends PluginHost {
   readonly countVariant?: (variant: 'canary' | 'original', route: string, status: number, ms: number) => void
   /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
   readonly publicPorts?: ReadonlyMap<number, number>
-  /** The same object for all plugins of a thread, until the next reload. Default: the defaults of the settings. */
+  /**
+   * The same object for all plugins of a thread, until the next reload. Default: the defaults of the
+   * settings.
+   */
   readonly lua?: LuaOptions
   /** Undefined if errors have their usual bodies. Plugins need it only for errors in the phase `headers`. */
   readonly errorTemplates?: ErrorTemplates | undefined
@@ -145,7 +164,10 @@ export interface PlaceAsk extends PlaceLimits {
   readonly waitMs: number
 }
 
-/** `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released before its verdict. */
+/**
+ * `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released
+ * before its verdict.
+ */
 export type PlaceOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
 
 export interface RequestPermit {
@@ -173,7 +195,10 @@ export interface NotedRequest extends PluginRequest {
 
 /** The request that the phases of a node get. */
 export interface NodeRequest extends NotedRequest {
-  /** Aborts when the client has left or the response has ended. The first read creates it, so read it only before a wait. */
+  /**
+   * Aborts when the client has left or the response has ended. The first read creates it, so read it only
+   * before a wait.
+   */
   readonly abortSignal: AbortSignal
   /** Makes the client of a WebSocket handshake count as gone if it closes its side before the response. */
   endOnHalfClose(): void
@@ -228,7 +253,10 @@ export function compressBy(response: PluginResponse, rule: CompressionRule): voi
 
 type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>
 
-/** Like `definePlugin`. TypeScript infers the type of the configuration if `schema` or `config` stands before the phases. */
+/**
+ * Like `definePlugin`. TypeScript infers the type of the configuration if `schema` or `config` stands before
+ * the phases.
+ */
 export function defineShippedPlugin<const Schema extends Shape>(
   definition: ShippedDefinition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
 ): ShippedPlugin

@@ -1,5 +1,6 @@
-// Makes entities of Kong 3's model from the tables that a custom plugin declares for the consumers of routes. Admin routes,
-// schemas, OpenAPI and files follow from these as from any other. As with a plugin's `config`, the field table has the last word.
+// Makes entities of Kong 3's model from the tables that a custom plugin declares for the consumers of routes.
+// Admin routes, schemas, OpenAPI and files follow from these as from any other. As with a plugin's `config`,
+// the field table has the last word.
 import { isObject, type JsonObject, mapObject, type Row } from '../../base/json.ts'
 import { systemRandom } from '../../base/random.ts'
 import { RecordFaults } from '../../model/fault.ts'
@@ -60,7 +61,8 @@ function modelField(field: TableField, siblings: readonly string[]): Field {
   const { references = '', restricts, required = false, unique, default: usual } = field
   if (references.startsWith('gateway_') || siblings.includes(references))
     return to(references.replace(/^gateway_/, ''), { required, ...(!restricts && { on_delete: 'cascade' }) })
-  // The hash of a vault reference would make its text the secret, so a sealed field refuses one as all secrets do.
+  // The hash of a vault reference would make its text the secret, so a sealed field refuses one as all
+  // secrets do.
   const derived = { ...fieldOf(field), ...(unique && { unique }), ...(field.seal && { encrypted: true }) }
   if (typeof usual !== 'function') return derived
   return { ...derived, auto: true, generate: (values, random) => usual({ values, random }) ?? null }
@@ -87,7 +89,9 @@ function convert(shape: Table, row: JsonObject, task: WriteMode): Row | RecordFa
   }
 }
 
-/** Returns the values of the fields of `shape` as Postgres has them: a reference is the id of the other row. */
+/**
+ * Returns the values of the fields of `shape` as Postgres has them: a reference is the id of the other row.
+ */
 function flatten({ fields }: Table, row: JsonObject): Row {
   return mapObject(row, (value, column) => {
     if (!Object.hasOwn(fields, column)) return undefined

@@ -1,4 +1,5 @@
-// Says the fields of custom plugins, which are those of model/tables/define.ts, in the language of Kong 3's model.
+// Says the fields of custom plugins, which are those of model/tables/define.ts, in the language of Kong 3's
+// model.
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import { list, record, text } from '../../model/fields.ts'
 import type { Field as SchemaField, Fields as SchemaFields } from '../../model/schema.ts'

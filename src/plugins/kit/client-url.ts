@@ -8,7 +8,9 @@ export interface ClientUrl {
   readonly scheme: Scheme
   /** In lower case and without a final dot. It has the port, if the client has named one. */
   readonly host: string
-  /** Without `..`, `//` and needless escapes, so another service cannot read it as the path of another route. */
+  /**
+   * Without `..`, `//` and needless escapes, so another service cannot read it as the path of another route.
+   */
   readonly path: string
   /** With its `?`, or empty. */
   readonly search: string

@@ -1,7 +1,10 @@
 // Ends the wait of a request when its client leaves.
 import { Refusal } from '../api/plugin.ts'
 
-/** Reaches nobody. As a refusal it ends the request without a log line, and no setting for an outage lets the request pass. */
+/**
+ * Reaches nobody. As a refusal it ends the request without a log line, and no setting for an outage lets the
+ * request pass.
+ */
 export class ClientLeft extends Refusal {
   constructor() {
     super(503, 'The client has left')

@@ -1,4 +1,5 @@
-// Sends the requests of a plugin to another service, such as an identity provider, over persistent connections.
+// Sends the requests of a plugin to another service, such as an identity provider, over persistent
+// connections.
 
 import { urlToHttpOptions } from 'node:url'
 import type { CallBudget } from '../api/call-budget.ts'
@@ -21,11 +22,14 @@ export interface HttpCall {
   /** True accepts any certificate. */
   readonly skipsVerification?: boolean
   /**
-   * True sends the call once more if the service closes a reused connection without a response, although the service
-   * may have read the call. Default: true for GET, HEAD and OPTIONS.
+   * True sends the call once more if the service closes a reused connection without a response, although the
+   * service may have read the call. Default: true for GET, HEAD and OPTIONS.
    */
   readonly isRepeatable?: boolean
-  /** False opens a connection for this call alone, which the service cannot have closed meanwhile. Default: true. */
+  /**
+   * False opens a connection for this call alone, which the service cannot have closed meanwhile. Default:
+   * true.
+   */
   readonly keepsAlive?: boolean
   /** Ends the call, which then throws a `Refusal`. */
   readonly signal?: AbortSignal | undefined
@@ -100,7 +104,9 @@ export class HttpClient {
   }
 }
 
-/** Node sends the body of a GET or DELETE without a length, so the server would take it for the next request. */
+/**
+ * Node sends the body of a GET or DELETE without a length, so the server would take it for the next request.
+ */
 function withLength(headers: HttpCall['headers'], bytes: number): HttpCall['headers'] {
   const isFramed = Object.keys(headers ?? {}).some((name) =>
     /^(content-length|transfer-encoding)$/i.test(name),

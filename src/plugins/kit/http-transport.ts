@@ -1,4 +1,5 @@
-// Carries every HTTP request that a plugin sends: for `HttpClient`, for the senders of log records, and for Lua.
+// Carries every HTTP request that a plugin sends: for `HttpClient`, for the senders of log records, and for
+// Lua.
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
 import https from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
@@ -18,21 +19,27 @@ export interface Exchange {
   /** The proxy through which a TLS connection is made. Default: the connection is direct. */
   readonly tunnel?: OutgoingProxy | undefined
   /**
-   * A server can close an idle connection just as it is reused. True sends the request once more, on a new connection.
-   * The server has hardly ever read the first request then, but it may have.
+   * A server can close an idle connection just as it is reused. True sends the request once more, on a new
+   * connection. The server has hardly ever read the first request then, but it may have.
    */
   readonly isRepeatable: boolean
   /** False opens a connection for this request alone. Default: true. */
   readonly keepsAlive?: boolean
   /** Ends the exchange and closes its connection. */
   readonly signal?: AbortSignal | undefined
-  /** One limit for the whole exchange, one for each attempt, or limits for connecting and for each silence of the server. */
+  /**
+   * One limit for the whole exchange, one for each attempt, or limits for connecting and for each silence of
+   * the server.
+   */
   readonly timeout:
     | { readonly totalMs: number }
     | { readonly attemptMs: number }
     | { readonly connectMs: number; readonly silenceMs: number }
   readonly bodyBytesMax: number
-  /** True returns the start of a body that is too large, late or cut off. Default: such a body fails the exchange. */
+  /**
+   * True returns the start of a body that is too large, late or cut off. Default: such a body fails the
+   * exchange.
+   */
   readonly acceptsPartialBody?: boolean
   /** Wraps a failure that came before there was a connection, so that the server cannot have the request. */
   readonly wrapUnsent?: (cause: unknown) => Error
@@ -64,7 +71,9 @@ const defaultIdleMs = 4000
 export class HttpTransport {
   readonly #clock: Clock
   readonly #idleMs: number
-  /** By the kind of connection: one that was not verified must not serve a request that asks for verification. */
+  /**
+   * By the kind of connection: one that was not verified must not serve a request that asks for verification.
+   */
   readonly #agents = new Map<string, Agent>()
   readonly #lookup = sharedLookup()
   #timesClosed = 0

@@ -26,7 +26,10 @@ export class OutgoingProxy {
     this.#exceptDomains = exceptions.filter((text) => !isRange(text))
   }
 
-  /** False if an exception covers the host. Names are not resolved, so a range covers only a URL with an address. */
+  /**
+   * False if an exception covers the host. Names are not resolved, so a range covers only a URL with an
+   * address.
+   */
   serves(url: URL): boolean {
     const host = unbracketed(url.hostname).replace(/\.$/, '')
     if (isIP(host) !== 0) return !this.#exceptAddresses.has(host)

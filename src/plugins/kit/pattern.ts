@@ -1,11 +1,14 @@
-// Regular expressions in the syntax of RE2 (https://github.com/google/re2/wiki/Syntax): the time to match is linear in
-// the length of the text, where JavaScript's own engine can take exponential time.
+// Regular expressions in the syntax of RE2 (https://github.com/google/re2/wiki/Syntax): the time to match is
+// linear in the length of the text, where JavaScript's own engine can take exponential time.
 import type { RE2JS } from 're2js'
 import { loadRe2 } from '../../base/packages.ts'
 
 const patternCharsMax = 500
 
-/** Instructions of a compiled pattern. The longest `User-Agent` takes some 100 ms with that many in the worst case. */
+/**
+ * Instructions of a compiled pattern. The longest `User-Agent` takes some 100 ms with that many in the worst
+ * case.
+ */
 const programSizeMax = 4000
 
 /** Reports whether the pattern occurs anywhere in a text. */

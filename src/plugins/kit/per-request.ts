@@ -1,8 +1,8 @@
 // Passes values of a plugin from one phase of a request to the next.
 
 /**
- * Stores the value on the request itself. With thousands of requests per second, a WeakMap would cost more in garbage
- * collection than most plugins do.
+ * Stores the value on the request itself. With thousands of requests per second, a WeakMap would cost more in
+ * garbage collection than most plugins do.
  */
 export class PerRequest<T> {
   readonly #place = Symbol('remembered')

@@ -1,5 +1,6 @@
-// Looks up the host names for the connections of plugins. The system's resolver runs in a few threads and cannot be interrupted. With a
-// lookup for each connection, a name with silent servers would queue hundreds of lookups in front of all other names.
+// Looks up the host names for the connections of plugins. The system's resolver runs in a few threads and
+// cannot be interrupted. With a lookup for each connection, a name with silent servers would queue hundreds
+// of lookups in front of all other names.
 import { lookup as systemLookup } from 'node:dns'
 import type { LookupFunction } from 'node:net'
 

@@ -1,4 +1,5 @@
-// Everything that Lua can use besides its standard library. The runtime, the check and the manual read this list.
+// Everything that Lua can use besides its standard library. The runtime, the check and the manual read this
+// list.
 import { luaModules } from './modules/modules.ts'
 import type { PdkContext } from './pdk/context.ts'
 import { pdkLibraries } from './pdk/pdk.ts'

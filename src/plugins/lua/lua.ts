@@ -10,7 +10,10 @@ export function defineSnippetPlugin(name: string, priority: number, purpose: str
   return snippetPlugin(name, priority, purpose)
 }
 
-/** Makes a plugin of a folder with handler.lua and schema.lua. @throws the reason why it cannot run */
+/**
+ * Makes a plugin of a folder with handler.lua and schema.lua.
+ * @throws the reason why it cannot run
+ */
 export function loadLuaPlugin(folder: string, version: string): Promise<Plugin> {
   return loadLuaPlugins().loadPlugin(folder, version)
 }
@@ -20,7 +23,10 @@ export function checkLuaPlugin(folder: string): Promise<PluginReport> {
   return loadPluginCheck().checkPlugin(folder)
 }
 
-/** @param expression  the text between `$(` and `)` @throws {SyntaxError} */
+/**
+ * @param expression  the text between `$(` and `)`
+ * @throws {SyntaxError}
+ */
 export function compileLuaTemplate(expression: string): LuaTemplate {
   return loadExpressions().compileTemplate(expression)
 }

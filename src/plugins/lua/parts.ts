@@ -1,5 +1,5 @@
-// The parts of this folder that need the runtime. A thread loads each at its first use, by `require`, since checks of
-// fields and phases are synchronous.
+// The parts of this folder that need the runtime. A thread loads each at its first use, by `require`, since
+// checks of fields and phases are synchronous.
 import { createRequire } from 'node:module'
 import { extname } from 'node:path'
 import { once } from '../../base/packages.ts'

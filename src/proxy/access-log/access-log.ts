@@ -11,8 +11,8 @@ export interface AccessLogOptions {
   readonly clock: Clock
   readonly lines: Pick<LineBuffer, 'append' | 'flush'>
   /**
-   * True while some plugins are known only once a request has met them, as with Kong 0.8's APIs. Any parameter of
-   * another request, or of a referer, may then be a key.
+   * True while some plugins are known only once a request has met them, as with Kong 0.8's APIs. Any
+   * parameter of another request, or of a referer, may then be a key.
    */
   readonly hasUnseenPlugins?: () => boolean
 }

@@ -1,5 +1,5 @@
-// The formats of the access log. Lines consist of visible ASCII and blanks, so a client can neither begin a line or a field
-// of its own, nor send commands to a terminal.
+// The formats of the access log. Lines consist of visible ASCII and blanks, so a client can neither begin a
+// line or a field of its own, nor send commands to a terminal.
 import { readableText } from '../http/readable-text.ts'
 
 /** A request that has ended. Texts from the client have one character for each byte. */
@@ -47,7 +47,10 @@ export type AccessLogFormat = keyof typeof lineFormats
 /** The status that nginx logs if the client closed the connection before the response. */
 export const clientClosedRequest = 499
 
-/** nginx's `$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent "$http_referer" "$http_user_agent"`. */
+/**
+ * nginx's `$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent "$http_referer"
+ * "$http_user_agent"`.
+ */
 function combined(): LineFormat {
   const timeOf = oncePerSecond(localTime)
   return ({ endedAt, client, user, method, httpVersion, status, bodyBytes, userAgent }, target, referer) => {

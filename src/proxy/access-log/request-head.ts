@@ -1,4 +1,5 @@
-// Reads the fields of the access log from a request head that the gateway has refused, or that node:http has parsed.
+// Reads the fields of the access log from a request head that the gateway has refused, or that node:http has
+// parsed.
 import type { IncomingMessage } from 'node:http'
 import { http2Version } from '../http/request.ts'
 import type { HeaderSection } from '../http2/header-section.ts'
@@ -26,8 +27,8 @@ export function http2Head({ method, path: target, authority: host, fields }: Hea
 }
 
 /**
- * Returns the request line of a head that node:http could not parse, if the read with the error begins with it. Other bytes
- * are not logged, since they may be of a header with a secret.
+ * Returns the request line of a head that node:http could not parse, if the read with the error begins with
+ * it. Other bytes are not logged, since they may be of a header with a secret.
  */
 export function unparsedHead(error: Error | undefined): RequestHead {
   const { rawPacket, bytesParsed = 0 } = (error ?? {}) as { rawPacket?: Buffer; bytesParsed?: number }

@@ -11,16 +11,43 @@ type Projections = Readonly<Record<string, Projection>>
 export const redacted = 'REDACTED'
 
 const usualNames = [
-  ...['apikey', 'x-api-key', 'key', 'token', 'jwt', 'auth', 'authorization', 'auth_token', 'api_token'],
-  ...['secret', 'api_secret', 'password', 'passwd', 'pwd', 'private_token', 'sig', 'signature'],
+  'apikey',
+  'x-api-key',
+  'key',
+  'token',
+  'jwt',
+  'auth',
+  'authorization',
+  'auth_token',
+  'api_token',
+  'secret',
+  'api_secret',
+  'password',
+  'passwd',
+  'pwd',
+  'private_token',
+  'sig',
+  'signature',
   // OAuth 2.0 and OpenID Connect.
-  ...['access_token', 'refresh_token', 'id_token', 'id_token_hint', 'code', 'code_verifier'],
-  ...['client_secret', 'client_assertion', 'assertion', 'provision_key'],
+  'access_token',
+  'refresh_token',
+  'id_token',
+  'id_token_hint',
+  'code',
+  'code_verifier',
+  'client_secret',
+  'client_assertion',
+  'assertion',
+  'provision_key',
   // Signed URLs of object stores.
-  ...['x-amz-signature', 'x-amz-security-token', 'x-goog-signature'],
+  'x-amz-signature',
+  'x-amz-security-token',
+  'x-goog-signature',
 ]
 
-/** The fields in which key-auth and jwt name their parameters. They count in the configuration of any plugin. */
+/**
+ * The fields in which key-auth and jwt name their parameters. They count in the configuration of any plugin.
+ */
 const namingFields = ['key_names', 'uri_param_names']
 
 /** Names are never forgotten: clients go on sending a key after its plugin has changed. */
@@ -85,8 +112,8 @@ export class SecretParameters {
 }
 
 /**
- * Returns the name of the parameter with the `=` at `end`. It also finds the parameters of a fragment, and of a URL that is
- * the value of another parameter.
+ * Returns the name of the parameter with the `=` at `end`. It also finds the parameters of a fragment, and of
+ * a URL that is the value of another parameter.
  */
 function nameBefore(text: string, end: number): string | undefined {
   for (let at = end - 1; at >= 0 && text[at] !== '='; at--) {

@@ -1,4 +1,5 @@
-// What all threads of a node know about one address of an upstream: its health, its latency, and its open requests.
+// What all threads of a node know about one address of an upstream: its health, its latency, and its open
+// requests.
 import {
   countsOf,
   isAvailable,
@@ -21,9 +22,14 @@ const numbersOffset = ResponseTimes.bytes + TrialSchedule.bytes
 const wordAt = 0
 const doubtAt = 1
 
-/** A good response lessens the doubt by 1, so the doubt grows while more than a quarter of the requests fail. */
+/**
+ * A good response lessens the doubt by 1, so the doubt grows while more than a quarter of the requests fail.
+ */
 const doubtOfFailure = 3
-/** Healthy addresses fail now and then too. If that counted, they could not take the requests of a slow address. */
+/**
+ * Healthy addresses fail now and then too. If that counted, they could not take the requests of a slow
+ * address.
+ */
 const doubtTolerated = 2 * doubtOfFailure
 /** Ten good responses in a row end any doubt. */
 const doubtMax = doubtTolerated + 10
@@ -101,7 +107,10 @@ export class AddressMemory {
     }
   }
 
-  /** True if the address has failed often lately, whatever its health checks say. Lost updates of other threads do no harm. */
+  /**
+   * True if the address has failed often lately, whatever its health checks say. Lost updates of other
+   * threads do no harm.
+   */
   get isDoubted(): boolean {
     return (this.#numbers[doubtAt] as number) > doubtTolerated
   }

@@ -8,13 +8,19 @@ import { type BalancerSettings, isEnough, type RequestNews, type UpstreamState }
 import { Wheel } from './wheel.ts'
 
 /**
- * With more addresses, the better of two is chosen instead of the best of all. That costs the same for any number, and threads
- * that choose at the same time don't all find the same one.
+ * With more addresses, the better of two is chosen instead of the best of all. That costs the same for any
+ * number, and threads that choose at the same time don't all find the same one.
  */
 const comparedMax = 16
-/** Turns of the wheel that a retry takes to find an address that was not tried, before it takes the next one in order. */
+/**
+ * Turns of the wheel that a retry takes to find an address that was not tried, before it takes the next one
+ * in order.
+ */
 const turnsMax = 8
-/** Time between two messages about failures of one address. A message for each request would keep the main thread busy. */
+/**
+ * Time between two messages about failures of one address. A message for each request would keep the main
+ * thread busy.
+ */
 const newsIntervalMs = 1000
 /** A trial that is due waits this long for a request that another address could serve if the trial fails. */
 const trialPatienceMs = 2000
@@ -122,8 +128,8 @@ export class Balancer {
   }
 
   /**
-   * Returns an unhealthy address whose trial is due, if the request suits it. The caller then has the only trial of the node.
-   * While no address is available, every request suits, since it would fail anyway.
+   * Returns an unhealthy address whose trial is due, if the request suits it. The caller then has the only
+   * trial of the node. While no address is available, every request suits, since it would fail anyway.
    * @param isRepeatable  true if the request can go to another address after any failure
    */
   takeTrial(tried: readonly TargetAddress[], isRepeatable: boolean, value = ''): TargetAddress | undefined {
@@ -172,7 +178,10 @@ export class Balancer {
     }
   }
 
-  /** Counts a request until `end`, and returns its `startedAt` for the calls below. The address may be gone already. */
+  /**
+   * Counts a request until `end`, and returns its `startedAt` for the calls below. The address may be gone
+   * already.
+   */
   begin({ memory }: TargetAddress): number | undefined {
     memory.addOpen(this.#options.worker, 1)
     if (this.#state.settings.algorithm !== 'latency') return undefined
@@ -198,7 +207,10 @@ export class Balancer {
     return isServed(status, outcomeOf(status, this.#state.settings.passive))
   }
 
-  /** Records a good response to a trial. It is no report, since that could overrule a mark that was set meanwhile. */
+  /**
+   * Records a good response to a trial. It is no report, since that could overrule a mark that was set
+   * meanwhile.
+   */
   onTrialPassed(address: TargetAddress, startedAt: number | undefined): void {
     this.#onServed(address, startedAt)
     if (!address.memory.passTrial()) return
@@ -214,7 +226,10 @@ export class Balancer {
     address.memory.times.onResponse(now - startedAt, now)
   }
 
-  /** Records a request without a good response. That includes a request that its client has left, since the address may hang. */
+  /**
+   * Records a request without a good response. That includes a request that its client has left, since the
+   * address may hang.
+   */
   onUnserved({ memory }: TargetAddress, startedAt: number | undefined): void {
     memory.raiseDoubt()
     if (startedAt === undefined) return
@@ -267,8 +282,9 @@ export class Balancer {
   }
 
   /**
-   * An address that fails at once has few open requests, and would attract all others. So an address that fails often, or
-   * has no response time yet, competes only in its own turn: it never gets more than round-robin would give it.
+   * An address that fails at once has few open requests, and would attract all others. So an address that
+   * fails often, or has no response time yet, competes only in its own turn: it never gets more than
+   * round-robin would give it.
    * @param now  undefined to compare open requests alone
    */
   #leastLoaded(

@@ -1,5 +1,6 @@
-// The upstreams of a worker, by name. The main thread sends each change (health-monitor.ts), and counts its messages in shared
-// memory: a worker reads all of them before it looks for an upstream, so it never misses one that a write has returned for.
+// The upstreams of a worker, by name. The main thread sends each change (health-monitor.ts), and counts its
+// messages in shared memory: a worker reads all of them before it looks for an upstream, so it never misses
+// one that a write has returned for.
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'

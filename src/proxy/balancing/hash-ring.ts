@@ -1,5 +1,6 @@
-// Consistent hashing: gives each value an address, and moves few values when addresses come or go. The ring is equal on all nodes,
-// and in Kong (kong/runloop/balancer/consistent_hashing.lua), so clients keep their servers when one replaces the other.
+// Consistent hashing: gives each value an address, and moves few values when addresses come or go. The ring
+// is equal on all nodes, and in Kong (kong/runloop/balancer/consistent_hashing.lua), so clients keep their
+// servers when one replaces the other.
 import { xxHash } from '../../base/xx-hash.ts'
 
 export interface RingEntry {
@@ -13,7 +14,9 @@ export interface RingEntry {
 const slotsMin = 1000
 /** Points per target if all have the same weight. */
 const pointsEach = 160
-/** Beyond this share of the slots, points would take long to find a free one. Kong fails all requests then. */
+/**
+ * Beyond this share of the slots, points would take long to find a free one. Kong fails all requests then.
+ */
 const pointsShareMax = 0.9
 /** The share that they get instead. */
 const pointsShareUsual = 0.5

@@ -31,7 +31,10 @@ export function hashValue(
 /** Only plugins vouch for these headers, so a client's copy that they have removed does not count. */
 const identityHeader = /^x[-_](?:consumer|credential|anonymous|authenticated)[-_]/i
 
-/** A value that a plugin has removed still counts, or `hide_credentials` would send all callers to one address. */
+/**
+ * A value that a plugin has removed still counts, or `hide_credentials` would send all callers to one
+ * address.
+ */
 function readSource(request: HashedRequest, { kind, name }: HashSource): string | undefined {
   const { consumer, credential, clientAddress, incoming, headers, query, captures } = request
   switch (kind) {
@@ -74,7 +77,10 @@ function queryOf(target: string): string | undefined {
   return question < 0 ? undefined : target.slice(question + 1)
 }
 
-/** As in Kong: several values are sorted, an argument without `=` counts as `true`, and an empty one as absent. */
+/**
+ * As in Kong: several values are sorted, an argument without `=` counts as `true`, and an empty one as
+ * absent.
+ */
 function argumentOf(query: string | undefined, name: string): string | undefined {
   const pairs = query?.split('&') ?? []
   const values = pairs.flatMap((pair) => {

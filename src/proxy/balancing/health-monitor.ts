@@ -1,5 +1,6 @@
-// The main thread's part of balancing: it resolves the names of targets, probes them, and gives the workers all addresses.
-// A worker never waits for it: what changes with each request is in shared memory (address-memory.ts).
+// The main thread's part of balancing: it resolves the names of targets, probes them, and gives the workers
+// all addresses. A worker never waits for it: what changes with each request is in shared memory
+// (address-memory.ts).
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import type { BalancingEnd } from './balancing.ts'
 import type { MonitoredAddress } from './monitored-address.ts'
@@ -15,16 +16,17 @@ export interface HealthMonitorOptions
 
 /**
  * A write waits at most this long
- * - for open requests to addresses that it removes, since their servers may stop as soon as it has returned. A larger value saves
- *   longer requests;
+ * - for open requests to addresses that it removes, since their servers may stop as soon as it has returned.
+ *   A larger value saves longer requests;
  * - for the first DNS answer about a name that it adds, since the next request may need it.
  */
 const settleMs = 100
 /** Interval at which the open requests are counted meanwhile. */
 const settlePollMs = 1
 /**
- * Time for which the name of a removed or renamed upstream still serves the requests that were matched before its services moved
- * away. The write takes that much longer. It can't wait for these requests themselves, since their plugins can take any time.
+ * Time for which the name of a removed or renamed upstream still serves the requests that were matched before
+ * its services moved away. The write takes that much longer. It can't wait for these requests themselves,
+ * since their plugins can take any time.
  */
 const lingerMs = 100
 
@@ -75,15 +77,18 @@ export class HealthMonitor {
   }
 
   /**
-   * Resolves once requests to removed addresses have ended, and new names are resolved; at the latest `settleMs` after removed
-   * upstreams have ended.
+   * Resolves once requests to removed addresses have ended, and new names are resolved; at the latest
+   * `settleMs` after removed upstreams have ended.
    * Undefined if nothing is to be waited for.
    */
   settle(): Promise<void> | undefined {
     return this.#isSettled() ? undefined : this.#waitUntilSettled()
   }
 
-  /** Connects a worker, or its replacement. @param worker  from 1 */
+  /**
+   * Connects a worker, or its replacement.
+   * @param worker  from 1
+   */
   connect(worker: number): BalancingEnd {
     this.disconnect(worker)
     const { port1: port, port2 } = new MessageChannel()
@@ -141,8 +146,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Tells the workers, and only then closes the addresses that have left. So a worker that finds an address gone also finds the
-   * message with its successors.
+   * Tells the workers, and only then closes the addresses that have left. So a worker that finds an address
+   * gone also finds the message with its successors.
    */
   #publish(set: readonly MonitoredUpstream[], ended: readonly MonitoredUpstream[]): void {
     // An upstream can come back while it lingers.

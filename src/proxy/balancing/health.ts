@@ -1,5 +1,5 @@
-// The health of an address as one word, which all threads change by compare-and-swap: its verdict, and the counters that lead
-// to the next one. Kong's four states ("mostly healthy", …) give the same verdicts.
+// The health of an address as one word, which all threads change by compare-and-swap: its verdict, and the
+// counters that lead to the next one. Kong's four states ("mostly healthy", …) give the same verdicts.
 
 /** What a probe or a request shows: a success, or one of three kinds of failure. */
 export type Report = 'success' | 'http' | 'tcp' | 'timeout'
@@ -33,7 +33,10 @@ export function outcomeOf(
   return unhealthyStatuses.includes(status) ? statusFailure(status) : undefined
 }
 
-/** True for a good response. A status in neither list is good unless it is a server's error: any client can cause a 404. */
+/**
+ * True for a good response. A status in neither list is good unless it is a server's error: any client can
+ * cause a 404.
+ */
 export function isServed(status: number, outcome: Outcome | undefined): boolean {
   return outcome ? outcome === success : status < 500
 }
@@ -46,7 +49,10 @@ export function statusFailure(status: number): Failure {
 const down = 1
 /** The address was removed, or has weight 0. */
 const gone = 1 << 30
-/** The address is down, and a trial request may bring it back (trial-schedule.ts). Each verdict clears this bit. */
+/**
+ * The address is down, and a trial request may bring it back (trial-schedule.ts). Each verdict clears this
+ * bit.
+ */
 const onTrial = 1 << 29
 const places = { success: 1, http: 1, tcp: 9, timeout: 17 } as const
 const countMask = 0xff

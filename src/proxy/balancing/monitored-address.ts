@@ -55,7 +55,10 @@ export class MonitoredAddress {
     this.createdAt = context().clock.now()
   }
 
-  /** Probes after the interval that belongs to the verdict. Called again when that changes, or the settings do. */
+  /**
+   * Probes after the interval that belongs to the verdict. Called again when that changes, or the settings
+   * do.
+   */
   scheduleProbe(sinceMs = this.#context().clock.monotonic()): void {
     this.#timer?.cancel()
     const { clock, settings } = this.#context()
@@ -65,7 +68,9 @@ export class MonitoredAddress {
     this.#timer = clock.after(delayMs, () => void this.#probe())
   }
 
-  /** Lets requests try the address if it is out and no probe would bring it back. A running schedule goes on. */
+  /**
+   * Lets requests try the address if it is out and no probe would bring it back. A running schedule goes on.
+   */
   scheduleTrials(): void {
     const { clock, settings, hasTrials } = this.#context()
     const { healthyMs, unhealthyMs, checks } = settings
@@ -130,8 +135,8 @@ export class MonitoredAddress {
   }
 
   /**
-   * False while requests fail whose count successful requests reset: a server can answer probes and fail all requests. Kong
-   * keeps such a server unless several requests fail between two probes.
+   * False while requests fail whose count successful requests reset: a server can answer probes and fail all
+   * requests. Kong keeps such a server unless several requests fail between two probes.
    */
   get #endsFailures(): boolean {
     const { isDown, counts } = this.memory

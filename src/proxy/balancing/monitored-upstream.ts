@@ -155,8 +155,8 @@ export class MonitoredUpstream {
   }
 
   /**
-   * Returns the addresses that were removed, or got the weight 0, since the last call. They take requests until the caller
-   * ends their presence.
+   * Returns the addresses that were removed, or got the weight 0, since the last call. They take requests
+   * until the caller ends their presence.
    */
   takeLeft(): readonly MonitoredAddress[] {
     const left = this.#left
@@ -195,7 +195,8 @@ export class MonitoredUpstream {
   }
 
   /**
-   * Sets a verdict by hand, which holds until a probe or a request says otherwise. Returns false for an unknown target.
+   * Sets a verdict by hand, which holds until a probe or a request says otherwise. Returns false for an
+   * unknown target.
    * @param address  `ip:port`; undefined for all addresses of the target
    */
   setHealth(target: string, address: string | undefined, isHealthy: boolean): boolean {

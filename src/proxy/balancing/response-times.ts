@@ -1,4 +1,5 @@
-// How quickly an address responds, for `algorithm: latency`. All threads write these numbers, and a lost update does no harm.
+// How quickly an address responds, for `algorithm: latency`. All threads write these numbers, and a lost
+// update does no harm.
 
 /** Indices. All numbers are in ms, and moments are on the monotonic clock. */
 const averageAt = 0
@@ -13,8 +14,9 @@ const leastMs = 0.001
 /** Least weight of the newest time in the average. */
 const newest = 0.1
 /**
- * Old times fade, so that a slow address is tried again: one that took 100 times as long as the others after 33 s. A shorter
- * half-life notices a recovery sooner, and sends more requests to an address that is still slow.
+ * Old times fade, so that a slow address is tried again: one that took 100 times as long as the others after
+ * 33 s. A shorter half-life notices a recovery sooner, and sends more requests to an address that is still
+ * slow.
  */
 const halfLifeMs = 5000
 
@@ -31,7 +33,10 @@ export class ResponseTimes {
     return this.#at(averageAt) > 0
   }
 
-  /** Returns the time that a request is expected to take. An address that hangs gives no times, so its silence counts too. */
+  /**
+   * Returns the time that a request is expected to take. An address that hangs gives no times, so its silence
+   * counts too.
+   */
   expectedMs(now: number): number {
     const average = this.#at(averageAt) * fading(now - this.#at(measuredAt))
     const since = this.#at(waitingSinceAt)
@@ -52,7 +57,9 @@ export class ResponseTimes {
     this.endSilence()
   }
 
-  /** A request that has failed, or was given up, can show that the address is slow, but never that it is fast. */
+  /**
+   * A request that has failed, or was given up, can show that the address is slow, but never that it is fast.
+   */
   onFailure(ms: number, now: number): void {
     if (ms > this.#at(averageAt)) this.onResponse(ms, now)
     else this.endSilence()

@@ -1,6 +1,7 @@
-// Balances services whose host is found by SRV records, as those of Consul are. A worker asks for records only after a host has
-// failed, so a service that works by its address and port never causes such a query, and never waits for one. It returns
-// to its address as soon as that accepts connections, so a restart moves its requests no longer than it takes.
+// Balances services whose host is found by SRV records, as those of Consul are. A worker asks for records
+// only after a host has failed, so a service that works by its address and port never causes such a query,
+// and never waits for one. It returns to its address as soon as that accepts connections, so a restart moves
+// its requests no longer than it takes.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { AddressMemory } from './address-memory.ts'
@@ -16,7 +17,9 @@ export interface NamedService {
 }
 
 export interface ServiceResolver extends NameResolver {
-  /** Returns the name, with its search domain, under which the host has addresses. Undefined if it has none. */
+  /**
+   * Returns the name, with its search domain, under which the host has addresses. Undefined if it has none.
+   */
   completeName(host: string): Promise<string | undefined>
 }
 
@@ -66,8 +69,8 @@ export class SrvHosts {
   }
 
   /**
-   * Looks for records after a service could not be reached, and resolves when `find` has them. Returns undefined if records
-   * would not count.
+   * Looks for records after a service could not be reached, and resolves when `find` has them. Returns
+   * undefined if records would not count.
    * @param hasAddress  true if the host was resolved, and the connection failed
    */
   lookUp(service: NamedService, hasAddress: boolean): Promise<void> | undefined {

@@ -33,8 +33,8 @@ export async function resolveRecords(
 }
 
 /**
- * Returns the addresses whose records have `port`, or all if no record has it. Kubernetes gives a name a record for each of its
- * ports, such as one for metrics.
+ * Returns the addresses whose records have `port`, or all if no record has it. Kubernetes gives a name a
+ * record for each of its ports, such as one for metrics.
  */
 export function preferPort(addresses: readonly ResolvedAddress[], port: number): readonly ResolvedAddress[] {
   const matching = addresses.filter(({ service }) => service?.port === port)

@@ -1,4 +1,5 @@
-// Follows the names of targets in DNS: SRV records first, then addresses. Answers of before stay while name servers fail.
+// Follows the names of targets in DNS: SRV records first, then addresses. Answers of before stay while name
+// servers fail.
 import { isIP } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -35,8 +36,8 @@ export class TargetResolver {
   }
 
   /**
-   * Calls `onChange` with the addresses of `host` now, unless it is a name that was not looked up yet, and after each change.
-   * Returns a function that ends this.
+   * Calls `onChange` with the addresses of `host` now, unless it is a name that was not looked up yet, and
+   * after each change. Returns a function that ends this.
    */
   follow(host: string, onChange: (addresses: readonly ResolvedAddress[]) => void): () => void {
     if (isIP(host) !== 0) {
@@ -59,7 +60,10 @@ export class TargetResolver {
     }
   }
 
-  /** Looks up a name again after a connection to it has failed, since its server may have moved. The resolver limits how often. */
+  /**
+   * Looks up a name again after a connection to it has failed, since its server may have moved. The resolver
+   * limits how often.
+   */
   onFailure(host: string, { report }: Outcome): void {
     if (report !== 'tcp' && report !== 'timeout') return
     const name = this.#names.get(host)

@@ -1,5 +1,6 @@
-// When a request may try an unhealthy address that no probe would bring back. The main thread starts the schedule, and the
-// workers compete for each trial. Taking a trial also sets the next one, so a trial without an outcome blocks nothing.
+// When a request may try an unhealthy address that no probe would bring back. The main thread starts the
+// schedule, and the workers compete for each trial. Taking a trial also sets the next one, so a trial without
+// an outcome blocks nothing.
 
 /** Indices. Both numbers are in ticks. */
 const dueAt = 0
@@ -9,7 +10,9 @@ const delayAt = 1
 const tickMs = 100
 /** About the time of a restart. */
 const firstDelayMs = 10_000
-/** The delay doubles with each trial. This bound is the longest time for which a recovered address stays out. */
+/**
+ * The delay doubles with each trial. This bound is the longest time for which a recovered address stays out.
+ */
 const delayMsMax = 300_000
 
 export class TrialSchedule {

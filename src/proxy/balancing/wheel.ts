@@ -1,5 +1,5 @@
-// Takes turns by weight. The steps are so long that turns of one entry lie far apart, and in a full turn each entry gets its
-// exact share.
+// Takes turns by weight. The steps are so long that turns of one entry lie far apart, and in a full turn each
+// entry gets its exact share.
 
 /** The golden ratio spreads any number of steps evenly. */
 const stepShare = 0.618_033_988_749_895
@@ -13,7 +13,8 @@ export class Wheel {
 
   /**
    * @param weights   above 0
-   * @param fraction  where to start, in [0, 1). Random, or the first entries would get more after each change, and from each thread
+   * @param fraction  where to start, in [0, 1). Random, or the first entries would get more after each
+   *   change, and from each thread
    */
   constructor(weights: readonly number[], fraction: number) {
     const divisor = weights.reduce(greatestDivisor, 0)
@@ -33,7 +34,10 @@ export class Wheel {
     return this.#entryAt(this.#at)
   }
 
-  /** Returns the index of an entry by weight, without a turn. @param fraction  in [0, 1) */
+  /**
+   * Returns the index of an entry by weight, without a turn.
+   * @param fraction  in [0, 1)
+   */
   draw(fraction: number): number {
     return this.#entryAt(fraction * this.#total)
   }

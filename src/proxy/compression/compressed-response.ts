@@ -1,8 +1,9 @@
-// The last step of a response, after all plugins. The head waits for the end of the current turn of the event loop:
+// The last step of a response, after all plugins. The head waits for the end of the current turn of the event
+// loop:
 //
 //   the body is small and complete by then    it is compressed at once, and needs no open compressor
-//   otherwise                                 a compressor takes the chunks as they come, and flushes after each batch
-//   too many compressors are open             the response goes out unchanged
+//   otherwise                                 a compressor takes the chunks as they come, and flushes after
+//   each batch too many compressors are open             the response goes out unchanged
 //
 // So no byte ever waits for a later byte of the service.
 import type { Transform } from 'node:stream'
@@ -13,7 +14,10 @@ import { describeCompressed, withoutDigests } from '../http/content-fields.ts'
 import type { Headers } from '../http/headers.ts'
 import type { Compressors } from './compressors.ts'
 
-/** A body of this size blocks the thread for about a millisecond. The source pauses while more than this waits. */
+/**
+ * A body of this size blocks the thread for about a millisecond. The source pauses while more than this
+ * waits.
+ */
 const batchBytesMax = 128 * 1024
 
 export interface CompressionSink {
@@ -84,7 +88,10 @@ export class CompressedResponse {
     else this.#compressor?.resume()
   }
 
-  /** Frees the compressor. A head that still waits is sent, so that the client can tell that the body is incomplete. */
+  /**
+   * Frees the compressor. A head that still waits is sent, so that the client can tell that the body is
+   * incomplete.
+   */
   destroy(): void {
     const isHeadWaiting = this.#state === 'undecided'
     this.#state = 'closed'

@@ -11,7 +11,10 @@ import {
 } from 'node:zlib'
 import type { Coding } from '../../plugins/api/shipped.ts'
 
-/** An open compressor takes about a megabyte, and has at most one job in the thread pool, which files and lookups also use. */
+/**
+ * An open compressor takes about a megabyte, and has at most one job in the thread pool, which files and
+ * lookups also use.
+ */
 export const openCompressorsMax = 64
 
 /** Each full buffer of output costs a further trip to the thread pool. */
@@ -30,7 +33,10 @@ export class Compressors {
     return zstdCompressSync(body, { params: zstdParams(level), chunkSize })
   }
 
-  /** Returns undefined if too many compressors are open. A compressor counts until it has ended or is destroyed. */
+  /**
+   * Returns undefined if too many compressors are open. A compressor counts until it has ended or is
+   * destroyed.
+   */
   open(coding: Coding, level: number | undefined): Transform | undefined {
     if (this.#open >= openCompressorsMax) return undefined
     const compressor = createCompressor(coding, level)
@@ -55,12 +61,17 @@ function createCompressor(coding: Coding, level: number | undefined): Transform 
   }
 }
 
-/** Most texts shrink to a third. Node takes a small buffer from its pool, which is cheaper than the usual 16 KiB. */
+/**
+ * Most texts shrink to a third. Node takes a small buffer from its pool, which is cheaper than the usual 16
+ * KiB.
+ */
 function outputBytesFor(body: Uint8Array): number {
   return 256 + Math.ceil(body.length / 3)
 }
 
-/** Brotli's own default, 11, takes sixty times as long. With a window above 64 KiB, level 9 would take 32 MiB. */
+/**
+ * Brotli's own default, 11, takes sixty times as long. With a window above 64 KiB, level 9 would take 32 MiB.
+ */
 function brotliParams(level = 4): Record<number, number> {
   return { [constants.BROTLI_PARAM_QUALITY]: level, [constants.BROTLI_PARAM_LGWIN]: 16 }
 }

@@ -9,7 +9,9 @@ const plainStatuses = [204, 205, 206, 304]
 const noTransform = /(?:^|,)\s*no-transform\s*(?:,|$)/i
 const variesByCoding = /(?:^|,)\s*(?:accept-encoding|\*)\s*(?:,|$)/i
 
-/** Returns undefined if the response stays as it is. Adds `Vary` if another request could get it compressed. */
+/**
+ * Returns undefined if the response stays as it is. Adds `Vary` if another request could get it compressed.
+ */
 export function negotiate(
   rule: CompressionRule,
   request: IncomingRequest,
@@ -49,7 +51,10 @@ function addVary(headers: Headers): void {
     headers.set('Vary', names ? `${names}, Accept-Encoding` : 'Accept-Encoding')
 }
 
-/** A cache that holds the weak ETag of a compressed body must ignore a 304 with the strong one (RFC 9111, 4.3.4). */
+/**
+ * A cache that holds the weak ETag of a compressed body must ignore a 304 with the strong one (RFC 9111,
+ * 4.3.4).
+ */
 function keepTagWeak(request: IncomingRequest, headers: Headers): void {
   const etag = headers.get('etag')
   if (etag?.startsWith('"') && request.headers.all('if-none-match').join().includes(`W/${etag}`))

@@ -1,10 +1,12 @@
-// The bodies of one request within its worker's budget. The request closes its account when it ends, so no holder of a body has to
-// think of every ending.
+// The bodies of one request within its worker's budget. The request closes its account when it ends, so no
+// holder of a body has to think of every ending.
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes } from '../../plugins/api/body-hold.ts'
 import type { Balance, BodyBudget, Urgency } from './body-budget.ts'
 import type { Waiter } from './body-queue.ts'
 
-/** Time that a request may wait for room in all, while the queue moves. Many clients give up after this time. */
+/**
+ * Time that a request may wait for room in all, while the queue moves. Many clients give up after this time.
+ */
 export const roomWaitMs = 30_000
 
 export class BodyAccount implements Balance {

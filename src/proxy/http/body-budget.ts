@@ -1,10 +1,12 @@
 // The memory that one worker may spend on bodies, and its division among routes.
 //
-// A route may hold three times what it leaves free (dynamic thresholds: Choudhury and Hahne, 1998). So a route alone gets
-// three quarters, the next one three quarters of the rest, and stalled uploads of one route never take all.
+// A route may hold three times what it leaves free (dynamic thresholds: Choudhury and Hahne, 1998). So a
+// route alone gets three quarters, the next one three quarters of the rest, and stalled uploads of one route
+// never take all.
 //
-// One request at a time may overdraw: its bodies then count neither for its route nor for the worker. So a body that is larger
-// than the budget passes, and half-read bodies that wait for each other's memory end one after the other.
+// One request at a time may overdraw: its bodies then count neither for its route nor for the worker. So a
+// body that is larger than the budget passes, and half-read bodies that wait for each other's memory end one
+// after the other.
 import type { Clock } from '../../base/clock.ts'
 import { BodyQueue } from './body-queue.ts'
 
@@ -48,7 +50,10 @@ export class BodyBudget {
   readonly #bytesMax: number
   readonly #routeBytesMax: number
   readonly #bytesByRoute = new Map<string, number>()
-  /** Sum over the routes. Copies can take a route beyond `#routeBytesMax`, and the other routes do not pay for that excess. */
+  /**
+   * Sum over the routes. Copies can take a route beyond `#routeBytesMax`, and the other routes do not pay for
+   * that excess.
+   */
   #sharedBytes = 0
   #heldBytes = 0
   #isInBurst = false

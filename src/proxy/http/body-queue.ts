@@ -1,9 +1,12 @@
-// The bodies that wait for room in a worker's budget. A burst of quick uploads keeps the queue of its route moving, and is served.
-// Behind stalled uploads the queue stands still, and its bodies are refused soon.
+// The bodies that wait for room in a worker's budget. A burst of quick uploads keeps the queue of its route
+// moving, and is served. Behind stalled uploads the queue stands still, and its bodies are refused soon.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { smallBodyBytes } from '../../plugins/api/body-hold.ts'
 
-/** A body is refused when no body of its route has got room for this long. Longer delays the 503 of a stalled route. */
+/**
+ * A body is refused when no body of its route has got room for this long. Longer delays the 503 of a stalled
+ * route.
+ */
 export const standstillMs = 5000
 
 /** A waiting body has read up to this much, which no hold counts. */
@@ -70,7 +73,9 @@ export class BodyQueue {
     waiter.onEnd(hasRoom)
   }
 
-  /** The bodies ask for room later, so that none of them changes the budget in the middle of another change. */
+  /**
+   * The bodies ask for room later, so that none of them changes the budget in the middle of another change.
+   */
   wake(): void {
     if (this.#isWakeScheduled || this.#waiters.size === 0) return
     this.#isWakeScheduled = true

@@ -50,7 +50,8 @@ export class BufferedBody {
 
   /**
    * Returns undefined if the body exceeds `bytesMax`; the rest is then left unread.
-   * @param declaredBytes  Content-Length, or 0. A body that has begun gets room for all of it, so that it never waits half read.
+   * @param declaredBytes  Content-Length, or 0. A body that has begun gets room for all of it, so that it
+   *   never waits half read.
    * @throws {BodyBudgetSpent}, and {Error} if the client closed the connection before the end
    */
   read(bytesMax: number, declaredBytes: number): Promise<Buffer | undefined> {
@@ -107,7 +108,10 @@ export class BufferedBody {
     })
   }
 
-  /** Forgets a body that was read in part. Its connection can linger long after the request has returned its hold. */
+  /**
+   * Forgets a body that was read in part. Its connection can linger long after the request has returned its
+   * hold.
+   */
   dropPart(): void {
     if (this.#isWhole) return
     this.#isDropped = true

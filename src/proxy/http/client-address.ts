@@ -17,8 +17,9 @@ export interface RealIp {
 }
 
 /**
- * Returns the rule for `trusted`: the client is the rightmost address of the header that is not trusted, or the
- * leftmost of all. Without recursion it is the rightmost address. Headers of an untrusted peer are ignored.
+ * Returns the rule for `trusted`: the client is the rightmost address of the header that is not trusted, or
+ * the leftmost of all. Without recursion it is the rightmost address. Headers of an untrusted peer are
+ * ignored.
  * @param trusted  addresses and ranges, e.g. `10.0.0.0/8`, `::1`
  * @throws {TroopError} `trusted-ips` for an invalid value
  */

@@ -24,14 +24,18 @@ export function isEncoded(coding: string | undefined): coding is string {
   return nameOf(coding) !== 'identity'
 }
 
-/** Says whether `body` begins as `coding` demands. The result is undefined for a coding without a magic number. */
+/**
+ * Says whether `body` begins as `coding` demands. The result is undefined for a coding without a magic
+ * number.
+ */
 export function hasMagicOf(coding: string | undefined, body: Uint8Array): boolean | undefined {
   return magicNumbers.get(nameOf(coding))?.every((byte, i) => body[i] === byte)
 }
 
 /**
  * @param hold  counts the decoded bytes
- * @throws {UpstreamFailed} for an unknown coding, invalid data, and more than `bytesMax` decoded bytes; {BodyBudgetSpent}
+ * @throws {UpstreamFailed} for an unknown coding, invalid data, and more than `bytesMax` decoded bytes;
+ *   {BodyBudgetSpent}
  */
 export async function decodeWhole(
   body: Buffer,

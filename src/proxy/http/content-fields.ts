@@ -13,7 +13,8 @@ export function readContentFields(headers: Headers): readonly (string | undefine
 
 /**
  * The caller sets Content-Length and Content-Encoding, which depend on the change.
- * @param original  from before the change: a field that has another value by now was set by a plugin, and stays
+ * @param original  from before the change: a field that has another value by now was set by a plugin, and
+ *   stays
  */
 export function removeContentFields(headers: Headers, original = readContentFields(headers)): void {
   for (const [i, name] of ofOriginal.entries()) {

@@ -1,6 +1,9 @@
 // Reads Content-Length.
 
-/** Returns NaN unless `value` is one decimal number that a double can express exactly: some servers read even two equal lengths as two. */
+/**
+ * Returns NaN unless `value` is one decimal number that a double can express exactly: some servers read even
+ * two equal lengths as two.
+ */
 export function contentLengthOf(value: string): number {
   let length = value === '' ? Number.NaN : 0
   for (let i = 0; i < value.length; i++) {

@@ -1,5 +1,5 @@
-// Errors of proxied requests, and the responses that clients get. Only this file chooses HTTP statuses of proxied
-// traffic.
+// Errors of proxied requests, and the responses that clients get. Only this file chooses HTTP statuses of
+// proxied traffic.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
@@ -9,8 +9,8 @@ import { Refusal } from '../../plugins/api/plugin.ts'
 import type { GatewayResponse } from './request.ts'
 
 /**
- * Reasons why an upstream fails, with the kind of response. These are labels of a metric: add new ones, never remove
- * any.
+ * Reasons why an upstream fails, with the kind of response. These are labels of a metric: add new ones, never
+ * remove any.
  */
 export const upstreamFailures = {
   /** The connection was refused, or there is no route. */
@@ -74,7 +74,10 @@ export class ListenFailed extends TroopError {
   }
 }
 
-/** A stored row that this node can't run. Requests that it could concern are refused, never proxied without it. */
+/**
+ * A stored row that this node can't run. Requests that it could concern are refused, never proxied without
+ * it.
+ */
 export class RowUnusable extends TroopError {
   readonly id: string
 
@@ -137,8 +140,8 @@ export function statusOf(error: unknown): number {
 }
 
 /**
- * Reasons to refuse a request or to close its connection, with the response; null where none is possible. These are
- * labels of a metric: add new ones, never remove any.
+ * Reasons to refuse a request or to close its connection, with the response; null where none is possible.
+ * These are labels of a metric: add new ones, never remove any.
  */
 const refusals = {
   syntax: [400, 'The request is not valid HTTP'],
@@ -172,7 +175,10 @@ export const refusalReasons = Object.keys(refusals) as RefusalReason[]
 /** Required with 405 (RFC 9110, 15.5.6). */
 const allowed = { Allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' }
 
-/** Returns undefined where no response is possible. @param accept  the client's header, if it could be read */
+/**
+ * Returns undefined where no response is possible.
+ * @param accept  the client's header, if it could be read
+ */
 export type RefusalPage = (reason: RefusalReason, accept?: string) => GatewayResponse | undefined
 
 /** Always JSON, since the client's `Accept` may be unreadable. */
@@ -199,7 +205,9 @@ export const endedByAdmin: GatewayResponse = {
   headers: { Connection: 'close' },
 }
 
-/** The answer to a request beyond the fair share of its service. The connection closes, which frees its place. */
+/**
+ * The answer to a request beyond the fair share of its service. The connection closes, which frees its place.
+ */
 export const overShare = new Refusal(503, 'Too many requests are in progress', {
   'Retry-After': '1',
   Connection: 'close',

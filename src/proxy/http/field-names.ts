@@ -1,8 +1,8 @@
 // Header names, classified by how the gateway treats their fields.
 
 /**
- * `X-Troop-Min-Position: <n>` delays the response until this node has applied position n. It is not sent upstream:
- * positions of another cluster's log are meaningless there.
+ * `X-Troop-Min-Position: <n>` delays the response until this node has applied position n. It is not sent
+ * upstream: positions of another cluster's log are meaningless there.
  */
 export const minPositionHeader = 'x-troop-min-position'
 
@@ -49,13 +49,16 @@ export const headerFlags = {
   server: 134_217_728,
   /** Hop-by-hop, but services learn whether the client takes trailers. */
   te: 268_435_456,
-  /** Has other characters than letters, digits, `-` and `_`, which some servers read as `-`. Never sent to services. */
+  /**
+   * Has other characters than letters, digits, `-` and `_`, which some servers read as `-`. Never sent to
+   * services.
+   */
   oddName: 536_870_912,
 } as const
 
 /**
- * Header names by spelling. Clients choose them, so the cache is bounded, to some hundred kB. A cached name does not
- * keep its head in memory.
+ * Header names by spelling. Clients choose them, so the cache is bounded, to some hundred kB. A cached name
+ * does not keep its head in memory.
  */
 const namesBySpelling = new Map<string, HeaderName>()
 const namesMax = 2000
@@ -68,7 +71,10 @@ export interface HeaderName {
   readonly flags: number
   /** True for a valid name (RFC 9110, 5.6.2). */
   readonly isToken: boolean
-  /** The value that `makeHeaderField` was called with last, and its line if it came twice: many names always get the same. */
+  /**
+   * The value that `makeHeaderField` was called with last, and its line if it came twice: many names always
+   * get the same.
+   */
   lastValue: string | undefined
   lastLine: string | undefined
 }

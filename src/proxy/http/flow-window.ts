@@ -1,9 +1,14 @@
-// Flow control of HTTP/2 (RFC 9113, 5.2): the bytes that a peer may send on a stream before they are passed on.
+// Flow control of HTTP/2 (RFC 9113, 5.2): the bytes that a peer may send on a stream before they are passed
+// on.
 //
-// A window allows one windowful per round trip, and is the memory that a stream can take while the other side reads
-// nothing. So a stream gets a large window while a worker has few streams, and a smaller one the more there are.
+// A window allows one windowful per round trip, and is the memory that a stream can take while the other side
+// reads nothing. So a stream gets a large window while a worker has few streams, and a smaller one the more
+// there are.
 
-/** A stream gets at most this part of the bound for all: by default 2 MiB, which is 40 MB/s at a round-trip time of 50 ms. */
+/**
+ * A stream gets at most this part of the bound for all: by default 2 MiB, which is 40 MB/s at a round-trip
+ * time of 50 ms.
+ */
 const streamPart = 1 / 64
 
 /** The window of HTTP/2 before SETTINGS change it. */

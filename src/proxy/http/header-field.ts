@@ -64,8 +64,8 @@ function lineOf({ text }: HeaderName, value: string): string {
 }
 
 /**
- * Longest value that is cached by name. A cached value can keep the head that it is part of in memory; only names that
- * the gateway and its plugins set have one.
+ * Longest value that is cached by name. A cached value can keep the head that it is part of in memory; only
+ * names that the gateway and its plugins set have one.
  */
 const lastCharsMax = 200
 

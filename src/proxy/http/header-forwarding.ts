@@ -6,8 +6,8 @@ import { Headers } from './headers.ts'
 import type { IncomingRequest } from './request.ts'
 
 /**
- * Returns the client's headers without hop-by-hop fields, those that only the gateway sets, and those that only trusted
- * proxies may set.
+ * Returns the client's headers without hop-by-hop fields, those that only the gateway sets, and those that
+ * only trusted proxies may set.
  * @param claimFlags  of the latter
  * @param dropped     of the former
  */
@@ -55,8 +55,8 @@ function without(fields: readonly HeaderField[], dropped: number): HeaderField[]
 }
 
 /**
- * Returns the lower-case names of fields that `Connection` declares as hop-by-hop (RFC 9110, 7.6.1); undefined if there
- * are none but `close`, `keep-alive` and `te`, which has a flag.
+ * Returns the lower-case names of fields that `Connection` declares as hop-by-hop (RFC 9110, 7.6.1);
+ * undefined if there are none but `close`, `keep-alive` and `te`, which has a flag.
  */
 function connectionOptions(fields: readonly HeaderField[]): ReadonlySet<string> | undefined {
   let named: Set<string> | undefined

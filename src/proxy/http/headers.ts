@@ -12,7 +12,10 @@ export class Headers {
     this.#fields = fields
   }
 
-  /** Parses names and values in turn, such as node:http's rawHeaders. @throws {TypeError} as `set` */
+  /**
+   * Parses names and values in turn, such as node:http's rawHeaders.
+   * @throws {TypeError} as `set`
+   */
   static from(raw: readonly string[]): Headers {
     const headers = new Headers()
     for (let i = 0; i < raw.length; i += 2) headers.append(raw[i] as string, raw[i + 1] as string)

@@ -17,9 +17,15 @@ export interface IncomingRequest {
   readonly body: RequestStream | null
   /** Names and values in turn. Complete once `body` has ended. */
   readonly trailers: () => readonly string[]
-  /** Address of the connection's peer, which can be a proxy. With the PROXY protocol, it is the client that the header names. */
+  /**
+   * Address of the connection's peer, which can be a proxy. With the PROXY protocol, it is the client that
+   * the header names.
+   */
   readonly remoteAddress: string
-  /** True if the peer passes on the bytes of a client that it has not named. The headers are then that client's claims. */
+  /**
+   * True if the peer passes on the bytes of a client that it has not named. The headers are then that
+   * client's claims.
+   */
   readonly hidesClient?: true
   readonly localPort: number
   /** The same object for all requests on one connection. */
@@ -32,7 +38,10 @@ export interface IncomingRequest {
 }
 
 export interface RequestStream extends Readable {
-  /** Returns the whole body in place of its chunks, each byte as one character. Undefined if it is long, incomplete or being read. */
+  /**
+   * Returns the whole body in place of its chunks, each byte as one character. Undefined if it is long,
+   * incomplete or being read.
+   */
   takeText?(): string | undefined
 }
 
@@ -40,13 +49,18 @@ export interface RequestStream extends Readable {
 export const http2Version = '2.0'
 
 export interface Client {
-  /** Aborts when the client disconnects before the response. Created on first access, since few requests need it. */
+  /**
+   * Aborts when the client disconnects before the response. Created on first access, since few requests need
+   * it.
+   */
   readonly abortSignal: AbortSignal
   /** Receives the request before plugins see it, in each attempt to resolve it. */
   onMatch?(request: MatchedRequest): void
   /** Calls `Reply.endOnHalfClose`. */
   endOnHalfClose?(): void
-  /** Returns an empty hold, which counts for `route` until the request ends. Default: bodies are not counted. */
+  /**
+   * Returns an empty hold, which counts for `route` until the request ends. Default: bodies are not counted.
+   */
   holdBodyFor?(route: string): BodyHold
 }
 

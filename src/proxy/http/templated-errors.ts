@@ -41,7 +41,9 @@ export function templatedRefusal(
   return { status, body: page.body, headers: { ...headers, 'Content-Type': page.type }, errorText: message }
 }
 
-/** A body with other members than `message` has a form that clients depend on, such as the errors of OAuth. */
+/**
+ * A body with other members than `message` has a form that clients depend on, such as the errors of OAuth.
+ */
 function messageOf({ status, body, errorText }: GatewayResponse): string | undefined {
   if (status < 400) return undefined
   if (errorText !== undefined) return errorText

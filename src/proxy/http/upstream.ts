@@ -18,7 +18,10 @@ export interface UpstreamUrl {
 
 /** Where requests go. Upstreams are compared by identity: the same object finds its connections. */
 export interface Upstream extends UpstreamUrl {
-  /** Undefined: the settings of the node apply, and a request is repeated only on a connection that was kept open. */
+  /**
+   * Undefined: the settings of the node apply, and a request is repeated only on a connection that was kept
+   * open.
+   */
   readonly service?: ServiceConnection
   /** It gets the connections of a stream route, and no requests. */
   readonly isStream?: true
@@ -33,7 +36,9 @@ export interface ServiceConnection {
   readonly sendMs: number
   /** Between two reads. */
   readonly readMs: number
-  /** A hash of the service's id, under which its retries are counted. Undefined: its retries have no budget. */
+  /**
+   * A hash of the service's id, under which its retries are counted. Undefined: its retries have no budget.
+   */
   readonly key?: number
   /** Additional attempts. */
   readonly retries: number

@@ -1,8 +1,12 @@
-// One budget for all floods, in place of a rule for each. A peer pays for every frame that moves no request forward, and
-// for every stream that ends by a reset. Useful work and time refill the budget. When it is spent, the connection ends.
+// One budget for all floods, in place of a rule for each. A peer pays for every frame that moves no request
+// forward, and for every stream that ends by a reset. Useful work and time refill the budget. When it is
+// spent, the connection ends.
 
 export const costs = {
-  /** PING, WINDOW_UPDATE, PRIORITY, SETTINGS and each value in it, and frames that are unknown or come too late. */
+  /**
+   * PING, WINDOW_UPDATE, PRIORITY, SETTINGS and each value in it, and frames that are unknown or come too
+   * late.
+   */
   frame: 1,
   /** Each side's resets count. They are cheap, since a service that fails is no fault of the client. */
   reset: 1,
@@ -17,13 +21,19 @@ const cancellationsMin = 1000
 const pointsPerSecond = 200
 const pointsPerRequest = 8
 
-/** gRPC libraries answer each message with up to two window updates and a ping, by which they estimate bandwidth. */
+/**
+ * gRPC libraries answer each message with up to two window updates and a ping, by which they estimate
+ * bandwidth.
+ */
 const answersPerChunk = 3
 
 /** A peer that opens its window in smaller steps than this runs out of budget (CVE-2019-9511). */
 const bytesPerAnswer = 128
 
-/** Answers come a round trip after their data, so they are saved up apart from the points. This covers 20,000 messages. */
+/**
+ * Answers come a round trip after their data, so they are saved up apart from the points. This covers 20,000
+ * messages.
+ */
 const answersMax = 65_536
 
 export class Budget {
@@ -63,7 +73,10 @@ export class Budget {
     this.#earn(pointsPerRequest)
   }
 
-  /** @param endsChunk  false if the frame has only a part of a chunk, since the peer's windows decide on their number */
+  /**
+   * @param endsChunk  false if the frame has only a part of a chunk, since the peer's windows decide on their
+   *   number
+   */
   onDataSent(bytes: number, endsChunk: boolean): void {
     const answers = bytes / bytesPerAnswer + (endsChunk ? answersPerChunk : 0)
     this.#answers = Math.min(answersMax, this.#answers + answers)

@@ -15,7 +15,10 @@ export class ConnectionError extends Error {
   }
 }
 
-/** Ends one stream. It is returned and not thrown, since a peer can cause many, and each stack trace takes time. */
+/**
+ * Ends one stream. It is returned and not thrown, since a peer can cause many, and each stack trace takes
+ * time.
+ */
 export class StreamError {
   /** For RST_STREAM. */
   readonly errorCode: number

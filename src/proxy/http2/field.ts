@@ -1,5 +1,5 @@
-// The rules for a single field (RFC 9113, 8.2 and 8.3). A field is checked once, when it is decoded: the HPACK table
-// keeps the result, and all requests that refer to the entry share one `HeaderField`.
+// The rules for a single field (RFC 9113, 8.2 and 8.3). A field is checked once, when it is decoded: the
+// HPACK table keeps the result, and all requests that refer to the entry share one `HeaderField`.
 import { type HeaderName, headerFlags, headerNameOf } from '../http/field-names.ts'
 import { HeaderField, notInValue } from '../http/header-field.ts'
 import { fieldBytes } from './header-table.ts'
@@ -7,8 +7,8 @@ import { fieldBytes } from './header-table.ts'
 export type PseudoName = 'method' | 'scheme' | 'authority' | 'path' | 'status'
 
 /**
- * A `malformed` field makes its message malformed. A `dropped` one has characters that HTTP forbids, and is left out.
- * The RFC refuses that message too, but released versions have served it.
+ * A `malformed` field makes its message malformed. A `dropped` one has characters that HTTP forbids, and is
+ * left out. The RFC refuses that message too, but released versions have served it.
  */
 export type FieldKind = PseudoName | 'regular' | 'dropped' | 'malformed'
 
@@ -38,14 +38,18 @@ export function checkField(name: HeaderName, value: string, isSensitive = false)
   return { field, kind: kindOf(name, value), bytes: fieldBytes(name.text, value) }
 }
 
-/** Returns a pseudo-header field to send. @throws {TypeError} for an invalid value */
+/**
+ * Returns a pseudo-header field to send.
+ * @throws {TypeError} for an invalid value
+ */
 export function makePseudoField(name: `:${PseudoName}`, value: string): HeaderField {
   if (pseudoKindOf(name, value) === 'malformed') throw new TypeError(`invalid ${name}`)
   return new HeaderField(headerNameOf(name), '', value)
 }
 
 /**
- * Returns trailers to send. The gateway passes trailers on as plain texts, so all but gRPC's count as sensitive.
+ * Returns trailers to send. The gateway passes trailers on as plain texts, so all but gRPC's count as
+ * sensitive.
  * @param raw  names and values in turn, validated by a parser or by `Headers`
  */
 export function makeTrailerFields(raw: readonly string[]): HeaderField[] {

@@ -1,5 +1,5 @@
-// Cuts the input of a connection into frames, and checks all that needs no knowledge of streams (RFC 9113, 3.4, 4 and 6).
-// It removes padding and priorities, joins CONTINUATION frames, and decodes header blocks.
+// Cuts the input of a connection into frames, and checks all that needs no knowledge of streams (RFC 9113,
+// 3.4, 4 and 6). It removes padding and priorities, joins CONTINUATION frames, and decodes header blocks.
 import { ConnectionError, StreamError } from './errors.ts'
 import {
   clientPreface,
@@ -54,7 +54,10 @@ const priorityBytes = 5
 /** Fewer than ten are defined, and each can concern all streams (CVE-2020-11080). */
 const settingsMax = 32
 
-/** A block may have this many frames, and one more for each KiB. Endless tiny frames are CVE-2024-27316 and its kin. */
+/**
+ * A block may have this many frames, and one more for each KiB. Endless tiny frames are CVE-2024-27316 and
+ * its kin.
+ */
 const fragmentsFree = 9
 
 export class FrameReader {
@@ -77,7 +80,10 @@ export class FrameReader {
     this.#preface = expectsPreface ? clientPreface : Buffer.alloc(0)
   }
 
-  /** Keeps no reference to `bytes`. @throws {ConnectionError}, after which it must not be called again */
+  /**
+   * Keeps no reference to `bytes`.
+   * @throws {ConnectionError}, after which it must not be called again
+   */
   read(bytes: Buffer): void {
     let at = this.#preface.length > 0 ? this.#readPreface(bytes) : 0
     while (at < bytes.length) {
@@ -138,7 +144,10 @@ export class FrameReader {
     else throw invalid(`a frame of type ${frame.type} has no stream`)
   }
 
-  /** PUSH_PROMISE is always an error: a client cannot push, and Troop forbids it to servers before its first request. */
+  /**
+   * PUSH_PROMISE is always an error: a client cannot push, and Troop forbids it to servers before its first
+   * request.
+   */
   #readStreamFrame(frame: Frame): void {
     if (frame.type === frameTypes.headers) this.#readHeaders(frame)
     else if (frame.type === frameTypes.data) this.#readData(frame)
@@ -220,7 +229,9 @@ export class FrameReader {
   }
 }
 
-/** Returns the length with the header. A frame that is too long is refused before any of its payload is kept. */
+/**
+ * Returns the length with the header. A frame that is too long is refused before any of its payload is kept.
+ */
 function frameLengthAt(bytes: Buffer, at: number): number {
   const length = bytes.readUInt32BE(at) >>> 8
   if (length > payloadBytesMax)

@@ -1,4 +1,5 @@
-// Collects the frames that a connection sends, so that all frames of one turn of the event loop leave in one write.
+// Collects the frames that a connection sends, so that all frames of one turn of the event loop leave in one
+// write.
 import type { HeaderField } from '../http/header-field.ts'
 import {
   clientPreface,
@@ -14,7 +15,10 @@ import { HpackEncoder } from './hpack-encoder.ts'
 /** Frames are copied into pages, and never span two. */
 const pageBytes = 2 * (frameHeaderBytes + payloadBytesMax) + 1024
 
-/** The connections of a thread reuse pages, since each few megabytes of new buffers cause a full garbage collection. */
+/**
+ * The connections of a thread reuse pages, since each few megabytes of new buffers cause a full garbage
+ * collection.
+ */
 const sparePages: Buffer[] = []
 const sparePagesMax = 256
 
@@ -45,7 +49,10 @@ export class FrameWriter {
     return this.#waitingBytes + this.#takenBytes
   }
 
-  /** Returns the output, which is valid until `release`. Until then, it returns undefined, as it does without output. */
+  /**
+   * Returns the output, which is valid until `release`. Until then, it returns undefined, as it does without
+   * output.
+   */
   take(): readonly Buffer[] | undefined {
     if (this.#waitingBytes === 0 || this.#takenBytes > 0) return undefined
     this.#endPage()
@@ -129,7 +136,10 @@ export class FrameWriter {
     this.#page.set(payload, at)
   }
 
-  /** Writes a frame's header, and returns the index of its payload. The caller must fill all of it: pages hold old data. */
+  /**
+   * Writes a frame's header, and returns the index of its payload. The caller must fill all of it: pages hold
+   * old data.
+   */
   #begin(type: number, flags: number, id: number, length: number): number {
     const at = this.#reserve(frameHeaderBytes + length)
     this.#endableId = 0

@@ -1,4 +1,5 @@
-// The fields of one header block, and the rules for them as a request, a response or trailers (RFC 9113, 8.1 and 8.3).
+// The fields of one header block, and the rules for them as a request, a response or trailers (RFC 9113, 8.1
+// and 8.3).
 import { contentLengthOf } from '../http/content-length.ts'
 import { headerFlags } from '../http/field-names.ts'
 import type { HeaderField } from '../http/header-field.ts'
@@ -37,7 +38,8 @@ export class HeaderSection {
   }
 
   /**
-   * Keeps nothing after the first error. The block is still decoded to its end, since it changes the HPACK table.
+   * Keeps nothing after the first error. The block is still decoded to its end, since it changes the HPACK
+   * table.
    * @throws {ConnectionError}
    */
   add({ field, kind, bytes }: CheckedField): void {

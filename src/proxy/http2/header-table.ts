@@ -1,5 +1,5 @@
-// HPACK's two tables of header fields (RFC 7541, 2.3 and 4). Indexes count from 1, through the static table and then
-// through the dynamic one, from its newest entry on.
+// HPACK's two tables of header fields (RFC 7541, 2.3 and 4). Indexes count from 1, through the static table
+// and then through the dynamic one, from its newest entry on.
 
 /** RFC 7541, appendix A. */
 export const staticTable: readonly (readonly [name: string, value: string])[] = [

@@ -17,7 +17,10 @@ import {
 
 const staticFields = staticTable.map(([name, value]) => checkField(headerNameOf(name), value))
 
-/** An integer continues for four bytes at most. That allows 2²⁸, far more than any length or index, and cannot overflow. */
+/**
+ * An integer continues for four bytes at most. That allows 2²⁸, far more than any length or index, and cannot
+ * overflow.
+ */
 const shiftMax = 21
 
 export class HpackDecoder {
@@ -28,7 +31,10 @@ export class HpackDecoder {
     this.#limits = limits
   }
 
-  /** Decodes a whole block. @throws {ConnectionError} since the two sides' tables may differ afterwards */
+  /**
+   * Decodes a whole block.
+   * @throws {ConnectionError} since the two sides' tables may differ afterwards
+   */
   decode(bytes: Buffer, from: number, to: number): HeaderSection {
     const block = new BlockReader(bytes, from, to)
     const section = new HeaderSection(this.#limits)

@@ -26,7 +26,10 @@ interface Entry {
 /** The first index of each name. */
 const staticIndexes = new Map(staticTable.map(([name], i) => [name, i + 1] as const).reverse())
 
-/** The size of a block shows whether a guess equals an entry, and clients share connections to services (RFC 7541, 7.1). */
+/**
+ * The size of a block shows whether a guess equals an entry, and clients share connections to services (RFC
+ * 7541, 7.1).
+ */
 const secretNames = new Set(['authorization', 'proxy-authorization', 'set-cookie'])
 
 /** Longer cookies cannot be guessed, and are worth an entry. */
@@ -72,7 +75,10 @@ export class HpackEncoder {
     this.#smallestBytes = Math.min(bytes, this.#smallestBytes ?? bytes)
   }
 
-  /** Returns a block that is valid until any encoder makes the next one. It must be sent, since it changes the table. */
+  /**
+   * Returns a block that is valid until any encoder makes the next one. It must be sent, since it changes the
+   * table.
+   */
   encode(fields: readonly HeaderField[]): Buffer {
     let bytesMax = updateBytesMax
     for (const { name, value } of fields) bytesMax += fieldBytes(name, value)

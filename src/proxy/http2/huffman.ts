@@ -1,5 +1,5 @@
-// HPACK's Huffman code (RFC 7541, 5.2 and appendix B). The code is canonical, so the lengths alone define it: codes count
-// upwards, from the shortest to the longest, and in the order of their symbols within one length.
+// HPACK's Huffman code (RFC 7541, 5.2 and appendix B). The code is canonical, so the lengths alone define it:
+// codes count upwards, from the shortest to the longest, and in the order of their symbols within one length.
 import { ConnectionError } from './errors.ts'
 
 /** Bits for each byte, and for the symbol that ends a string. */
@@ -74,7 +74,10 @@ export function encodeHuffman(text: string, target: Uint8Array, from: number): v
 /** Usual strings are decoded here, which saves an allocation for each. */
 const scratch = Buffer.allocUnsafeSlow(4096)
 
-/** Returns a character for each byte. @throws {ConnectionError} */
+/**
+ * Returns a character for each byte.
+ * @throws {ConnectionError}
+ */
 export function decodeHuffman(source: Uint8Array, from: number, to: number): string {
   const end = 8 * to
   const lengthMax = Math.floor((8 * (to - from)) / shortestBits)

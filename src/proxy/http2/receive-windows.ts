@@ -1,5 +1,6 @@
-// Flow control for the data that a connection receives (RFC 9113, 5.2 and 6.9). The windows of the streams bound the memory.
-// The connection's window is given back when data arrives, so that a stream that is not read holds up no other.
+// Flow control for the data that a connection receives (RFC 9113, 5.2 and 6.9). The windows of the streams
+// bound the memory. The connection's window is given back when data arrives, so that a stream that is not
+// read holds up no other.
 import { ConnectionError } from './errors.ts'
 import type { FrameWriter } from './frame-writer.ts'
 import { defaultWindowBytes, type Setting, settingIds } from './frames.ts'
@@ -7,7 +8,10 @@ import { defaultWindowBytes, type Setting, settingIds } from './frames.ts'
 /** The most data that can be on its way. */
 const connectionBytes = 16 * 1024 * 1024
 
-/** A late frame uses up at least this much of the data that is expected, so that tiny ones are not free for long. */
+/**
+ * A late frame uses up at least this much of the data that is expected, so that tiny ones are not free for
+ * long.
+ */
 const lateFrameBytesMin = 16
 
 export class ReceiveWindows {
@@ -55,7 +59,10 @@ export class ReceiveWindows {
     this.#giveBack()
   }
 
-  /** Counts a DATA frame of any stream. @throws {ConnectionError} */
+  /**
+   * Counts a DATA frame of any stream.
+   * @throws {ConnectionError}
+   */
   onData(bytes: number): void {
     this.#usedBytes += bytes
     if (this.#usedBytes > connectionBytes)

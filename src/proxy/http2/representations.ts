@@ -1,5 +1,5 @@
-// The items of an HPACK block (RFC 7541, 5 and 6). The high bits of an item's first byte tell its kind, and the low bits
-// begin an integer.
+// The items of an HPACK block (RFC 7541, 5 and 6). The high bits of an item's first byte tell its kind, and
+// the low bits begin an integer.
 
 export interface Representation {
   readonly pattern: number

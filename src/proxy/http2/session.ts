@@ -1,5 +1,5 @@
-// One HTTP/2 connection, of a client or a server, as a state machine without a socket or a timer (RFC 9113). Its caller does
-// the I/O, as session-socket.ts does:
+// One HTTP/2 connection, of a client or a server, as a state machine without a socket or a timer (RFC 9113).
+// Its caller does the I/O, as session-socket.ts does:
 //
 //   session.receive(bytes, now)     bytes have arrived
 //   session.takeOutput()            soon after `onPending`: returns the bytes to send
@@ -43,7 +43,10 @@ export interface SessionObserver {
   /** The peer has sent SETTINGS, or has acknowledged this side's. */
   onSettings?(): void
   onGoaway(errorCode: number): void
-  /** The peer has broken the protocol or spent its budget. GOAWAY is in the output, and all streams are closed. */
+  /**
+   * The peer has broken the protocol or spent its budget. GOAWAY is in the output, and all streams are
+   * closed.
+   */
   onError(error: ConnectionError): void
 }
 
@@ -71,7 +74,9 @@ export class Session implements FrameHandler {
   readonly #droppedUploads = new Set<number>()
   /** Their observers have not been told yet. */
   #closedStreams: Stream[] = []
-  /** `announced`: new streams are still taken. `closing`: only the open ones go on. `ended`: input is ignored. */
+  /**
+   * `announced`: new streams are still taken. `closing`: only the open ones go on. `ended`: input is ignored.
+   */
   #state: 'open' | 'announced' | 'closing' | 'ended' = 'open'
   /** The highest id in use. Without push, only the client opens streams. */
   #lastId = 0
@@ -83,7 +88,10 @@ export class Session implements FrameHandler {
   #hasPeerLeft = false
   #unsentAcks = 0
 
-  /** @param onPending  called when there is new output or a closed stream; it must not call the session at once */
+  /**
+   * @param onPending  called when there is new output or a closed stream; it must not call the session at
+   *   once
+   */
   constructor(options: SessionOptions, observer: SessionObserver, onPending: () => void) {
     this.#options = options
     this.#observer = observer
@@ -111,7 +119,10 @@ export class Session implements FrameHandler {
 
   // Input and output.
 
-  /** Keeps no reference to `bytes`. @param now  in ms on a monotonic clock */
+  /**
+   * Keeps no reference to `bytes`.
+   * @param now  in ms on a monotonic clock
+   */
   receive(bytes: Buffer, now: number): void {
     if (this.#state === 'ended') return
     this.#budget.refill(now)
@@ -208,7 +219,10 @@ export class Session implements FrameHandler {
     )
   }
 
-  /** Tells a client to send no more requests, and closes once it has read that (RFC 9113, 6.8). No request is lost. */
+  /**
+   * Tells a client to send no more requests, and closes once it has read that (RFC 9113, 6.8). No request is
+   * lost.
+   */
   announceClose(): void {
     if (this.#state !== 'open') return
     this.#state = 'announced'
@@ -216,7 +230,9 @@ export class Session implements FrameHandler {
     this.#writer.ping(closingPing, false)
   }
 
-  /** Lets open streams finish. GOAWAY names the last request, so a client knows that it can repeat later ones. */
+  /**
+   * Lets open streams finish. GOAWAY names the last request, so a client knows that it can repeat later ones.
+   */
   close(): void {
     if (this.#state === 'closing' || this.#state === 'ended') return
     this.#state = 'closing'
@@ -224,7 +240,10 @@ export class Session implements FrameHandler {
     this.#writer.goaway(this.#lastRequestId, errorCodes.noError)
   }
 
-  /** Closes all streams without a frame, since the connection is gone. Must not be called from within `receive`. */
+  /**
+   * Closes all streams without a frame, since the connection is gone. Must not be called from within
+   * `receive`.
+   */
   end(): void {
     this.#state = 'ended'
     this.#droppedUploads.clear()
@@ -349,7 +368,10 @@ export class Session implements FrameHandler {
     return stream
   }
 
-  /** Returns undefined for a closed stream. @throws {ConnectionError} for one that was never opened */
+  /**
+   * Returns undefined for a closed stream.
+   * @throws {ConnectionError} for one that was never opened
+   */
   #findStream(id: number): Stream | undefined {
     if (id > this.#lastId || id % 2 === 0)
       throw new ConnectionError('protocol', `stream ${id} was not opened`)
@@ -376,12 +398,18 @@ export class Session implements FrameHandler {
     else this.#observer.onEarlyResponse?.()
   }
 
-  /** A client that ends a dropped upload gets the reset at once: curl 7.88 would otherwise wait for input without end. */
+  /**
+   * A client that ends a dropped upload gets the reset at once: curl 7.88 would otherwise wait for input
+   * without end.
+   */
   #stopUpload(id: number): void {
     if (this.#droppedUploads.delete(id)) this.#writer.reset(id, errorCodes.noError)
   }
 
-  /** A service pays nothing for resets and the frames that cross them: clients can cause these, and share its connection. */
+  /**
+   * A service pays nothing for resets and the frames that cross them: clients can cause these, and share its
+   * connection.
+   */
   #chargeClient(points: number): void {
     if (this.#isServer) this.#budget.spend(points)
   }
@@ -393,7 +421,10 @@ export class Session implements FrameHandler {
     if (this.#closedStreams.push(stream) === 1) this.#onPending()
   }
 
-  /** Unknown settings are ignored, and so is the limit for header lists, which is only advice (RFC 9113, 6.5.2). */
+  /**
+   * Unknown settings are ignored, and so is the limit for header lists, which is only advice (RFC 9113,
+   * 6.5.2).
+   */
   #applySetting(id: number, value: number): void {
     const isInvalid =
       (id === settingIds.enablePush && value > (this.#isServer ? 1 : 0)) ||

@@ -9,7 +9,9 @@ import { ReceiveQueue } from './receive-queue.ts'
 import type { ReceiveWindows } from './receive-windows.ts'
 import type { SendWindows, WaitingStream } from './send-windows.ts'
 
-/** Gets the peer's message. After a reset it gets nothing more, so `onEnd` proves that the message is whole. */
+/**
+ * Gets the peer's message. After a reset it gets nothing more, so `onEnd` proves that the message is whole.
+ */
 export interface StreamReader {
   /** Gets each informational head of a response, and then the final one. */
   onResponse?(status: number, fields: HeaderField[]): void
@@ -21,7 +23,10 @@ export interface StreamReader {
 export interface StreamObserver {
   /** The stream can take more after `write` returned false. */
   onDrain(): void
-  /** Called once, and never from within a method of the stream. A paused reader may still get a whole message later. */
+  /**
+   * Called once, and never from within a method of the stream. A paused reader may still get a whole message
+   * later.
+   */
   onClose(): void
 }
 
@@ -121,11 +126,15 @@ export class Stream implements WaitingStream {
     if (isLast) this.#onSent()
   }
 
-  /** Returns false if the stream has kept the chunk, or a part of it. The caller should then wait for `onDrain`. */
+  /**
+   * Returns false if the stream has kept the chunk, or a part of it. The caller should then wait for
+   * `onDrain`.
+   */
   write(chunk: Uint8Array): boolean {
     if (!this.isWritable || chunk.length === 0) return true
     let rest: Uint8Array | undefined = chunk
-    // The room is read once: the headers of the frames must not take away from the bytes that it has promised to copy.
+    // The room is read once: the headers of the frames must not take away from the bytes that it has promised
+    // to copy.
     for (let { room } = this; rest && room > 0; room -= payloadBytesMax) rest = this.#sendFrame(rest, room)
     if (!rest) return true
     this.#unsent.push(rest)
@@ -246,7 +255,8 @@ export class Stream implements WaitingStream {
     this.#received = undefined
   }
 
-  // Frames of the peer. The session calls these methods while the stream is open, and resets it if they return an error.
+  // Frames of the peer. The session calls these methods while the stream is open, and resets it if they
+  // return an error.
 
   onHeaders(section: HeaderSection, isLast: boolean): StreamError | undefined {
     if (this.isReceived) return new StreamError('streamClosed', 'headers follow the end of the message')
@@ -331,7 +341,10 @@ export class Stream implements WaitingStream {
     return this.#countBody(0, isLast)
   }
 
-  /** The length is checked before the reader gets the bytes: over HTTP/1.1, surplus bytes would begin another message. */
+  /**
+   * The length is checked before the reader gets the bytes: over HTTP/1.1, surplus bytes would begin another
+   * message.
+   */
   #countBody(bytes: number, isLast: boolean): StreamError | undefined {
     this.#receivedBytes += bytes
     const missing = (this.#expectedBytes ?? this.#receivedBytes) - this.#receivedBytes

@@ -1,4 +1,5 @@
-// Tells how far a write to a client has come. A socket reports only whole writes, and a slow client needs minutes for a large one.
+// Tells how far a write to a client has come. A socket reports only whole writes, and a slow client needs
+// minutes for a large one.
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { parentOf } from './client-hello.ts'

@@ -12,7 +12,10 @@ import type { Reply } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
 
 export interface ClientReply extends Reply {
-  /** When the response was complete while the client still sent its body, on the monotonic clock; else Infinity. */
+  /**
+   * When the response was complete while the client still sent its body, on the monotonic clock; else
+   * Infinity.
+   */
   readonly lingersSince: number
   /** True while the gateway waits for the client's body. */
   readonly isUploading: boolean
@@ -23,15 +26,17 @@ export interface ClientReply extends Reply {
 }
 
 /**
- * Extra time beyond the announced `Keep-Alive: timeout`, so that a request sent at the last moment is not lost.
- * node:http adds as much.
+ * Extra time beyond the announced `Keep-Alive: timeout`, so that a request sent at the last moment is not
+ * lost. node:http adds as much.
  */
 const idleExtraMs = 1000
 
 export class ClientConnection extends SocketOccupant {
   readonly place: ConnectionSlot
   state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
-  /** The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2). */
+  /**
+   * The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2).
+   */
   reply: ClientReply | undefined
   /** Requests that arrived during the current one. */
   readonly queue: { readonly request: IncomingMessage; readonly response: ServerResponse }[] = []
@@ -51,7 +56,9 @@ export class ClientConnection extends SocketOccupant {
   #headSince: number | undefined
   /** Bytes read when the last head was complete, or when the connection was opened. */
   #bytesBeforeHead: number
-  /** True if the fast lane has passed the beginning of a head to node:http, which has not completed it yet. */
+  /**
+   * True if the fast lane has passed the beginning of a head to node:http, which has not completed it yet.
+   */
   #isHeadBegun = false
   /** True until the first sweep that sees the current request. */
   #isNew = false
@@ -96,8 +103,8 @@ export class ClientConnection extends SocketOccupant {
   }
 
   /**
-   * Sends a last response and reads on for a while. An immediate close could reset the connection, and the response
-   * would be lost.
+   * Sends a last response and reads on for a while. An immediate close could reset the connection, and the
+   * response would be lost.
    */
   endWith(text: string, now: number): void {
     this.#endedSince = now
@@ -107,11 +114,12 @@ export class ClientConnection extends SocketOccupant {
   }
 
   /**
-   * Returns the timeout that the client has exceeded; `over` to close the connection without a response. Called by
-   * every sweep.
+   * Returns the timeout that the client has exceeded; `over` to close the connection without a response.
+   * Called by every sweep.
    */
   expiredTimeout(now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
-    // A client that still sends after the response gets half the grace period. By default that is 30 s, as in nginx.
+    // A client that still sends after the response gets half the grace period. By default that is 30 s, as in
+    // nginx.
     const endedSince = this.#endedSince ?? this.reply?.lingersSince ?? Number.POSITIVE_INFINITY
     if (now - endedSince >= limits.upload.graceMs / 2) return 'expired'
     if (this.refusal) return undefined
@@ -128,7 +136,8 @@ export class ClientConnection extends SocketOccupant {
     }
     this.#headSince ??= now
     if (now - this.#headSince < headMs) return undefined
-    // Silent clients get no response: some only check that the port is open, others keep a connection for later.
+    // Silent clients get no response: some only check that the port is open, others keep a connection for
+    // later.
     return isSilent ? 'expired' : 'slow-head'
   }
 

@@ -1,14 +1,14 @@
 // Reads from the first bytes of a TLS client what node:tls does not show.
 //
-// The types of key that the client can use: of a context that is chosen by server name, node:tls serves one certificate only,
-// so the gateway has to choose between two. node:tls shows the client's signature algorithms at that point, but not its
-// cipher suites, which also decide in TLS 1.2.
+// The types of key that the client can use: of a context that is chosen by server name, node:tls serves one
+// certificate only, so the gateway has to choose between two. node:tls shows the client's signature
+// algorithms at that point, but not its cipher suites, which also decide in TLS 1.2.
 //
-// The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not stored it.
-// Routes with `snis` would match only the first connection of each client.
+// The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not
+// stored it. Routes with `snis` would match only the first connection of each client.
 //
-// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all, and
-// listeners whether they ask for the client's certificate.
+// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all,
+// and listeners whether they ask for the client's certificate.
 import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
@@ -21,10 +21,11 @@ const hellos = new WeakMap<Socket, Buffer>()
 const peekedBytesMax = 4096
 
 /**
- * Makes the server start each handshake after a look at the first bytes. A client that sends none is reported as
- * `tlsClientError`, as node:tls does.
+ * Makes the server start each handshake after a look at the first bytes. A client that sends none is reported
+ * as `tlsClientError`, as node:tls does.
  * @param isNeeded  while it returns false, connections go straight to node:tls
- * @param delegateFor  returns another server that makes the handshake for a server name, which is empty if it is unknown
+ * @param delegateFor  returns another server that makes the handshake for a server name, which is empty if it
+ *   is unknown
  */
 export function peekAtHellos(
   server: Server,
@@ -59,8 +60,8 @@ export function peekAtHellos(
 }
 
 /**
- * Resolves with the server name that a client asks for, which is empty without one. The hello stays in the socket.
- * Rejects if the client sends something else, or takes too long.
+ * Resolves with the server name that a client asks for, which is empty without one. The hello stays in the
+ * socket. Rejects if the client sends something else, or takes too long.
  */
 export async function readServerName(socket: Socket, clock: Clock, timeoutMs: number): Promise<string> {
   const hello = joinRecords(
@@ -72,7 +73,10 @@ export async function readServerName(socket: Socket, clock: Clock, timeoutMs: nu
   return serverNameOf(hello) ?? ''
 }
 
-/** Clients may split a hello into several records (RFC 8446, 5.1). Usual ones send one record of about 2,000 bytes. */
+/**
+ * Clients may split a hello into several records (RFC 8446, 5.1). Usual ones send one record of about 2,000
+ * bytes.
+ */
 const helloRecordsMax = 64
 const helloBytesMax = 16 * 1024
 
@@ -146,17 +150,24 @@ export function offerOf(socket: TLSSocket): ClientOffer {
   }
 }
 
-/** node:tls has no documented way from a TLS socket to its TCP socket. Without this one, the hello is unknown. */
+/**
+ * node:tls has no documented way from a TLS socket to its TCP socket. Without this one, the hello is unknown.
+ */
 export function parentOf(socket: TLSSocket): Socket {
   return (socket as unknown as { readonly _parent: Socket })._parent
 }
 
 /** The type and the version of a record come first (RFC 5246, 6.2.1). */
 const recordLengthAt = 1 + 2
-/** Within the record, the header of the message, the version and the random number come first (RFC 5246, 7.4.1.2). */
+/**
+ * Within the record, the header of the message, the version and the random number come first (RFC 5246,
+ * 7.4.1.2).
+ */
 const sessionIdAt = 4 + 2 + 32
 
-/** A field of variable length (RFC 5246, 4.3), and the bytes after it. Both are cut off where the bytes end. */
+/**
+ * A field of variable length (RFC 5246, 4.3), and the bytes after it. Both are cut off where the bytes end.
+ */
 interface Vector {
   readonly value: Buffer
   readonly rest: Buffer
@@ -200,7 +211,10 @@ function serverNameOf(hello: Buffer): string | undefined {
   return undefined
 }
 
-/** The suites of TLS 1.2 with AES or ChaCha20, by their numbers at IANA. Keys of Edwards curves use those of ECDSA. */
+/**
+ * The suites of TLS 1.2 with AES or ChaCha20, by their numbers at IANA. Keys of Edwards curves use those of
+ * ECDSA.
+ */
 const rsaSuites = [0xc02f, 0xc030, 0xcca8, 0xc027, 0xc028, 0xc013, 0xc014, 0x9c, 0x9d, 0x3c, 0x3d, 0x2f, 0x35]
 const ecdsaSuites = [0xc02b, 0xc02c, 0xcca9, 0xc023, 0xc024, 0xc009, 0xc00a, 0xc0ac, 0xc0ad]
 

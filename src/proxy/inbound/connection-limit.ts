@@ -1,6 +1,6 @@
-// Keeps the connections of a worker within `proxy.connections_max`, across its listeners. Node can't leave a connection in the
-// system's backlog, so a newcomer beyond the limit is accepted into a reserve, and connections without a request make room.
-// See docs/reference/overload.md "Connections and a fair share".
+// Keeps the connections of a worker within `proxy.connections_max`, across its listeners. Node can't leave a
+// connection in the system's backlog, so a newcomer beyond the limit is accepted into a reserve, and
+// connections without a request make room. See docs/reference/overload.md "Connections and a fair share".
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -19,18 +19,22 @@ export interface ConnectionLimitOptions {
 }
 
 /**
- * A connection counts as idle after this time without a request. Until then its request may be on the way: TCP repeats a lost
- * packet after a second.
+ * A connection counts as idle after this time without a request. Until then its request may be on the way:
+ * TCP repeats a lost packet after a second.
  */
 export const idleAfterMs = 2000
 
 /**
- * While the reserve has room, a new connection gets this long, as for a TLS handshake: clients may need it when thousands connect
- * at once. So does a connection between two requests, as long as new connections alone exceed the limit.
+ * While the reserve has room, a new connection gets this long, as for a TLS handshake: clients may need it
+ * when thousands connect at once. So does a connection between two requests, as long as new connections alone
+ * exceed the limit.
  */
 export const patientIdleAfterMs = 10_000
 
-/** Time between two sweeps while the worker is over the limit. A client has at least as long to read an early response. */
+/**
+ * Time between two sweeps while the worker is over the limit. A client has at least as long to read an early
+ * response.
+ */
 export const evictionSweepMs = 50
 
 export class ConnectionLimit {
@@ -54,7 +58,10 @@ export class ConnectionLimit {
     this.#logThrottle = new LogThrottle(clock)
   }
 
-  /** Returns the place of a connection that has sent no request yet. If the reserve is used up, that connection may be closed. */
+  /**
+   * Returns the place of a connection that has sent no request yet. If the reserve is used up, that
+   * connection may be closed.
+   */
   admit(occupant: Occupant): ConnectionSlot {
     const { connectionsMax, reserve = 0, clock } = this.#options
     const place = new ConnectionSlot(this.#places, occupant)
@@ -72,7 +79,9 @@ export class ConnectionLimit {
     return this.#places.taken > this.#options.connectionsMax
   }
 
-  /** False if a connection has to close after its response, because no other connection can make room for it. */
+  /**
+   * False if a connection has to close after its response, because no other connection can make room for it.
+   */
   get hasRoomToStay(): boolean {
     const { idle, clock } = this.#places
     return !this.#isCrowded || idle.oldestSince <= clock.monotonic() - idleAfterMs
@@ -85,8 +94,8 @@ export class ConnectionLimit {
   }
 
   /**
-   * A sweep judges by the time at which it was scheduled. The worker has read its sockets since then, so a connection does not look
-   * idle only because the worker was busy.
+   * A sweep judges by the time at which it was scheduled. The worker has read its sockets since then, so a
+   * connection does not look idle only because the worker was busy.
    */
   #scheduleSweep(): void {
     const { clock } = this.#options
@@ -109,7 +118,10 @@ export class ConnectionLimit {
     }
   }
 
-  /** Evicts a connection that only lingers, or else the longest idle one. Returns false if there is no such connection. */
+  /**
+   * Evicts a connection that only lingers, or else the longest idle one. Returns false if there is no such
+   * connection.
+   */
   #evictUnused(now: number, idleMsMin: number): boolean {
     const { opening, idle, lingering } = this.#places
     const longestIdle = opening.oldestSince < idle.oldestSince ? opening : idle
@@ -119,7 +131,10 @@ export class ConnectionLimit {
     return true
   }
 
-  /** Closes a connection whose request may be on the way. A flood of new connections displaces its own oldest ones. */
+  /**
+   * Closes a connection whose request may be on the way. A flood of new connections displaces its own oldest
+   * ones.
+   */
   #evictEarly(reserve: number): void {
     const { opening, idle } = this.#places
     if (opening.size <= reserve / 2 && idle.size > 0) {

@@ -1,5 +1,5 @@
-// The place that a client's connection takes in a worker, and the queues of the connections that could give theirs up.
-// connection-limit.ts decides when they do.
+// The place that a client's connection takes in a worker, and the queues of the connections that could give
+// theirs up. connection-limit.ts decides when they do.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 

@@ -8,8 +8,8 @@ export interface MinDataRate {
 }
 
 /**
- * A time budget. It starts at the grace period, elapsed time reduces it, and each byte adds some, up to the grace
- * period. So neither a stall nor a trickle lasts, and fast data earns no licence for a long pause.
+ * A time budget. It starts at the grace period, elapsed time reduces it, and each byte adds some, up to the
+ * grace period. So neither a stall nor a trickle lasts, and fast data earns no licence for a long pause.
  */
 export class DataRateMonitor {
   #leftMs = Number.POSITIVE_INFINITY

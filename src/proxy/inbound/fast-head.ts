@@ -1,5 +1,5 @@
-// Parses plain request heads from bytes. It refuses nothing: an unusual head is left to node:http. Each head that it
-// accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes.ts).
+// Parses plain request heads from bytes. It refuses nothing: an unusual head is left to node:http. Each head
+// that it accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes.ts).
 
 import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
 import { type HeaderField, sliceHeaderField } from '../http/header-field.ts'
@@ -26,7 +26,8 @@ const fastHeadBytesMax = 8 * 1024
 export class FastRequestParser {
   readonly #bytesMax: number
   /**
-   * Four indexes for each field of the current head: start of its line, start and end of its value, end of its line.
+   * Four indexes for each field of the current head: start of its line, start and end of its value, end of
+   * its line.
    */
   readonly #offsets: Int32Array
   /** The names of these fields. */

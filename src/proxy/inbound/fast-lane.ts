@@ -1,6 +1,6 @@
-// The fast lane: serves a client's connection on the bare socket while all requests are plain. The first head that is
-// unusual or incomplete goes to node:http untouched, and with it the connection for good. So the fast lane never
-// decides a doubtful case, and refuses nothing.
+// The fast lane: serves a client's connection on the bare socket while all requests are plain. The first head
+// that is unusual or incomplete goes to node:http untouched, and with it the connection for good. So the fast
+// lane never decides a doubtful case, and refuses nothing.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import type { IncomingRequest } from '../http/request.ts'
@@ -130,7 +130,10 @@ export class FastLane {
     this.#deps.onFinish(this.#connection)
   }
 
-  /** node:http may parse the rest before the current response is complete; the next request waits for its turn. */
+  /**
+   * node:http may parse the rest before the current response is complete; the next request waits for its
+   * turn.
+   */
   #leave(rest: Buffer): void {
     const socket = this.#socket
     const isShared = socket instanceof SharedBufferSocket

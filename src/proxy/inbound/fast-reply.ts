@@ -122,8 +122,8 @@ export class FastReply extends SocketReply implements Reply {
   /** Writes the remaining text, and completes the reply when the system has all of it. */
   #writeLast(): void {
     const { socket } = this
-    // TLS reports a write one turn later, possibly after the client's next request. So text that an empty TLS socket
-    // takes counts as sent.
+    // TLS reports a write one turn later, possibly after the client's next request. So text that an empty TLS
+    // socket takes counts as sent.
     const isTaken = 'encrypted' in socket && socket.writableLength === 0
     this.#writePending()
     if (isTaken || socket.writableLength === 0) this.#complete()
@@ -188,8 +188,8 @@ export class FastReply extends SocketReply implements Reply {
   }
 
   /**
-   * Lingering close (RFC 9112, 9.6): closing while the client still sends could reset the connection and lose the
-   * response.
+   * Lingering close (RFC 9112, 9.6): closing while the client still sends could reset the connection and lose
+   * the response.
    */
   #halfClose(): void {
     this.state = 'half-closed'

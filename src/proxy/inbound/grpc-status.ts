@@ -1,5 +1,5 @@
-// Responses to gRPC clients in place of plain HTTP errors. Their libraries read a status of gRPC's own from the headers
-// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
+// Responses to gRPC clients in place of plain HTTP errors. Their libraries read a status of gRPC's own from
+// the headers (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
 import { grpcCodes } from '../../base/http/grpc-codes.ts'
 import { http } from '../../base/http/http.ts'
 import { flagsOf, headerFlags } from '../http/field-names.ts'

@@ -1,5 +1,6 @@
-// Lets the TLS handshakes of a worker that is over its limit of connections run a few at a time. A handshake takes about 50 KB and a
-// millisecond. Thousands at once would fill the memory, and be so slow that all of them are evicted before they end.
+// Lets the TLS handshakes of a worker that is over its limit of connections run a few at a time. A handshake
+// takes about 50 KB and a millisecond. Thousands at once would fill the memory, and be so slow that all of
+// them are evicted before they end.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { putBack } from './proxy-protocol.ts'
@@ -24,7 +25,9 @@ export class HandshakeQueue {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Calls `start` when it is the socket's turn. A silent client gets no turn, so it delays no other client. */
+  /**
+   * Calls `start` when it is the socket's turn. A silent client gets no turn, so it delays no other client.
+   */
   add(socket: Socket, start: () => void): void {
     let hello: Buffer = Buffer.alloc(0)
     const close = () => socket.destroy()

@@ -138,7 +138,9 @@ const reasonOfCode: Readonly<Record<string, RefusalReason>> = {
   HPE_PAUSED_H2_UPGRADE: 'version',
 }
 
-/** Returns the `Accept` header of a head that node:http could not parse, if it is in the read with the error. */
+/**
+ * Returns the `Accept` header of a head that node:http could not parse, if it is in the read with the error.
+ */
 export function unparsedAccept(error: Error | undefined): string | undefined {
   const { rawPacket } = (error ?? {}) as { rawPacket?: Buffer }
   return /\naccept:(.*)\r/i.exec(rawPacket?.toString('latin1') ?? '')?.[1]

@@ -21,7 +21,10 @@ export function lastChunk({ fields }: Headers): string {
   return `${text}\r\n`
 }
 
-/** Accepts the same numbers as node:http. @throws {RangeError} for an invalid status */
+/**
+ * Accepts the same numbers as node:http.
+ * @throws {RangeError} for an invalid status
+ */
 export function statusOf(given: number): number {
   const status = given | 0
   if (status < 100 || status > 999) throw new RangeError(`no status of HTTP: ${given}`)

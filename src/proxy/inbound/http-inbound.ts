@@ -1,6 +1,6 @@
-// The listener for clients, plain or TLS. It reads HTTP/1.1 in two ways: the fast lane (fast-lane.ts) serves plain
-// requests, and node:http with its strict parser all others. HTTP/2 has http2-connections.ts: TLS clients negotiate it,
-// others start with its preface.
+// The listener for clients, plain or TLS. It reads HTTP/1.1 in two ways: the fast lane (fast-lane.ts) serves
+// plain requests, and node:http with its strict parser all others. HTTP/2 has http2-connections.ts: TLS
+// clients negotiate it, others start with its preface.
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type https from 'node:https'
@@ -62,13 +62,19 @@ export interface HttpInboundOptions {
   readonly reusePort?: boolean
   /** Default: `defaultLimits`. */
   readonly limits?: Partial<ClientLimits>
-  /** Shared by the listeners of a worker. Default: `limits.connectionsMax` for this listener alone, without a reserve. */
+  /**
+   * Shared by the listeners of a worker. Default: `limits.connectionsMax` for this listener alone, without a
+   * reserve.
+   */
   readonly connectionLimit?: ConnectionLimit
   /** Time that `stop` gives open requests. Default 1,000. */
   readonly graceMs?: number
   /** Undefined for plain connections. */
   readonly tls?: Omit<TlsOptions, 'http2'>
-  /** If set, each connection must begin with a PROXY header, which is believed from the peers that pass this test. */
+  /**
+   * If set, each connection must begin with a PROXY header, which is believed from the peers that pass this
+   * test.
+   */
   readonly proxyProtocol?: { readonly isTrusted: (peer: string) => boolean }
   /** Accepts HTTP/2. Default true. */
   readonly http2?: boolean
@@ -174,7 +180,10 @@ export class HttpInbound implements Inbound {
     return { host: address.host, port }
   }
 
-  /** Replaces the certificate from the next handshake on, if `tls` is set. @throws {Error} as `contextOf` */
+  /**
+   * Replaces the certificate from the next handshake on, if `tls` is set.
+   * @throws {Error} as `contextOf`
+   */
   present(pair: KeyPair): void {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }
@@ -317,8 +326,8 @@ export class HttpInbound implements Inbound {
   }
 
   /**
-   * The client waits for 100 Continue, which it gets when its body is read. If nothing reads it, node:http closes the
-   * connection after the response, since the next bytes could be the body or another request.
+   * The client waits for 100 Continue, which it gets when its body is read. If nothing reads it, node:http
+   * closes the connection after the response, since the next bytes could be the body or another request.
    */
   #onExpectContinue(request: IncomingMessage, response: ServerResponse): void {
     request.once('resume', () => {
@@ -370,9 +379,9 @@ export class HttpInbound implements Inbound {
   }
 
   /**
-   * Only WebSocket may upgrade: with another protocol, such as h2c, a client could send its upstream requests that the
-   * gateway doesn't see. Other upgrade requests and invalid handshakes are served as plain requests, which is how a
-   * server declines (RFC 9110, 7.8).
+   * Only WebSocket may upgrade: with another protocol, such as h2c, a client could send its upstream requests
+   * that the gateway doesn't see. Other upgrade requests and invalid handshakes are served as plain requests,
+   * which is how a server declines (RFC 9110, 7.8).
    */
   #mayUpgrade({ method, httpVersion, headers, socket }: IncomingMessage): boolean {
     const isPlain = !(
@@ -448,7 +457,10 @@ export class HttpInbound implements Inbound {
     else this.#refuse(connection, 'unencoded', error)
   }
 
-  /** With prior knowledge (RFC 9113, 3.3), a client sends the preface first. node:http's parser stops after it. */
+  /**
+   * With prior knowledge (RFC 9113, 3.3), a client sends the preface first. node:http's parser stops after
+   * it.
+   */
   #beginsHttp2({ state, refusal }: ClientConnection, error: Error): boolean {
     const { tls, http2 = true } = this.#options
     const isFirst = state === 'reading' && !refusal
@@ -530,8 +542,8 @@ export class HttpInbound implements Inbound {
 }
 
 /**
- * An eighth of the shortest timeout. A timeout starts at one sweep and ends at another, so it is late by a quarter at
- * most.
+ * An eighth of the shortest timeout. A timeout starts at one sweep and ends at another, so it is late by a
+ * quarter at most.
  */
 function sweepMs({ headMs, idleMs, upload, download }: ClientLimits): number {
   const shortestMs = Math.min(headMs, idleMs, upload.graceMs, download.graceMs)
@@ -568,8 +580,9 @@ function incomingOf(
 }
 
 /**
- * A connection that its client has reset has no address, but its request can still be read. That request would get past the
- * routes and plugins that go by the address. A socket keeps an address that it has told once.
+ * A connection that its client has reset has no address, but its request can still be read. That request
+ * would get past the routes and plugins that go by the address. A socket keeps an address that it has told
+ * once.
  */
 function hasAddress(socket: Socket): boolean {
   return socket.remoteAddress !== undefined

@@ -59,7 +59,8 @@ export class HttpReply extends SocketReply implements Reply {
 
   writeInformational(status: number, headers: Headers): void {
     const { socket, headersSent } = this.#response
-    // Without a socket, an earlier response is not complete yet. HTTP/1.0 has no informational heads (RFC 9110, 15.2).
+    // Without a socket, an earlier response is not complete yet. HTTP/1.0 has no informational heads (RFC
+    // 9110, 15.2).
     if (!this.isOpen || !socket || headersSent || socket.writableNeedDrain) return
     if (this.#request.httpVersionMinor > 0) socket.write(headText(status, undefined, headers), 'latin1')
   }
@@ -84,8 +85,8 @@ export class HttpReply extends SocketReply implements Reply {
   }
 
   /**
-   * TLS reports a write one turn later, and node:http ends the response only then. If the write waited as well, the
-   * client's next request would find this one still open.
+   * TLS reports a write one turn later, and node:http ends the response only then. If the write waited as
+   * well, the client's next request would find this one still open.
    */
   protected get isBatched(): boolean {
     return !('encrypted' in this.socket)
@@ -166,8 +167,8 @@ export class HttpReply extends SocketReply implements Reply {
   }
 
   /**
-   * Lingering close (RFC 9112, 9.6): node:http would close at once. While the client still sends, that could reset the
-   * connection and lose the response.
+   * Lingering close (RFC 9112, 9.6): node:http would close at once. While the client still sends, that could
+   * reset the connection and lose the response.
    */
   #halfClose(trailers: readonly string[]): void {
     this.#isHalfClosed = true

@@ -1,5 +1,5 @@
-// An HTTP/2 connection of a client, with its requests and timeouts. ../http2 has the protocol, and docs/reference/proxying.md
-// "Limits" the limits.
+// An HTTP/2 connection of a client, with its requests and timeouts. ../http2 has the protocol, and
+// docs/reference/proxying.md "Limits" the limits.
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { WriteBatch } from '../../base/write-batch.ts'
@@ -53,7 +53,10 @@ export interface Http2Deps {
 /** Time for a client to close its connection after the last response, or to acknowledge a PING. */
 const goawayMs = 1000
 
-/** Time between an early response and the reset that stops its upload. curl 7.88 drops a response if it reads both at once. */
+/**
+ * Time between an early response and the reset that stops its upload. curl 7.88 drops a response if it reads
+ * both at once.
+ */
 const stopUploadMs = 250
 
 /** No request begins while this much output waits. Flow control does not hold back the heads of responses. */
@@ -70,7 +73,10 @@ export class Http2Connection implements SessionOwner, Occupant {
   readonly #download = new DataRateMonitor()
   /** Requests begin after the read that brought them, which may also have their body or their reset. */
   #waiting: Http2Request[] = []
-  /** Not a Set: its discarded tables would keep finished requests alive until the next full garbage collection. */
+  /**
+   * Not a Set: its discarded tables would keep finished requests alive until the next full garbage
+   * collection.
+   */
   readonly #replies: Http2Reply[] = []
   #state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
   #uploadTimer: Timer | undefined
@@ -179,7 +185,10 @@ export class Http2Connection implements SessionOwner, Occupant {
     if (!this.#deps.keepsAlive() && !this.#drainTimer) this.#session.close()
   }
 
-  /** A cancelled request counts until its work has ended (CVE-2023-44487). Its successor waits, and is not refused. */
+  /**
+   * A cancelled request counts until its work has ended (CVE-2023-44487). Its successor waits, and is not
+   * refused.
+   */
   get #hasRoom(): boolean {
     return this.#replies.length < this.#deps.limits.streamsMax && this.#session.unsentBytes < unsentBytesMax
   }
@@ -277,8 +286,9 @@ export class Http2Connection implements SessionOwner, Occupant {
   }
 
   /**
-   * Closes the socket once the client has been silent for a while, or after `leftMs` more. A client sends window updates
-   * while it reads the last response. A closed socket would answer them with a reset, and the rest would be lost.
+   * Closes the socket once the client has been silent for a while, or after `leftMs` more. A client sends
+   * window updates while it reads the last response. A closed socket would answer them with a reset, and the
+   * rest would be lost.
    */
   #linger(leftMs: number): void {
     if (this.#closeTimer || this.#isClosed) return
@@ -314,8 +324,8 @@ function sessionOptions({ limits, open, writes, clock }: Http2Deps): SessionSock
     role: 'server',
     streamsMax,
     windowBytes: streamWindow(open.uploads + 1, windowBytesMax),
-    // These bounds reset a stream, and lie above the ones that get 431. Clients can split a cookie into many fields, and
-    // each field counts 32 extra bytes.
+    // These bounds reset a stream, and lie above the ones that get 431. Clients can split a cookie into many
+    // fields, and each field counts 32 extra bytes.
     headers: { fieldsMax: 2 * fieldsMax, bytesMax: headBytesMax + requestLineBytesMax + 64 * fieldsMax },
     writes,
     now: () => clock.monotonic(),

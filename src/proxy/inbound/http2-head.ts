@@ -1,5 +1,5 @@
-// Converts an HTTP/2 request head to HTTP/1.1's form, and applies the gateway's rules for both. The session has already
-// reset the streams of malformed requests.
+// Converts an HTTP/2 request head to HTTP/1.1's form, and applies the gateway's rules for both. The session
+// has already reset the streams of malformed requests.
 import type { RefusalReason } from '../http/errors.ts'
 import { headerFlags, headerNameOf } from '../http/field-names.ts'
 import { type HeaderField, makeNamedField, rawOf } from '../http/header-field.ts'

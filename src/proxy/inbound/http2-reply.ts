@@ -176,8 +176,9 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 
   /**
-   * Buffers an early error response. Some clients, such as curl, end their upload as soon as they see its head. The body
-   * is then shorter than its length, so the stream is reset, and the rest of the response would be lost.
+   * Buffers an early error response. Some clients, such as curl, end their upload as soon as they see its
+   * head. The body is then shorter than its length, so the stream is reset, and the rest of the response
+   * would be lost.
    */
   #bufferError(): void {
     this.#buffered = []
@@ -217,7 +218,9 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 }
 
-/** Leaves out the fields of an HTTP/1.1 connection (RFC 9113, 8.2.2), and all fields with a flag of `dropped`. */
+/**
+ * Leaves out the fields of an HTTP/1.1 connection (RFC 9113, 8.2.2), and all fields with a flag of `dropped`.
+ */
 function headOf(status: number, { fields }: Headers, dropped: number): HeaderField[] {
   if (!statusFields.has(status)) statusFields.set(status, makePseudoField(':status', String(status)))
   const head = [statusFields.get(status) as HeaderField]

@@ -1,5 +1,5 @@
-// The interface of the client side: it parses requests and gives each to a `RequestHandler`, with a `Reply` to respond
-// by.
+// The interface of the client side: it parses requests and gives each to a `RequestHandler`, with a `Reply`
+// to respond by.
 import type { Duplex } from 'node:stream'
 import type { Address } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
@@ -28,7 +28,9 @@ export interface Reply {
   writeHead(status: number, reason: string | undefined, headers: Headers): void
   /** Sends a chunk, which the caller must not change afterwards. Returns false to pause until `onDrain`. */
   write(chunk: Uint8Array): boolean
-  /** True if the next `write` would copy a chunk of this size, so that the caller may change it afterwards. */
+  /**
+   * True if the next `write` would copy a chunk of this size, so that the caller may change it afterwards.
+   */
   copiesChunk?(bytes: number): boolean
   /** @param trailers  names and values in turn, dropped if the framing doesn't support them */
   end(trailers?: readonly string[]): void
@@ -37,15 +39,18 @@ export interface Reply {
    * @returns  undefined if the request asked for no other protocol, or its client is gone
    */
   upgrade(protocol: string, headers: Headers): Duplex | undefined
-  /** Makes a client that closes its side before `upgrade` count as gone, as the client of any other request does. */
+  /**
+   * Makes a client that closes its side before `upgrade` count as gone, as the client of any other request
+   * does.
+   */
   endOnHalfClose?(): void
   /** Closes the connection or stream, so that the client sees that the response is incomplete. */
   abort(): void
   /** As `abort`, but discards unsent data and does not wait for the client. */
   reset(): void
   /**
-   * May be called within `onClose` if work for the request goes on. The request then counts against the limits of its
-   * connection until the returned function is called.
+   * May be called within `onClose` if work for the request goes on. The request then counts against the
+   * limits of its connection until the returned function is called.
    */
   retain?(): () => void
 }
@@ -65,9 +70,15 @@ export interface ReplyObserver {
 export const noObserver: ReplyObserver = { onDrain() {}, onRequestAborted() {}, onClose() {} }
 
 export interface Inbound {
-  /** Opens the port and resolves with its actual address. @throws {ListenFailed} */
+  /**
+   * Opens the port and resolves with its actual address.
+   * @throws {ListenFailed}
+   */
   start(listener: Listener): Promise<Address>
-  /** Makes the next request of each connection its last one, and tells the client so. New connections are accepted. */
+  /**
+   * Makes the next request of each connection its last one, and tells the client so. New connections are
+   * accepted.
+   */
   endKeepAlive(): void
   /** Accepts no connections or requests any more, and resolves when all open requests are complete. */
   drain(): Promise<void>

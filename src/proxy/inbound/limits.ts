@@ -4,7 +4,10 @@ import type { MinDataRate } from './data-rate-monitor.ts'
 
 /** Limits for one head. */
 export interface HeadBounds {
-  /** For all header lines together. Higher accepts larger cookies, and each connection can take that much memory. */
+  /**
+   * For all header lines together. Higher accepts larger cookies, and each connection can take that much
+   * memory.
+   */
   readonly headBytesMax: number
   readonly fieldsMax: number
   readonly fieldLineBytesMax: number

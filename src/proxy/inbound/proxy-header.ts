@@ -5,7 +5,10 @@ import { type Address, canonicalHost } from '../../base/net/address.ts'
 
 export interface ProxyHeader {
   readonly bytes: number
-  /** Undefined if the header names no IP address: the sender checks the port, or its client has another kind of address. */
+  /**
+   * Undefined if the header names no IP address: the sender checks the port, or its client has another kind
+   * of address.
+   */
   readonly client: Address | undefined
 }
 
@@ -18,13 +21,21 @@ const binarySignature = Buffer.from('\r\n\r\n\0\r\nQUIT\n')
 /** The longest line of version 1, with its end (section 2.1). */
 const lineBytesMax = 107
 
-/** Version 2 allows 64 KiB, which a client could make the node hold. A whole client certificate fits into this size. */
+/**
+ * Version 2 allows 64 KiB, which a client could make the node hold. A whole client certificate fits into this
+ * size.
+ */
 const binaryBytesMax = 16 * 1024
 
-/** The signature, a byte for version and command, a byte for family and transport, and the length of the rest. */
+/**
+ * The signature, a byte for version and command, a byte for family and transport, and the length of the rest.
+ */
 const fixedBytes = 16
 
-/** The line allows one family only, so an IPv4 address beside an IPv6 address is mapped to IPv6. It has no zones. */
+/**
+ * The line allows one family only, so an IPv4 address beside an IPv6 address is mapped to IPv6. It has no
+ * zones.
+ */
 export function formatProxyHeader(source: Address, destination: Address): string {
   const isOfIpv4 = isIPv4(source.host) && isIPv4(destination.host)
   const hosts = [source, destination].map(({ host }) =>

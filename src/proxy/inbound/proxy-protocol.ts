@@ -1,5 +1,6 @@
-// Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load balancer names
-// becomes the peer of the socket, so the rest of the gateway treats the connection as if that client had opened it.
+// Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load
+// balancer names becomes the peer of the socket, so the rest of the gateway treats the connection as if that
+// client had opened it.
 import { isIPv6, type Server, type Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'

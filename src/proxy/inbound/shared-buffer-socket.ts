@@ -1,6 +1,7 @@
-// A client's connection that is read into a buffer shared by all such connections. node:net supports this (`onread`)
-// only for sockets that a program creates, not for those of a server, so a new socket takes over the handle. Otherwise
-// each read allocates 64 KiB, returns most of it and passes a stream: a third of the cost of a small request.
+// A client's connection that is read into a buffer shared by all such connections. node:net supports this
+// (`onread`) only for sockets that a program creates, not for those of a server, so a new socket takes over
+// the handle. Otherwise each read allocates 64 KiB, returns most of it and passes a stream: a third of the
+// cost of a small request.
 import { Socket, type SocketConstructorOpts } from 'node:net'
 
 /** Undocumented members of a socket, unchanged for as long as node has had servers. */
@@ -11,11 +12,14 @@ interface SocketInternals {
 }
 
 export class SharedBufferSocket extends Socket {
-  /** Called with a buffer that is valid during the call. Without a callback, the socket is read as a stream. */
+  /**
+   * Called with a buffer that is valid during the call. Without a callback, the socket is read as a stream.
+   */
   onRead: ((bytes: Buffer) => void) | undefined = undefined
 
   /**
-   * Takes over the connection of `socket`, which can't be used afterwards. Unread bytes move to the new socket's stream.
+   * Takes over the connection of `socket`, which can't be used afterwards. Unread bytes move to the new
+   * socket's stream.
    * @returns  `socket` itself if this version of node doesn't allow it
    */
   static over(socket: Socket, memory: Buffer): Socket {
@@ -33,7 +37,10 @@ export class SharedBufferSocket extends Socket {
     return own
   }
 
-  /** Drops all that the client still sends. Copies of it would cause a full garbage collection for every few megabytes. */
+  /**
+   * Drops all that the client still sends. Copies of it would cause a full garbage collection for every few
+   * megabytes.
+   */
   dropInput(): void {
     this.onRead = () => {}
     // node:http reads the connection past this socket until there is such a listener.

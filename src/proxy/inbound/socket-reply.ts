@@ -23,7 +23,10 @@ export interface ReplyContext {
 
 export abstract class SocketReply implements Flushable {
   observer: ReplyObserver = noObserver
-  /** When the response was complete while the client still sent its body, on the monotonic clock; else Infinity. */
+  /**
+   * When the response was complete while the client still sent its body, on the monotonic clock; else
+   * Infinity.
+   */
   lingersSince = Number.POSITIVE_INFINITY
   protected readonly socket: Socket
   protected readonly context: ReplyContext

@@ -1,5 +1,5 @@
-// The listener for the connections of stream routes (`stream_listen`). With `ssl`, it reads the server name from the client's
-// hello, and leaves it to the route whether TLS ends here.
+// The listener for the connections of stream routes (`stream_listen`). With `ssl`, it reads the server name
+// from the client's hello, and leaves it to the route whether TLS ends here.
 import { createServer, type Server, type Socket } from 'node:net'
 import type { TLSSocket, Server as TlsServer } from 'node:tls'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -101,7 +101,10 @@ export class StreamInbound implements Inbound {
     return { host: address.host, port }
   }
 
-  /** Replaces the certificate from the next handshake on, if `tls` is set. @throws {Error} as `contextOf` */
+  /**
+   * Replaces the certificate from the next handshake on, if `tls` is set.
+   * @throws {Error} as `contextOf`
+   */
   present(pair: KeyPair): void {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }

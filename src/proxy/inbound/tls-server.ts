@@ -23,14 +23,16 @@ export interface ServerContext {
 }
 
 /**
- * Returns the context for a server name, or undefined for the listener's own certificate. An error ends the handshake.
+ * Returns the context for a server name, or undefined for the listener's own certificate. An error ends the
+ * handshake.
  */
 export type ContextFor = (
   serverName: string,
 ) => ServerContext | undefined | Promise<ServerContext | undefined>
 
 /**
- * Returns the authorities that the request for a client's certificate names, in PEM, or undefined if the client is not asked.
+ * Returns the authorities that the request for a client's certificate names, in PEM, or undefined if the
+ * client is not asked.
  * @param serverName  empty if the client has named no server
  */
 export type ClientAuthoritiesFor = (serverName: string) => readonly string[] | undefined
@@ -86,8 +88,8 @@ const askingServers = new WeakMap<Server, AskingServers>()
 const askingServersMax = 100
 
 /**
- * Makes the handshakes in which a listener asks for the client's certificate. node:tls asks all clients of a server or no client,
- * so these go to servers without a port, which hand their connections back.
+ * Makes the handshakes in which a listener asks for the client's certificate. node:tls asks all clients of a
+ * server or no client, so these go to servers without a port, which hand their connections back.
  */
 class AskingServers {
   readonly #listener: Server
@@ -122,7 +124,8 @@ class AskingServers {
       requestCert: true,
       // Plugins verify the certificate, since the authorities depend on the route.
       rejectUnauthorized: false,
-      // No session is resumed: one of another name has no certificate, and tickets lack the intermediate ones.
+      // No session is resumed: one of another name has no certificate, and tickets lack the intermediate
+      // ones.
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
     })
       .on('secureConnection', (socket) => this.#listener.emit('secureConnection', socket))
@@ -131,8 +134,8 @@ class AskingServers {
 }
 
 /**
- * Leaves out each authority that closes a circle of issuers, as two do that have signed each other. `getPeerCertificate` follows
- * the issuers among a server's authorities, and would never return.
+ * Leaves out each authority that closes a circle of issuers, as two do that have signed each other.
+ * `getPeerCertificate` follows the issuers among a server's authorities, and would never return.
  */
 function withoutCircles(authorities: readonly string[]): string[] {
   const kept: X509Certificate[] = []

@@ -1,5 +1,6 @@
-// Request targets with bytes beyond ASCII, as `curl -G -d q=café` sends them. HTTP forbids them, but nginx and HAProxy let
-// them pass. They are percent-encoded on arrival, so that routes, plugins and the upstream all read the same target.
+// Request targets with bytes beyond ASCII, as `curl -G -d q=café` sends them. HTTP forbids them, but nginx
+// and HAProxy let them pass. They are percent-encoded on arrival, so that routes, plugins and the upstream
+// all read the same target.
 import { codeOf } from '../../base/errors.ts'
 
 /** Members that node:http adds to an error of its parser. */
@@ -23,8 +24,8 @@ export function isUnencodedTarget(error: Error): boolean {
 }
 
 /**
- * Returns the read with its first line encoded. Returns undefined unless the error is in that line, and the line is a
- * whole request line: node:http does not give back what it has parsed of earlier reads.
+ * Returns the read with its first line encoded. Returns undefined unless the error is in that line, and the
+ * line is a whole request line: node:http does not give back what it has parsed of earlier reads.
  */
 export function withEncodedTarget({ rawPacket, bytesParsed }: ParserError): Buffer | undefined {
   const line = rawPacket.toString('latin1', 0, rawPacket.indexOf('\n', bytesParsed) + 1)

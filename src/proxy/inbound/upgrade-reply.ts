@@ -1,5 +1,5 @@
-// The reply to a client that asks for another protocol. node:http gives up such a connection, so this reply is the last
-// one on it: another protocol, or an HTTP response and the end.
+// The reply to a client that asks for another protocol. node:http gives up such a connection, so this reply
+// is the last one on it: another protocol, or an HTTP response and the end.
 import type { Socket } from 'node:net'
 import type { Headers } from '../http/headers.ts'
 import { FastReply } from './fast-reply.ts'

@@ -1,4 +1,5 @@
-// The addresses of one name and port as connections see them: which are current, which have failed, and whose turn it is.
+// The addresses of one name and port as connections see them: which are current, which have failed, and whose
+// turn it is.
 import type { LookupAddress } from 'node:dns'
 import type { LookupFunction } from 'node:net'
 import { type Clock, withTimeout } from '../../base/clock.ts'
@@ -9,17 +10,28 @@ import { sweepMsMax } from './timeouts.ts'
 
 type Resolver = Pick<HostResolver, 'resolve' | 'expiryOf' | 'askAgain'>
 
-/** Kept connections rely on an answer for at least this time, so that a time to live of 0 does not delay each request. */
+/**
+ * Kept connections rely on an answer for at least this time, so that a time to live of 0 does not delay each
+ * request.
+ */
 const validMsMin = 1000
-/** Interval at which the addresses are compared with the resolver's, which may have newer ones before they expire. */
+/**
+ * Interval at which the addresses are compared with the resolver's, which may have newer ones before they
+ * expire.
+ */
 const compareMs = 5000
 /** Time for which an address has no turn after it accepted no connection. */
 const unreachableMs = 10_000
-/** The same after it accepted a connection and failed its first request. That time is longer, since each try costs a request. */
+/**
+ * The same after it accepted a connection and failed its first request. That time is longer, since each try
+ * costs a request.
+ */
 const faultyMs = 60_000
 
 export class AddressRotation {
-  /** Rises with each answer, so that a pool knows when to look for connections to addresses that have gone. */
+  /**
+   * Rises with each answer, so that a pool knows when to look for connections to addresses that have gone.
+   */
   answerCount = 0
   /** The number of good responses, while the name has several addresses. */
   served = 0
@@ -61,7 +73,10 @@ export class AddressRotation {
     return [...inTurn.slice(first), ...inTurn.slice(0, first), ...others]
   })
 
-  /** Returns the address for the next request. Undefined if there is no choice, so that any connection will do. */
+  /**
+   * Returns the address for the next request. Undefined if there is no choice, so that any connection will
+   * do.
+   */
   next(): string | undefined {
     if (!this.#hasChoice) return undefined
     return this.#inTurn[this.#requestCount++ % this.#inTurn.length]?.address

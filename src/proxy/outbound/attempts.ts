@@ -1,5 +1,5 @@
-// Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure decides whether to
-// try again (Kong 3's `retries`).
+// Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure
+// decides whether to try again (Kong 3's `retries`).
 import { isIP } from 'node:net'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
@@ -39,13 +39,19 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
 /** An upstream that refuses a request, or closes an idle connection, has rarely accepted more. */
 const keptBytesMax = 64 * 1024
 
-/** For a service that breaks off within a request. A larger bound repeats larger uploads, and each one can take as much memory. */
+/**
+ * For a service that breaks off within a request. A larger bound repeats larger uploads, and each one can
+ * take as much memory.
+ */
 const bufferedBytesMax = 512 * 1024
 
 /** Harmless failures of a request that do not count as `retries`. A healthy upstream causes one or two. */
 const harmlessMax = 2
 
-/** Targets that may leave just before the request is sent to them. Each time, another thread or an operator has changed something. */
+/**
+ * Targets that may leave just before the request is sent to them. Each time, another thread or an operator
+ * has changed something.
+ */
 const leavesMax = 10
 
 /** Reasons on this side of the connection. */
@@ -61,7 +67,10 @@ const timedOut: ReadonlySet<UpstreamFailureReason> = new Set([
   'read-timeout',
 ])
 
-/** A trial waits no longer for its connection while a healthy target could serve the client. It allows for one lost packet. */
+/**
+ * A trial waits no longer for its connection while a healthy target could serve the client. It allows for one
+ * lost packet.
+ */
 const trialConnectMs = 2000
 
 export class Attempts<Receiver extends FailureReceiver> implements Exchange, AttemptOwner<Receiver> {
@@ -207,7 +216,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#isBudgeted
   }
 
-  /** True if the time-out points to one dead server rather than to a slow service, and a retry can go to another server. */
+  /**
+   * True if the time-out points to one dead server rather than to a slow service, and a retry can go to
+   * another server.
+   */
   #evadesDeadServer(reason: UpstreamFailureReason): boolean {
     const balanced = this.#balanced
     const isUnsent = reason === 'connect-timeout'
@@ -246,7 +258,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#findTarget(false)
   }
 
-  /** True if the target left before it got anything, and another one is chosen or expected. That is no attempt. */
+  /**
+   * True if the target left before it got anything, and another one is chosen or expected. That is no
+   * attempt.
+   */
   #hasTargetLeft({ repeatable }: AttemptFailure): boolean {
     const balanced = this.#balanced
     if (repeatable !== 'all' || !balanced?.isTargetOut || this.body?.canBeSent === false) return false

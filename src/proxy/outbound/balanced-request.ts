@@ -1,4 +1,5 @@
-// A request to an upstream with several targets: chooses the target of each attempt, and reports the outcome to its health.
+// A request to an upstream with several targets: chooses the target of each attempt, and reports the outcome
+// to its health.
 import { isIP } from 'node:net'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -124,7 +125,8 @@ export class BalancedRequest {
     const target = stays ? before : this.#chooseOfNewest()
     if (!target) return false
     this.#target = target
-    // Counted before the last look at its health: a write that removes the target sees either the count, or no request.
+    // Counted before the last look at its health: a write that removes the target sees either the count, or
+    // no request.
     this.#startedAt = this.#balancer.begin(target)
     this.#isOpen = true
     this.#hasStatus = false
@@ -135,7 +137,10 @@ export class BalancedRequest {
     return true
   }
 
-  /** The addresses can be replaced during a choice, which then finds none. It is repeated with their successors. */
+  /**
+   * The addresses can be replaced during a choice, which then finds none. It is repeated with their
+   * successors.
+   */
   #chooseOfNewest(): TargetAddress | undefined {
     let searched: readonly TargetAddress[] | undefined
     for (;;) {
@@ -178,8 +183,8 @@ export class BalancedRequest {
   }
 
   /**
-   * Resolves when the main thread has new addresses for the failed target's name, or had the time to find them. Undefined if another
-   * target can take the request, or no lookup is under way.
+   * Resolves when the main thread has new addresses for the failed target's name, or had the time to find
+   * them. Undefined if another target can take the request, or no lookup is under way.
    */
   waitForAddresses(): Promise<void> | undefined {
     const { clock } = this.#context

@@ -1,5 +1,5 @@
-// NTLM and Negotiate authenticate a connection, not a request (RFC 4559, 6): the next request on it has the same
-// identity. So such a connection is reserved for the client that logged in.
+// NTLM and Negotiate authenticate a connection, not a request (RFC 4559, 6): the next request on it has the
+// same identity. So such a connection is reserved for the client that logged in.
 
 /** The client that a connection is reserved for. */
 export interface LoginOwner {

@@ -1,5 +1,5 @@
-// An upstream as connections see it, over any protocol: its address, and the server name that its certificate must
-// match.
+// An upstream as connections see it, over any protocol: its address, and the server name that its certificate
+// must match.
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
@@ -20,8 +20,8 @@ export interface Endpoint {
 }
 
 /**
- * Returns the host that TLS asks for in place of the upstream's own. Connections to different sites are kept apart.
- * Undefined without `preserve_host`, and for an address (RFC 6066, 3).
+ * Returns the host that TLS asks for in place of the upstream's own. Connections to different sites are kept
+ * apart. Undefined without `preserve_host`, and for an address (RFC 6066, 3).
  */
 export function siteOf({ upstream, tlsHost }: OutboundRequest): string | undefined {
   if (tlsHost === undefined || tlsHost.startsWith('[')) return undefined
@@ -47,7 +47,10 @@ export function atAddress<E extends Endpoint>(endpoint: E, address: string): E {
   return { ...endpoint, lookup: lookupBy(async () => [{ address, family: isIP(address) }]) }
 }
 
-/** Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail or stall. */
+/**
+ * Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail
+ * or stall.
+ */
 export function followAttempts(
   socket: Socket,
   { rotation }: Endpoint,

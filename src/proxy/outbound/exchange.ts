@@ -47,8 +47,8 @@ export interface ExchangeContext {
 type Waiting = 'pool' | 'connect' | 'send' | 'client' | 'read' | 'drain' | 'tunnel' | 'none'
 
 /**
- * Time for which a body without a length is buffered while the upstream's version is unknown. Longer finds the length
- * of slower uploads, and delays clients that wait for a response before they end their body.
+ * Time for which a body without a length is buffered while the upstream's version is unknown. Longer finds
+ * the length of slower uploads, and delays clients that wait for a response before they end their body.
  */
 const unknownVersionMs = 500
 
@@ -216,8 +216,8 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   onConnect(): void {
     this.#context.counters.add('upstreamInUse', 1)
     this.#isCountedInUse = true
-    // Some clients send their body only after the response's head, so the head doesn't wait for it. Chunks of this turn
-    // go out with it.
+    // Some clients send their body only after the response's head, so the head doesn't wait for it. Chunks of
+    // this turn go out with it.
     this.#context.writes.add(this)
     if (!this.#body) {
       this.#wait('read')
@@ -247,8 +247,8 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   /**
-   * An informational response restarts the timeout, as 102 is meant to. 100 is not passed on: only the gateway could
-   * have asked for it, and it did not.
+   * An informational response restarts the timeout, as 102 is meant to. 100 is not passed on: only the
+   * gateway could have asked for it, and it did not.
    */
   onInformational(status: number, headers: Headers): void {
     if (this.#waiting === 'none') return

@@ -1,5 +1,5 @@
-// An upstream can respond before it has read the whole body, and close the connection. The next write then fails while
-// the response is still in the system's buffer. node:net would destroy the socket and lose it.
+// An upstream can respond before it has read the whole body, and close the connection. The next write then
+// fails while the response is still in the system's buffer. node:net would destroy the socket and lose it.
 import type { Socket } from 'node:net'
 
 type WriteCallback = (error?: Error | null) => void

@@ -1,5 +1,5 @@
-// Resolves upstream hosts by the hosts file, then by DNS, with a cache that respects time to live. Node's own lookup
-// asks the system for every connection, on a few threads that a slow name server blocks for all.
+// Resolves upstream hosts by the hosts file, then by DNS, with a cache that respects time to live. Node's own
+// lookup asks the system for every connection, on a few threads that a slow name server blocks for all.
 import type { LookupAddress, SrvRecord } from 'node:dns'
 import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
@@ -22,7 +22,9 @@ export interface HostResolverOptions {
   readonly timeoutMs?: number
   /** Replaces the time to live of all records. */
   readonly validMs?: number | undefined
-  /** Time after their expiry for which addresses stay in use while the name servers fail. Default: no limit. */
+  /**
+   * Time after their expiry for which addresses stay in use while the name servers fail. Default: no limit.
+   */
   readonly staleMs?: number | undefined
   /** Time before a name that does not exist is looked up again. Default 5,000. */
   readonly notFoundMs?: number
@@ -33,21 +35,30 @@ export interface HostResolverOptions {
 }
 
 /**
- * Time that callers wait for the lookup of a name whose addresses have expired, before they get these addresses. A working name
- * server answers sooner, also through several search domains.
+ * Time that callers wait for the lookup of a name whose addresses have expired, before they get these
+ * addresses. A working name server answers sooner, also through several search domains.
  */
 export const briefWaitMs = 500
 
 /** Cached names; each takes some hundred bytes. */
 const namesMax = 10_000
 const notFoundMsDefault = 5000
-/** Least time between two lookups that failed connections cause, and between two failed lookups of a name with known addresses. */
+/**
+ * Least time between two lookups that failed connections cause, and between two failed lookups of a name with
+ * known addresses.
+ */
 const askAgainMs = 1000
-/** Time after a lookup without an answer in which no caller waits for the next one. Later, the name servers may well be back. */
+/**
+ * Time after a lookup without an answer in which no caller waits for the next one. Later, the name servers
+ * may well be back.
+ */
 const outageMs = 60_000
 /** Time that an IPv4 result waits for IPv6 (RFC 8305, 3). */
 const otherFamilyMs = 50
-/** Time for which SRV records are kept, since node:dns does not tell theirs; and that of names that exist without any. */
+/**
+ * Time for which SRV records are kept, since node:dns does not tell theirs; and that of names that exist
+ * without any.
+ */
 const servicesMs = 5000
 const noServicesMs = 30_000
 /** Interval at which the system's files are read. */
@@ -120,7 +131,8 @@ export class HostResolver {
   readonly lookup: LookupFunction = lookupBy((host) => this.resolve(host))
 
   /**
-   * Returns one or more addresses in the order to try them. Each call starts with another address of a family.
+   * Returns one or more addresses in the order to try them. Each call starts with another address of a
+   * family.
    * @throws {Error} `ENOTFOUND` if there is none, else the resolver's error
    */
   async resolve(host: string): Promise<readonly LookupAddress[]> {
@@ -140,14 +152,17 @@ export class HostResolver {
     })
   }
 
-  /** Returns when the addresses that `resolve` has just given are looked up again. Those of the hosts file do not expire. */
+  /**
+   * Returns when the addresses that `resolve` has just given are looked up again. Those of the hosts file do
+   * not expire.
+   */
   expiryOf(host: string): number {
     return this.#cache.get(host.toLowerCase())?.until ?? Number.POSITIVE_INFINITY
   }
 
   /**
-   * Lets the records of `host` expire, since one of its addresses has accepted no connection. Returns false if they did so a moment
-   * ago, or are not from DNS.
+   * Lets the records of `host` expire, since one of its addresses has accepted no connection. Returns false
+   * if they did so a moment ago, or are not from DNS.
    */
   askAgain(host: string): boolean {
     const name = host.toLowerCase()
@@ -170,7 +185,8 @@ export class HostResolver {
   }
 
   /**
-   * Returns the name under which `host` has addresses, with its search domain and a last dot. Undefined if it has none.
+   * Returns the name under which `host` has addresses, with its search domain and a last dot. Undefined if it
+   * has none.
    * @throws {Error} the resolver's
    */
   async completeName(host: string): Promise<string | undefined> {
@@ -261,8 +277,8 @@ export class HostResolver {
   }
 
   /**
-   * Docker drops the name of a container while it restarts. So a name that has gone early is asked each second, until its
-   * addresses would have expired.
+   * Docker drops the name of a container while it restarts. So a name that has gone early is asked each
+   * second, until its addresses would have expired.
    */
   #expectReturn(gone: ResolvedHost, { expiresAt }: ResolvedHost): void {
     const now = this.#options.clock.monotonic()
@@ -281,8 +297,9 @@ export class HostResolver {
   }
 
   /**
-   * Returns the first of `names` with addresses. As in glibc, the failing server of one domain does not hide the names
-   * after it. Once an answer is late, all remaining names are asked at once, so that their time-outs do not add up.
+   * Returns the first of `names` with addresses. As in glibc, the failing server of one domain does not hide
+   * the names after it. Once an answer is late, all remaining names are asked at once, so that their
+   * time-outs do not add up.
    */
   async #lookUpFirst(names: readonly string[], expectsIpv6: boolean): Promise<ResolvedHost> {
     const { clock, notFoundMs = notFoundMsDefault } = this.#options

@@ -1,5 +1,6 @@
-// Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each upstream. It also opens the
-// connections of stream routes, which share the resolver, the balancers and the retries with requests.
+// Sends requests over HTTP/1.1, and over HTTP/2 to gRPC servers, with a pool of connections for each
+// upstream. It also opens the connections of stream routes, which share the resolver, the balancers and the
+// retries with requests.
 import { isIP } from 'node:net'
 import QuickLRU from 'quick-lru'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -57,32 +58,38 @@ export interface HttpOutboundOptions {
   /** Default: the system's authorities. */
   readonly tlsContext?: UpstreamTlsContext
   /**
-   * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports. Default
-   * 4096: further requests wait, and get 503 after the connect timeout.
+   * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports.
+   * Default 4096: further requests wait, and get 503 after the connect timeout.
    */
   readonly socketsMax?: number
-  /** Requests after which a connection is replaced, so that they reach all servers behind one address. Default 10,000. */
+  /**
+   * Requests after which a connection is replaced, so that they reach all servers behind one address. Default
+   * 10,000.
+   */
   readonly requestsMax?: number
   /**
-   * With more open connections in this thread, none is kept idle, since each takes a file descriptor of the process.
-   * Default 8,192.
+   * With more open connections in this thread, none is kept idle, since each takes a file descriptor of the
+   * process. Default 8,192.
    */
   readonly keptMax?: number
   /**
-   * Sites with idle connections (endpoint.ts). Beyond them, a connection closes after its response: where an API
-   * matches any host, clients choose the sites. Default 1,000.
+   * Sites with idle connections (endpoint.ts). Beyond them, a connection closes after its response: where an
+   * API matches any host, clients choose the sites. Default 1,000.
    */
   readonly sitesMax?: number
-  /** Maximum idle time. Longer saves handshakes, and finds more connections closed by the upstream. Default 30,000. */
+  /**
+   * Maximum idle time. Longer saves handshakes, and finds more connections closed by the upstream. Default
+   * 30,000.
+   */
   readonly idleMs?: number
   /**
-   * Age at which a connection to a gRPC server is replaced, so that few calls also reach all servers behind one address. Lower
-   * takes more handshakes. Default 60,000.
+   * Age at which a connection to a gRPC server is replaced, so that few calls also reach all servers behind
+   * one address. Lower takes more handshakes. Default 60,000.
    */
   readonly ageMs?: number
   /**
-   * Largest body without a length that is buffered for an upstream that speaks HTTP/1.0, or has not responded yet.
-   * Default 8 MiB.
+   * Largest body without a length that is buffered for an upstream that speaks HTTP/1.0, or has not responded
+   * yet. Default 8 MiB.
    */
   readonly heldBytesMax?: number | undefined
 }

@@ -22,7 +22,10 @@ import {
 export interface Http2ConnectionSource {
   /** Calls `onConnection`, now or when a connection has room, or `onConnectError`. */
   acquire(exchange: Http2Exchange): void
-  /** True while exchanges wait for the lookup of an expired name, which is brief and does not count as connecting. */
+  /**
+   * True while exchanges wait for the lookup of an expired name, which is brief and does not count as
+   * connecting.
+   */
   readonly awaitsLookup: boolean
   /** Ends the wait for a connection. */
   cancel(exchange: Http2Exchange): void
@@ -34,7 +37,10 @@ export interface Http2ExchangeContext {
   readonly open: Set<OpenEntry>
 }
 
-/** The discarded tables of a set keep its entries alive until a full garbage collection, so an exchange empties its entry. */
+/**
+ * The discarded tables of a set keep its entries alive until a full garbage collection, so an exchange
+ * empties its entry.
+ */
 interface OpenEntry {
   exchange: Http2Exchange | undefined
 }
@@ -135,7 +141,9 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     if (this.#settle()) connection?.checkAlive(this.#bytesBefore)
   }
 
-  /** Gives up when nothing has moved for too long. Told seldom, it may be late by that, and is never early. */
+  /**
+   * Gives up when nothing has moved for too long. Told seldom, it may be late by that, and is never early.
+   */
   checkTimeouts(now: number): void {
     const { connectMs, readMs } = this.#owner.timeouts
     const connection = this.#connection
@@ -199,7 +207,8 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   onClose(): void {
     const stream = this.#stream as Stream
     if (this.#isSettled) return
-    // A stream keeps its reader if the whole response waits for a client. That client may read only when it has sent all.
+    // A stream keeps its reader if the whole response waits for a client. That client may read only when it
+    // has sent all.
     if (stream.reader) {
       this.#body?.discard()
       return
@@ -260,8 +269,8 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 }
 
 /**
- * Pseudo-header fields come first. `te` announces support for trailers, which gRPC servers may require. For a service, it is
- * among the headers if its client sent it.
+ * Pseudo-header fields come first. `te` announces support for trailers, which gRPC servers may require. For a
+ * service, it is among the headers if its client sent it.
  * @throws {TypeError} for an invalid method, host or target
  */
 function headOf({ upstream, method, target, headers }: OutboundRequest): HeaderField[] {

@@ -1,7 +1,7 @@
 // The connections to one gRPC server, and the calls that wait for one.
 //
-// The server's SETTINGS, its first frame, limit the calls on a connection. Calls wait for them, as in gRPC's own
-// libraries: a server resets calls beyond the limit, and need not say that it did not process them.
+// The server's SETTINGS, its first frame, limit the calls on a connection. Calls wait for them, as in gRPC's
+// own libraries: a server resets calls beyond the limit, and need not say that it did not process them.
 //
 // The addresses of a name take turns, with spare connections as in pool.ts.
 import type { AddressRotation } from './address-rotation.ts'
@@ -176,8 +176,8 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   }
 
   /**
-   * A connection that takes longer than a tenth of the timeout is not relied on: another attempt may reach the next
-   * address, or a new one in DNS.
+   * A connection that takes longer than a tenth of the timeout is not relied on: another attempt may reach
+   * the next address, or a new one in DNS.
    */
   #connectForWaiting(): void {
     const { connectMs, exactNow } = this.#deps
@@ -191,8 +191,8 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   }
 
   /**
-   * The old connection serves until the new one is open, so no call waits for handshakes. If none opens, it serves for
-   * `ageMs` more.
+   * The old connection serves until the new one is open, so no call waits for handshakes. If none opens, it
+   * serves for `ageMs` more.
    */
   #replace(old: Http2UpstreamConnection, now: number): void {
     old.since = now

@@ -45,7 +45,10 @@ export class Http2UpstreamConnection implements SessionOwner {
   /** True while the connection gets no requests until the upstream responds. */
   #isUnconfirmed = false
   #isRetired = false
-  /** The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a name. */
+  /**
+   * The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a
+   * name.
+   */
   dialled: string | undefined
   /** Requests so far. */
   requestCount = 0
@@ -132,7 +135,10 @@ export class Http2UpstreamConnection implements SessionOwner {
     return this.takesRequests && this.#requests < this.requestsMax
   }
 
-  /** Needs `hasRoom`. @param fields  as for `Session.request` */
+  /**
+   * Needs `hasRoom`.
+   * @param fields  as for `Session.request`
+   */
   request(fields: readonly HeaderField[], hasBody: boolean): Stream {
     const stream = this.#session.request(fields, hasBody)
     const { counters } = this.#deps
@@ -148,8 +154,10 @@ export class Http2UpstreamConnection implements SessionOwner {
   }
 
   /**
-   * True if the upstream did not process a request that has ended, so it can be repeated (RFC 9113, 6.8 and 8.7).
-   * @param writtenBefore  `bytesWritten` before the request: the connection may have closed before anything was written
+   * True if the upstream did not process a request that has ended, so it can be repeated (RFC 9113, 6.8 and
+   * 8.7).
+   * @param writtenBefore  `bytesWritten` before the request: the connection may have closed before anything
+   *   was written
    */
   hasRefused(stream: Stream, writtenBefore: number): boolean {
     return stream.isRefused || (this.#socket.destroyed && this.bytesWritten === writtenBefore)
@@ -165,9 +173,9 @@ export class Http2UpstreamConnection implements SessionOwner {
   }
 
   /**
-   * Called after a timeout. If nothing has arrived since `bytesRead` was `bytesBefore`, the upstream gets no more
-   * requests until it acknowledges SETTINGS. A PING would be simpler, but gRPC servers close connections with many of
-   * them.
+   * Called after a timeout. If nothing has arrived since `bytesRead` was `bytesBefore`, the upstream gets no
+   * more requests until it acknowledges SETTINGS. A PING would be simpler, but gRPC servers close connections
+   * with many of them.
    */
   checkAlive(bytesBefore: number): void {
     if (!this.takesRequests || this.bytesRead !== bytesBefore) return

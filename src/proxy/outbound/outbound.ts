@@ -1,5 +1,5 @@
-// The interface of the upstream side: it sends a request and passes the response on chunk by chunk. Connections and
-// their reuse are its own business.
+// The interface of the upstream side: it sends a request and passes the response on chunk by chunk.
+// Connections and their reuse are its own business.
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { HashedRequest } from '../balancing/hash-value.ts'
@@ -10,8 +10,8 @@ import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 
 export interface OutboundRequest {
   /**
-   * Upstreams are compared by identity: the same object finds its connections. A balancer replaces the service's by that of a
-   * target.
+   * Upstreams are compared by identity: the same object finds its connections. A balancer replaces the
+   * service's by that of a target.
    */
   upstream: Upstream
   readonly method: string
@@ -21,8 +21,8 @@ export interface OutboundRequest {
   readonly headers: Headers
   readonly body: RequestStream | null
   /**
-   * True to read a body without a length ahead, and send its length: many servers expect one. Larger ones than
-   * `proxy.held_body_max` go in chunks.
+   * True to read a body without a length ahead, and send its length: many servers expect one. Larger ones
+   * than `proxy.held_body_max` go in chunks.
    */
   readonly needsLength?: boolean
   /** Counts a body that is read ahead or kept for a retry. Undefined if its memory is counted already. */
@@ -33,7 +33,10 @@ export interface OutboundRequest {
   readonly upgrade: string | null
   /** Host that TLS asks for (`preserve_host`). Default: that of `upstream`. */
   readonly tlsHost?: string | undefined
-  /** The client's connection, and its address behind trusted proxies, which can share a connection among clients. */
+  /**
+   * The client's connection, and its address behind trusted proxies, which can share a connection among
+   * clients.
+   */
   readonly connection?: object | undefined
   readonly clientAddress?: string
   /** Without it, `Host` becomes the name of the target that a balancer chooses. */
@@ -56,10 +59,14 @@ export interface ResponseReceiver extends FailureReceiver {
   onHead(status: number, reason: string, headers: Headers): void
   /** Returns false to pause until `resume`. */
   onData(chunk: Uint8Array): boolean
-  /** True if `onData` would not keep a chunk of this size, so that its memory can be reused after the call. */
+  /**
+   * True if `onData` would not keep a chunk of this size, so that its memory can be reused after the call.
+   */
   copiesChunk?(bytes: number): boolean
   onEnd(trailers: readonly string[]): void
-  /** The body cannot go upstream, through no fault of the upstream. The receiver has to abort the exchange. */
+  /**
+   * The body cannot go upstream, through no fault of the upstream. The receiver has to abort the exchange.
+   */
   onBodyError?(error: unknown): void
   /**
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.

@@ -1,10 +1,11 @@
-// Connection pool of one HTTP/1.1 upstream. A request takes an idle connection, else opens one, and waits only while
-// `socketsMax` are open. A released connection goes to the request that has waited longest.
+// Connection pool of one HTTP/1.1 upstream. A request takes an idle connection, else opens one, and waits
+// only while `socketsMax` are open. A released connection goes to the request that has waited longest.
 //
 // A connection carries one request at a time, so it is never idle and in use at once.
 //
-// The addresses of a name take turns. If the address in turn has no idle connection and another has one, the request takes that, and
-// a spare connection is opened for later turns. So no request waits for a dead address while a connection is idle.
+// The addresses of a name take turns. If the address in turn has no idle connection and another has one, the
+// request takes that, and a spare connection is opened for later turns. So no request waits for a dead
+// address while a connection is idle.
 import type { UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -59,7 +60,10 @@ export class Pool implements ConnectionOwner {
   openRequests = 0
   readonly #options: PoolOptions
   readonly #connections = new Set<UpstreamConnection>()
-  /** The connection used last is taken first: the upstream is least likely to have closed it, and the others expire. */
+  /**
+   * The connection used last is taken first: the upstream is least likely to have closed it, and the others
+   * expire.
+   */
   readonly #idle: UpstreamConnection[] = []
   /** Idle connections with a login, each for the client that logged in. */
   readonly #reserved: UpstreamConnection[] = []
@@ -96,8 +100,8 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * Calls `waiter.onConnection`, at once unless `socketsMax` are open or the upstream's addresses have expired. A repeated request gets
-   * a new connection.
+   * Calls `waiter.onConnection`, at once unless `socketsMax` are open or the upstream's addresses have
+   * expired. A repeated request gets a new connection.
    */
   acquire(waiter: ConnectionWaiter): void {
     const { rotation, now } = this.#options
@@ -256,7 +260,10 @@ export class Pool implements ConnectionOwner {
     idle.push(connection)
   }
 
-  /** Closes connections to addresses that the upstream's name no longer has: steady traffic would keep them for good. */
+  /**
+   * Closes connections to addresses that the upstream's name no longer has: steady traffic would keep them
+   * for good.
+   */
   #closeMoved(): void {
     const { rotation } = this.#options
     if (!rotation || rotation.answerCount === this.#answerCount) return
@@ -266,7 +273,10 @@ export class Pool implements ConnectionOwner {
     for (const connection of this.#unused) if (connection.isMoved) connection.destroy()
   }
 
-  /** Counts idle time up to the sweep before: a close by the upstream until then would have been noticed by now. */
+  /**
+   * Counts idle time up to the sweep before: a close by the upstream until then would have been noticed by
+   * now.
+   */
   #learnIdleTime(now: number): void {
     const [oldest] = this.#idle
     if (oldest) {
@@ -281,8 +291,8 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * The upstream may close an idle connection just when a request is sent on it. A request that can't be repeated only
-   * gets a connection that the upstream is sure to keep.
+   * The upstream may close an idle connection just when a request is sent on it. A request that can't be
+   * repeated only gets a connection that the upstream is sure to keep.
    */
   #takeIdle({ isRepeatable }: ConnectionWaiter): UpstreamConnection | undefined {
     const takesAny = isRepeatable || this.#connections.size >= this.#options.socketsMax
@@ -297,7 +307,10 @@ export class Pool implements ConnectionOwner {
     return connection
   }
 
-  /** Returns the index of the fitting connection that was used last, or -1. @param address  undefined for any */
+  /**
+   * Returns the index of the fitting connection that was used last, or -1.
+   * @param address  undefined for any
+   */
   #findIdle(takesAny: boolean, address: string | undefined): number {
     for (let i = this.#idle.length - 1; i >= 0; i--) {
       const connection = this.#idle[i] as UpstreamConnection

@@ -1,4 +1,5 @@
-// The body of a request on its way to the upstream. Its beginning is kept as long as it may have to be sent again.
+// The body of a request on its way to the upstream. Its beginning is kept as long as it may have to be sent
+// again.
 
 import assert from 'node:assert/strict'
 import { appendChunk, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
@@ -78,7 +79,8 @@ export class RequestBody {
 
   /**
    * Gives `sink` what was read before, and the rest after `resume`.
-   * @param keptBytesMax  with more bytes, the body can't be sent again. Infinity keeps it even without room in the budget.
+   * @param keptBytesMax  with more bytes, the body can't be sent again. Infinity keeps it even without room
+   *   in the budget.
    */
   sendTo(sink: BodySink, keptBytesMax: number): void {
     const chunks = this.#chunks

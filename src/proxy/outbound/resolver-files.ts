@@ -1,5 +1,5 @@
-// Parses the system's hosts file, and the search rules of resolv.conf. `Resolver` itself reads the name servers from
-// there.
+// Parses the system's hosts file, and the search rules of resolv.conf. `Resolver` itself reads the name
+// servers from there.
 import type { LookupAddress } from 'node:dns'
 import { isIP } from 'node:net'
 

@@ -1,5 +1,5 @@
-// Parses responses of an upstream (RFC 9112, 6 and 7) and rejects ambiguous ones. It does no I/O: bytes come in chunks,
-// split anywhere.
+// Parses responses of an upstream (RFC 9112, 6 and 7) and rejects ambiguous ones. It does no I/O: bytes come
+// in chunks, split anywhere.
 
 import { contentLengthOf } from '../http/content-length.ts'
 import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
@@ -26,7 +26,9 @@ export interface ParserCallbacks {
 
 export class MalformedResponse extends Error {}
 
-/** Upstream heads grow with cookies and policies. A head of 64 KiB takes that much memory while it arrives. */
+/**
+ * Upstream heads grow with cookies and policies. A head of 64 KiB takes that much memory while it arrives.
+ */
 const headBytesMax = 64 * 1024
 /** For the size and extensions of one chunk. Signatures take some hundred bytes. */
 const chunkLineBytesMax = 4096
@@ -118,7 +120,10 @@ export class ResponseParser {
     return this.#hasLogin
   }
 
-  /** Called when a request is sent. @param method  decides whether the response has a body */
+  /**
+   * Called when a request is sent.
+   * @param method  decides whether the response has a body
+   */
   begin(method: string, callbacks: ParserCallbacks): void {
     this.#callbacks = callbacks
     this.#method = method
@@ -146,7 +151,8 @@ export class ResponseParser {
   }
 
   /**
-   * Called when the upstream ends the connection. @returns  true if that ended the response; `onEnd` was called then
+   * Called when the upstream ends the connection.
+   * @returns  true if that ended the response; `onEnd` was called then
    */
   finish(): boolean {
     if (this.#state !== 'until-close') return false

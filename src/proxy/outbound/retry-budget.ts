@@ -1,6 +1,6 @@
-// Bounds the retries of each service by a share of its recent requests, so that retries cannot multiply the load on a service
-// that is slow already. The counts are in a hash table that all workers of a node share. It has no locks: a race can lose a few
-// counts when a period begins, and a budget needs no more precision.
+// Bounds the retries of each service by a share of its recent requests, so that retries cannot multiply the
+// load on a service that is slow already. The counts are in a hash table that all workers of a node share. It
+// has no locks: a race can lose a few counts when a period begins, and a budget needs no more precision.
 import type { Clock } from '../../base/clock.ts'
 
 /** Retries may be this share of the requests. */
@@ -12,9 +12,15 @@ const retriesMin = 10
 const periodMs = 2000
 const periods = 5
 
-/** Services that can have requests within these 10 s, in 1 MB. The system allocates memory when it is first used. */
+/**
+ * Services that can have requests within these 10 s, in 1 MB. The system allocates memory when it is first
+ * used.
+ */
 const entries = 2 ** 14
-/** Entries in which a key can be. A service that finds all of them in use has no budget, and so keeps all its retries. */
+/**
+ * Entries in which a key can be. A service that finds all of them in use has no budget, and so keeps all its
+ * retries.
+ */
 const searchedMax = 16
 
 /** An entry is its key, and then these words for each period. It fills one CPU cache line. */
@@ -60,7 +66,8 @@ export class RetryBudget {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return
-    // The retry leaves the period that has it. A negative count in a later period would outlast it, and raise the budget.
+    // The retry leaves the period that has it. A negative count in a later period would outlast it, and raise
+    // the budget.
     for (let past = period; past > period - periods; past--) {
       const at = placeOf(entry, past)
       if (this.#at(at + word.period) !== past || this.#at(at + word.retries) <= 0) continue

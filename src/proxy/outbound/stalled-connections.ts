@@ -1,5 +1,6 @@
-// Connections to a name that wait for their TCP handshake. The address of a removed container or pod rarely refuses a connection:
-// it drops the packets, so a request would wait for its whole `connect_timeout` although the name has moved.
+// Connections to a name that wait for their TCP handshake. The address of a removed container or pod rarely
+// refuses a connection: it drops the packets, so a request would wait for its whole `connect_timeout`
+// although the name has moved.
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 

@@ -93,7 +93,10 @@ export class StreamAttempt implements UpstreamAttempt {
     else this.#handOver(socket)
   }
 
-  /** The target counts the connection as open until it closes. For health checks, it counts as a status of 200, as in Kong. */
+  /**
+   * The target counts the connection as open until it closes. For health checks, it counts as a status of
+   * 200, as in Kong.
+   */
   #handOver(socket: Socket): void {
     const { counters } = this.#context
     this.#isConnecting = false

@@ -13,7 +13,9 @@ export interface TargetUpstream {
   readonly settings: BalancerSettings
 }
 
-/** Connections are found by the identity of an upstream, so the same target and service give the same object. */
+/**
+ * Connections are found by the identity of an upstream, so the same target and service give the same object.
+ */
 export class TargetUpstreams {
   readonly #cache = new WeakMap<TargetAddress, WeakMap<Upstream, TargetUpstream>>()
 

@@ -4,8 +4,8 @@ export interface Timeouts {
   /** Between two successful writes of the request. */
   readonly sendMs: number
   /**
-   * Between the end of the request and the response, and between two reads of the response. After a protocol switch,
-   * between two reads or writes.
+   * Between the end of the request and the response, and between two reads of the response. After a protocol
+   * switch, between two reads or writes.
    */
   readonly readMs: number
 }

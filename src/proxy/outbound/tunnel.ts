@@ -23,8 +23,8 @@ export class Tunnel {
   }
 
   /**
-   * Connects both sides. A side that has ended can still receive. When the upstream closes, the client is closed once
-   * it has all data. When the client disconnects, its reply calls `close`.
+   * Connects both sides. A side that has ended can still receive. When the upstream closes, the client is
+   * closed once it has all data. When the client disconnects, its reply calls `close`.
    */
   join(client: Duplex): void {
     client.pipe(this.#socket).pipe(client)

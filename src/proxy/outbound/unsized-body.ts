@@ -1,5 +1,5 @@
-// Reads a request body ahead to learn its length, up to a limit: the upstream may speak HTTP/1.0, which has no chunks
-// (RFC 9112, 6.1).
+// Reads a request body ahead to learn its length, up to a limit: the upstream may speak HTTP/1.0, which has
+// no chunks (RFC 9112, 6.1).
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { BodySink, RequestBody } from './request-body.ts'
 
@@ -8,7 +8,10 @@ export interface UnsizedBodyOptions {
   readonly bytesMax: number
   /** Maximum time to read. Infinity: until the body ends or exceeds `bytesMax`. */
   readonly ms: number
-  /** With this callback, the body waits for room in the worker's budget, and fails without it. Otherwise it is done without room. */
+  /**
+   * With this callback, the body waits for room in the worker's budget, and fails without it. Otherwise it is
+   * done without room.
+   */
   readonly onNoRoom?: ((error: unknown) => void) | undefined
 }
 

@@ -8,7 +8,9 @@ import type { Timeouts } from './timeouts.ts'
 export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
   /** The upstream's, as far as it is known. */
   readonly address: string | undefined
-  /** True if the address has served nothing since the attempt began, while other addresses of its name have. */
+  /**
+   * True if the address has served nothing since the attempt began, while other addresses of its name have.
+   */
   readonly isSilentAlone?: boolean
   start(): void
 }
@@ -20,13 +22,19 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   readonly timeouts: Timeouts
   /** Maximum size of a body that is kept for another attempt. */
   readonly keptBytesMax: number
-  /** False if the upstream has targets, and this node may not know that they were removed (`on_stale: refuse`). */
+  /**
+   * False if the upstream has targets, and this node may not know that they were removed
+   * (`on_stale: refuse`).
+   */
   readonly knowsTargets: boolean
   /** True if the chosen target was removed or found unhealthy meanwhile. It must not get the request. */
   readonly isTargetOut: boolean
   /** Undefined for the first attempt. */
   readonly failed: readonly AttemptRecord[] | undefined
-  /** True if the attempt has to fail instead of passing on a response with this status, since another target will be asked. */
+  /**
+   * True if the attempt has to fail instead of passing on a response with this status, since another target
+   * will be asked.
+   */
   rejects(status: number): boolean
   onStatus(status: number): void
   /** The attempt has ended, however it did. */
@@ -38,11 +46,14 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
 export interface AttemptFailure {
   readonly error: UpstreamFailed
   /**
-   * Which requests may be sent again: `all` if the upstream can't have acted on this one, `idempotent` if it has not begun to
-   * respond. Undefined: none.
+   * Which requests may be sent again: `all` if the upstream can't have acted on this one, `idempotent` if it
+   * has not begun to respond. Undefined: none.
    */
   readonly repeatable: Repeatable
-  /** True if the upstream need not be at fault: it closed an idle connection, or took no more requests on this one. */
+  /**
+   * True if the upstream need not be at fault: it closed an idle connection, or took no more requests on this
+   * one.
+   */
   readonly isHarmless: boolean
 }
 

@@ -38,8 +38,8 @@ export interface ConnectionOwner {
 }
 
 /**
- * All plain connections of a thread read into this buffer, so data that is not kept takes no memory. Each read is
- * handled before the next.
+ * All plain connections of a thread read into this buffer, so data that is not kept takes no memory. Each
+ * read is handled before the next.
  */
 export const readBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
@@ -64,7 +64,10 @@ export class UpstreamConnection {
   idleSince = 0
   /** The upstream's; undefined until its name is resolved. */
   address: string | undefined
-  /** The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a name. */
+  /**
+   * The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a
+   * name.
+   */
   dialled: string | undefined
   /** Requests so far, the current one included. */
   requestCount = 0
@@ -74,8 +77,8 @@ export class UpstreamConnection {
   seenIdleAt: number | undefined
 
   /**
-   * @param asStream  true if the connection may be piped to a client's; else it reads into `readBuffer`. TLS connections
-   *   can always be piped.
+   * @param asStream  true if the connection may be piped to a client's; else it reads into `readBuffer`. TLS
+   *   connections can always be piped.
    */
   constructor(owner: ConnectionOwner, endpoint: Endpoint, asStream: boolean) {
     const { encrypted } = endpoint.upstream
@@ -187,7 +190,9 @@ export class UpstreamConnection {
     this.#socket.destroy()
   }
 
-  /** Returns the socket of a connection that is a stream. Its user still gets `onClose` and `checkTimeouts`. */
+  /**
+   * Returns the socket of a connection that is a stream. Its user still gets `onClose` and `checkTimeouts`.
+   */
   detach(): Socket {
     this.#isDetached = true
     this.#socket.off('data', this.#onData)

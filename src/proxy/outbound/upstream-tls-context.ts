@@ -23,8 +23,8 @@ export interface UpstreamTlsContextOptions {
 type ServiceTls = Pick<ServiceConnection, 'authorities' | 'verifiesTls' | 'verifyDepth' | 'clientCertificate'>
 
 /**
- * Contexts kept for services that connect again. With a client certificate and the system's authorities, one takes up to 1 MB
- * and 40 ms; with few authorities 30 KB. QuickLRU keeps up to twice as many.
+ * Contexts kept for services that connect again. With a client certificate and the system's authorities, one
+ * takes up to 1 MB and 40 ms; with few authorities 30 KB. QuickLRU keeps up to twice as many.
  */
 const servicesMax = 50
 
@@ -84,8 +84,8 @@ export class UpstreamTlsContext {
   }
 
   /**
-   * Created on first access, since loading the authorities takes 100 ms. All connections share one context: a list of
-   * certificates would be hashed for each of them.
+   * Created on first access, since loading the authorities takes 100 ms. All connections share one context: a
+   * list of certificates would be hashed for each of them.
    */
   get options(): ConnectionOptions {
     this.#options ??= { rejectUnauthorized: this.#verify, secureContext: this.#createContext() }

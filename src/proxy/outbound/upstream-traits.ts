@@ -7,8 +7,8 @@ const marginMsMax = 1000
 
 export class UpstreamTraits {
   /**
-   * True if the last successful response was HTTP/1.0; undefined before the first. Errors don't count: a proxy in
-   * between can send them.
+   * True if the last successful response was HTTP/1.0; undefined before the first. Errors don't count: a
+   * proxy in between can send them.
    */
   isHttp10: boolean | undefined
   #safeIdleMs = safeIdleMsDefault

@@ -7,8 +7,8 @@
 //   onEnd       ends the response
 //   #finish     counts and logs the request and runs the plugins' `log` phase, exactly once, however it ended
 //
-// An error here, whether a plugin's or our own, must end this request and no other. So every callback catches what it
-// throws and gives it to `#fail`.
+// An error here, whether a plugin's or our own, must end this request and no other. So every callback catches
+// what it throws and gives it to `#fail`.
 import { once } from 'node:events'
 import type { Duplex, Readable } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
@@ -288,8 +288,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
       body.off('data', count)
       this.onRequestAborted(this.#bodyRefusal(limit.answer))
     }
-    // Called before the exchange listens, so that the upstream never gets the excess, nor the end of the body. Unlike `on`, this does
-    // not begin to read.
+    // Called before the exchange listens, so that the upstream never gets the excess, nor the end of the
+    // body. Unlike `on`, this does not begin to read.
     body.prependListener('data', count)
   }
 
@@ -441,7 +441,10 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, Client, O
     }
   }
 
-  /** Catches errors of `act`. Callbacks that every request runs have a `try` of their own, which saves the closure. */
+  /**
+   * Catches errors of `act`. Callbacks that every request runs have a `try` of their own, which saves the
+   * closure.
+   */
   #guard<T>(act: () => T): T | undefined {
     try {
       return act()

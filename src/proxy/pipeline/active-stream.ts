@@ -1,6 +1,6 @@
-// The life of one connection of a stream route: its match, the plugins' `preread` phase, the end of TLS, the connection to the
-// service, the relay, and the plugins' `log` phase. A refused client gets no text, since its protocol is unknown: the connection
-// is closed, and the status is in the log record only.
+// The life of one connection of a stream route: its match, the plugins' `preread` phase, the end of TLS, the
+// connection to the service, the relay, and the plugins' `log` phase. A refused client gets no text, since
+// its protocol is unknown: the connection is closed, and the status is in the log record only.
 
 import type { Socket } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
@@ -118,7 +118,10 @@ export class ActiveStream implements OpenRequest {
     return status
   }
 
-  /** Returns the status with which a plugin has refused the connection. @throws {PluginFailed} */
+  /**
+   * Returns the status with which a plugin has refused the connection.
+   * @throws {PluginFailed}
+   */
   async #runPrereadPhase({ route, service, chain }: StreamMatch): Promise<number | undefined> {
     const { source, destination, serverName } = this.#stream
     const connection: PluginConnection = {
@@ -161,7 +164,10 @@ export class ActiveStream implements OpenRequest {
     return 200
   }
 
-  /** Resolves with the connection to the service, or with the status of the session if there will be no connection. */
+  /**
+   * Resolves with the connection to the service, or with the status of the session if there will be no
+   * connection.
+   */
   #connect(route: Row, request: StreamRequest): Promise<Socket | number> {
     const { outbound, upstreamFailures, counters } = this.#deps
     const match = { subject: route, dialect: { subject: 'route' } } as const

@@ -10,7 +10,10 @@ export interface BufferSink {
   resume(): void
 }
 
-/** The upstream's body for a plugin that changes it as a whole. PipedResponse serves plugins that change it by chunk. */
+/**
+ * The upstream's body for a plugin that changes it as a whole. PipedResponse serves plugins that change it by
+ * chunk.
+ */
 export class BufferedResponse {
   readonly #bytesMax: number
   readonly #hold: BodyHold

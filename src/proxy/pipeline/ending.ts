@@ -1,7 +1,8 @@
 // One call to end the open requests of a consumer or a route, within one gateway.
 //
-// A request that is still in its plugins may have read a credential without having a consumer yet. Such a request keeps
-// the ending, and asks it again when the plugins are done. So it never reaches the service, however long they take.
+// A request that is still in its plugins may have read a credential without having a consumer yet. Such a
+// request keeps the ending, and asks it again when the plugins are done. So it never reaches the service,
+// however long they take.
 import type { Clock } from '../../base/clock.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestOwners } from '../http/request.ts'

@@ -1,5 +1,6 @@
-// Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers (Choudhury and Hahne,
-// 1998): the fewer places are free, the fewer requests of one service may wait. See docs/reference/overload.md "Connections and a fair share".
+// Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers
+// (Choudhury and Hahne, 1998): the fewer places are free, the fewer requests of one service may wait. See
+// docs/reference/overload.md "Connections and a fair share".
 import type { Row } from '../../base/json.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import type { Holder } from '../stats/holder.ts'
@@ -7,18 +8,21 @@ import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 
 /**
- * Waiting requests that a service may have for each free place. With 3, one service can fill three quarters of a worker, and n
- * services that hang together leave 1 / (3n + 1) of it free.
+ * Waiting requests that a service may have for each free place. With 3, one service can fill three quarters
+ * of a worker, and n services that hang together leave 1 / (3n + 1) of it free.
  */
 const waitingPerFreePlace = 3
 
 /**
- * A service with few open requests gets in even when no place is free: it may have one request for this many unused spare places.
- * With 4, each further service that hangs takes a fifth of the remaining ones.
+ * A service with few open requests gets in even when no place is free: it may have one request for this many
+ * unused spare places. With 4, each further service that hangs takes a fifth of the remaining ones.
  */
 const sparePlacesPerRequest = 4
 
-/** Shares without requests are kept, so that a request allocates none. They are dropped when there are this many more. */
+/**
+ * Shares without requests are kept, so that a request allocates none. They are dropped when there are this
+ * many more.
+ */
 const unusedSharesMax = 1000
 
 interface Share extends Holder {
@@ -32,7 +36,9 @@ interface Share extends Holder {
 }
 
 export interface FairShareOptions {
-  /** `proxy.connections_max`. Only requests take places here, since connections without a request make room. */
+  /**
+   * `proxy.connections_max`. Only requests take places here, since connections without a request make room.
+   */
   readonly places: number
   /** Connections that the worker accepts beyond `places`. Default 0. */
   readonly reserve?: number

@@ -26,8 +26,8 @@ export interface CompletedRequest extends RequestTimes {
 }
 
 /**
- * Returns what the records of all models have. Headers and query are those that plugins left, so credentials hidden from the
- * upstream are not logged.
+ * Returns what the records of all models have. Headers and query are those that plugins left, so credentials
+ * hidden from the upstream are not logged.
  */
 export function recordParts(completed: CompletedRequest) {
   const { request, responseHeaders, status, bytesSent } = completed
@@ -103,7 +103,10 @@ function uriOf(target: string, query: string | undefined): string {
   return query === undefined ? path : `${path}?${query}`
 }
 
-/** Returns the port for a host without one. A proxy that terminates TLS listens on another port than the gateway. */
+/**
+ * Returns the port for a host without one. A proxy that terminates TLS listens on another port than the
+ * gateway.
+ */
 function portOf({ incoming, headers, scheme }: ProxyRequest): string | number {
   const isOurs = (scheme === 'https') === incoming.encrypted
   return headers.get('x-forwarded-port') ?? (isOurs ? incoming.localPort : defaultPorts[scheme])

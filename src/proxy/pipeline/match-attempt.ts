@@ -1,8 +1,8 @@
 // One attempt to resolve a request, and the rule that decides whether its result counts.
 //
-// Invariant: the request's match and all rows that it has looked up fit one state of the log, the state at its last
-// lookup. So each lookup checks everything that came before it, and a change after the last lookup repeats nothing. The
-// request began before the write of that change returned, so the write's promise holds.
+// Invariant: the request's match and all rows that it has looked up fit one state of the log, the state at
+// its last lookup. So each lookup checks everything that came before it, and a change after the last lookup
+// repeats nothing. The request began before the write of that change returned, so the write's promise holds.
 import type { Position } from '../../base/stamp.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
 import type { Match, RoutedRequest, Routing } from './match.ts'
@@ -46,8 +46,8 @@ export class MatchAttempt {
   }
 
   /**
-   * Matches the request. A second match, after the phase `rewrite`, counts as a lookup, and gives null if the attempt is
-   * outdated.
+   * Matches the request. A second match, after the phase `rewrite`, counts as a lookup, and gives null if the
+   * attempt is outdated.
    * @throws {PathAmbiguous}
    */
   match(request: RoutedRequest): Match | null {
@@ -97,8 +97,8 @@ export class MatchAttempt {
   }
 
   /**
-   * True if the request no longer leads to the upstream that was to balance it. A removed upstream serves for only 100 ms
-   * (proxy/balancing/health-monitor.ts), and a worker cannot see whether that time is running.
+   * True if the request no longer leads to the upstream that was to balance it. A removed upstream serves for
+   * only 100 ms (proxy/balancing/health-monitor.ts), and a worker cannot see whether that time is running.
    */
   #hasLostUpstream(): boolean {
     if (!this.#matched?.isBalanced) return false

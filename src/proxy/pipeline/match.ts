@@ -1,4 +1,5 @@
-// The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages. The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
+// The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages.
+// The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
 import type { GroupFinder, KeyPair, Refusal } from '../../plugins/api/plugin.ts'
@@ -40,7 +41,10 @@ export interface RoutedRequest {
   readonly target: Target
   /** As received, with the host of a target in absolute form. */
   readonly headers: Headers
-  /** Set once the phase `rewrite` of a provisional match has run. Routes are compared with it, and APIs never are. */
+  /**
+   * Set once the phase `rewrite` of a provisional match has run. Routes are compared with it, and APIs never
+   * are.
+   */
   readonly rewritten?: Rewritten
 }
 
@@ -55,7 +59,10 @@ export interface Match {
   readonly answer?: GatewayResponse | undefined
   /** The upstream gets the host that the client named, and TLS asks for it. */
   readonly preservesHost: boolean
-  /** The host of the route's service, which may be the name of an upstream with targets. APIs have no such upstreams. */
+  /**
+   * The host of the route's service, which may be the name of an upstream with targets. APIs have no such
+   * upstreams.
+   */
   readonly upstreamHost?: string | undefined
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
@@ -64,7 +71,10 @@ export interface Match {
   readonly groups?: GroupFinder
   /** The plugins that run in the phase `rewrite`, also if the match has an `answer`. */
   readonly rewrites?: readonly PluginStep[]
-  /** True if the route is still to be chosen, by the request as `rewrites` leave it. Such a match has an `answer`. */
+  /**
+   * True if the route is still to be chosen, by the request as `rewrites` leave it. Such a match has an
+   * `answer`.
+   */
   readonly isProvisional?: boolean
   /**
    * Returns the request that the first plugin sees.
@@ -78,7 +88,10 @@ export interface Match {
   upstreamOf(request: ProxyRequest): Upstream | undefined
   /** Returns the plugins that apply as long as no consumer is known. Rejects as a lookup does. */
   plugins(view: View): Chain | Promise<Chain>
-  /** Returns the plugins that apply to a consumer: `general`, the result of `plugins`, unless it or its groups have their own. */
+  /**
+   * Returns the plugins that apply to a consumer: `general`, the result of `plugins`, unless it or its groups
+   * have their own.
+   */
   consumerPlugins(view: View, consumer: Row, general: Chain): Chain | Promise<Chain>
   /** True if `other` sends the request to the same upstream, through the same plugins. */
   isSame(other: Match | null): boolean
@@ -102,7 +115,8 @@ export interface Dialect {
   /** The field of log lines that has the id of the match's subject. */
   readonly subject: 'api' | 'route'
   /**
-   * Returns the headers for the upstream: `Host` first, and last the fields about the client, which clients can't change.
+   * Returns the headers for the upstream: `Host` first, and last the fields about the client, which clients
+   * can't change.
    * @throws {TypeError} for an invalid host
    */
   upstreamHeaders(request: ProxyRequest): Headers

@@ -23,7 +23,10 @@ export class MutableResponse implements NodeResponse {
   #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
   #keepsCoding = false
-  /** `Content-Encoding` as it was before the first plugin that changes the body. A later value describes the changed body. */
+  /**
+   * `Content-Encoding` as it was before the first plugin that changes the body. A later value describes the
+   * changed body.
+   */
   #givenCoding: HeaderField | undefined = undefined
   #transforms: BodyTransform[] | undefined = undefined
   #holds: (() => Promise<unknown>)[] | undefined = undefined

@@ -1,8 +1,12 @@
-// `tools.once`: results that outlast a run of `access`, so that a further run for the same request repeats no effect.
+// `tools.once`: results that outlast a run of `access`, so that a further run for the same request repeats no
+// effect.
 import type { AccessTools } from '../../plugins/api/plugin.ts'
 import type { IncomingRequest } from '../http/request.ts'
 
-/** The results lie on the request itself: a WeakMap would cost more in garbage collection than most plugins do. */
+/**
+ * The results lie on the request itself: a WeakMap would cost more in garbage collection than most plugins
+ * do.
+ */
 const results = Symbol('results of once')
 
 /**

@@ -1,4 +1,5 @@
-// The open requests and stream connections of a gateway. Each entry holds its own links, so the list allocates nothing.
+// The open requests and stream connections of a gateway. Each entry holds its own links, so the list
+// allocates nothing.
 import type { Ending } from './ending.ts'
 
 export interface OpenRequest {
@@ -24,7 +25,8 @@ export class OpenRequests {
     if (older) older.newer = newer
     if (newer) newer.older = older
     else this.#newest = older
-    // An idle connection may still refer to its last request. The links of that request would keep other requests alive.
+    // An idle connection may still refer to its last request. The links of that request would keep other
+    // requests alive.
     request.newer = undefined
     request.older = undefined
     if (!this.#newest && this.#waiting.length > 0) for (const resolve of this.#waiting.splice(0)) resolve()

@@ -1,5 +1,5 @@
-// Readings of a path: servers agree on plain paths. Of others they decode some bytes, skip empty segments and resolve
-// `..` (RFC 3986, 5.2.4), or not, in an order of their own.
+// Readings of a path: servers agree on plain paths. Of others they decode some bytes, skip empty segments and
+// resolve `..` (RFC 3986, 5.2.4), or not, in an order of their own.
 
 /** Matches every path that is not plain. */
 const special = /[%\\]|\/[/.]/
@@ -9,7 +9,9 @@ export function isPlainPath(path: string): boolean {
   return !special.test(path)
 }
 
-/** Decoded `%2F` and `%5C`: separators for some servers, text for others. No byte maps to these characters. */
+/**
+ * Decoded `%2F` and `%5C`: separators for some servers, text for others. No byte maps to these characters.
+ */
 const slash = '\u2215'
 const backslash = '\u2216'
 
@@ -26,8 +28,8 @@ const steps: readonly ((path: string) => string)[] = [
 const charsMax = 16_384
 
 /**
- * Returns true if `isExpected` holds for every reading of `path`. Plain paths are not checked, nor readings that begin
- * like another.
+ * Returns true if `isExpected` holds for every reading of `path`. Plain paths are not checked, nor readings
+ * that begin like another.
  * @param path  as sent, each byte one character; starts with `/`
  */
 export function isReadAs(path: string, isExpected: (reading: string) => boolean): boolean {

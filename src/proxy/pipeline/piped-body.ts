@@ -1,5 +1,5 @@
-// A body that plugins change chunk by chunk. It is read no faster than the receiver takes it, and never buffered as a
-// whole.
+// A body that plugins change chunk by chunk. It is read no faster than the receiver takes it, and never
+// buffered as a whole.
 import { pipeline, Readable } from 'node:stream'
 import type { BodyLimit, BodyPipe } from '../../plugins/api/request.ts'
 import { createDecoder, isEncoded } from '../http/content-coding.ts'

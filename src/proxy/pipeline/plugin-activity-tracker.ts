@@ -1,5 +1,5 @@
-// Records which plugin a worker runs, and for which request, in memory that another thread reads when the worker hangs.
-// A record costs three numbers and, once per request, some text: a fraction of a microsecond.
+// Records which plugin a worker runs, and for which request, in memory that another thread reads when the
+// worker hangs. A record costs three numbers and, once per request, some text: a fraction of a microsecond.
 
 import type { Row } from '../../base/json.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
@@ -14,9 +14,14 @@ export interface PluginActivity {
   readonly phase: Phase
   /** Id of the API; undefined for a phase without one. */
   readonly api: string | undefined
-  /** Method and path without the query, which can contain secrets. For a certificate, `TLS` and the server name. */
+  /**
+   * Method and path without the query, which can contain secrets. For a certificate, `TLS` and the server
+   * name.
+   */
   readonly request: string | undefined
-  /** False once the plugin has returned. It was then the last one that ran, and can continue asynchronously. */
+  /**
+   * False once the plugin has returned. It was then the last one that ran, and can continue asynchronously.
+   */
   readonly isRunning: boolean
 }
 
@@ -48,8 +53,8 @@ export class PluginActivityTracker {
   #of: object | undefined
 
   /**
-   * @param buffer  written by one thread. A reader can see a record that is written at that moment, partly old and
-   * partly new.
+   * @param buffer  written by one thread. A reader can see a record that is written at that moment, partly
+   *   old and partly new.
    */
   constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(pluginActivityBytes)) {
     this.#numbers = new Int32Array(buffer, 0, Object.keys(numbers).length)
@@ -172,7 +177,10 @@ export class PluginActivityTracker {
     return this.#write(texts.request, this.#write(texts.request, length, ' '), pathOf(target))
   }
 
-  /** Appends to the text at `at`, and returns its new length. For short values, a loop is quicker than `Buffer.write`. */
+  /**
+   * Appends to the text at `at`, and returns its new length. For short values, a loop is quicker than
+   * `Buffer.write`.
+   */
   #write(at: number, length: number, value: string): number {
     const bytes = this.#bytes
     const added = Math.min(value.length, textMax - length)

@@ -1,5 +1,5 @@
-// Decides whether this node's state is recent enough for a request. Otherwise the request waits for a moment and is
-// then refused; it never gets an older state.
+// Decides whether this node's state is recent enough for a request. Otherwise the request waits for a moment
+// and is then refused; it never gets an older state.
 import type { Clock } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
@@ -11,8 +11,8 @@ import type { Headers } from '../http/headers.ts'
 import type { Client, IncomingRequest } from '../http/request.ts'
 
 /**
- * Waiting requests of one worker; more are refused at once. Clients can wait for positions that never come, and every
- * change checks all of them.
+ * Waiting requests of one worker; more are refused at once. Clients can wait for positions that never come,
+ * and every change checks all of them.
  */
 const waitingMax = 1000
 
@@ -56,8 +56,8 @@ export class ReadConsistency {
   }
 
   /**
-   * Waits until the position is applied, the time is up or the client is gone; `check` tells which. Returns undefined
-   * if there is nothing to wait for, or too many requests wait.
+   * Waits until the position is applied, the time is up or the client is gone; `check` tells which. Returns
+   * undefined if there is nothing to wait for, or too many requests wait.
    * @throws {LookupUnavailable} as `Catalog.position`
    */
   wait(minPosition: Position, client: Client): Promise<void> | undefined {
@@ -66,8 +66,8 @@ export class ReadConsistency {
   }
 
   /**
-   * True if a view opened after this call is recent enough. Ask before opening it: whoever extends the deadline has
-   * applied all earlier changes before.
+   * True if a view opened after this call is recent enough. Ask before opening it: whoever extends the
+   * deadline has applied all earlier changes before.
    */
   isFresh(): boolean {
     return this.#deps.freshness?.hasPassed() !== true

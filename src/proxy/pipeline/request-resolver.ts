@@ -31,8 +31,9 @@ import type { ProxyRequest } from './proxy-request.ts'
 import { WatchedHeaders } from './watched-headers.ts'
 
 /**
- * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request looked up. A
- * last attempt at a pinned position is impossible: the catalog has the newest version of each row only.
+ * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request
+ * looked up. A last attempt at a pinned position is impossible: the catalog has the newest version of each
+ * row only.
  */
 const attemptsMax = 5
 
@@ -72,7 +73,8 @@ export class RequestResolver {
   }
 
   /**
-   * Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in memory.
+   * Never throws nor rejects: an error becomes a response. Synchronous when the catalog has all rows in
+   * memory.
    * @param admission  default: the request is not shed
    */
   resolve(
@@ -122,7 +124,10 @@ export class RequestResolver {
     })
   }
 
-  /** Runs the phase `rewrite` of a provisional match, chooses the route by its result, and runs the plugins of that route. */
+  /**
+   * Runs the phase `rewrite` of a provisional match, chooses the route by its result, and runs the plugins of
+   * that route.
+   */
   #rewriteAndRoute(
     input: ResolverInput,
     provisional: Match,
@@ -246,7 +251,9 @@ interface ResolverInput extends RoutedRequest {
   readonly admission: Admission | undefined
 }
 
-/** Returns the refusal for a request beyond the fair share of its service. Other requests count from here on. */
+/**
+ * Returns the refusal for a request beyond the fair share of its service. Other requests count from here on.
+ */
 function shed(
   admission: Admission | undefined,
   { dialect, subject }: Match,

@@ -1,4 +1,5 @@
-// Turns the stored configuration of a plugin into the one that its phases get, and finds out whether they can run it.
+// Turns the stored configuration of a plugin into the one that its phases get, and finds out whether they can
+// run it.
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
@@ -9,15 +10,18 @@ import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 
 export interface ConfigFault {
   readonly reason: string
-  /** Requests are refused. Loggers, and limits that have `fault_tolerant`, report their failure and let them pass. */
+  /**
+   * Requests are refused. Loggers, and limits that have `fault_tolerant`, report their failure and let them
+   * pass.
+   */
   readonly closes: boolean
 }
 
 export const notInstalled = 'this node does not have the plugin'
 
 /**
- * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything. So can rows that
- * SQL has written.
+ * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything.
+ * So can rows that SQL has written.
  */
 export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonObject {
   const fields = plugin.schema?.fields.config?.fields

@@ -1,8 +1,8 @@
 import { Headers } from '../http/headers.ts'
 
 /**
- * Headers that remember the names that plugins have set or removed. Comparing the fields would not do: routes also look at fields that
- * never go upstream, and a plugin that removes such a field changes nothing here.
+ * Headers that remember the names that plugins have set or removed. Comparing the fields would not do: routes
+ * also look at fields that never go upstream, and a plugin that removes such a field changes nothing here.
  */
 export class WatchedHeaders extends Headers {
   readonly #changed = new Set<string>()
@@ -23,8 +23,8 @@ export class WatchedHeaders extends Headers {
   }
 
   /**
-   * Returns a copy of `received` with the same changes. Routes take `X_Role` for `X-Role`, so a change of `X-Role` also hides the
-   * client's `X_Role`.
+   * Returns a copy of `received` with the same changes. Routes take `X_Role` for `X-Role`, so a change of
+   * `X-Role` also hides the client's `X_Role`.
    */
   appliedTo(received: Headers): Headers {
     const changed = this.#changed

@@ -1,5 +1,6 @@
-// Decides by the server name whether a TLS client is asked for its certificate. This only spares browsers the certificate
-// dialog on other server names. Plugins check each request, regardless of the server name of its connection.
+// Decides by the server name whether a TLS client is asked for its certificate. This only spares browsers the
+// certificate dialog on other server names. Plugins check each request, regardless of the server name of its
+// connection.
 import { isIP } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'

@@ -1,5 +1,5 @@
-// Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request unless the route is
-// more exact, so that a new route can't take requests past the API's plugins.
+// Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request
+// unless the route is more exact, so that a new route can't take requests past the API's plugins.
 import type { Clock } from '../../base/clock.ts'
 import { encodePath, normalizePath } from '../../base/http/request-path.ts'
 import type { Row } from '../../base/json.ts'
@@ -122,7 +122,10 @@ export class RouteRouting implements Routing {
     return new ProvisionalMatch(path, id, noRouteMatched(incoming, id), this.#plans, this.#dialect)
   }
 
-  /** Compares the request with each route. The thread serves others meanwhile. @throws {PathAmbiguous} */
+  /**
+   * Compares the request with each route. The thread serves others meanwhile.
+   * @throws {PathAmbiguous}
+   */
   async compare(request: RoutedRequest, clock: Clock): Promise<Comparison> {
     const path = normalizePath(request.target.path)
     if (path === undefined) return { reason: null, close: [] }
@@ -158,8 +161,9 @@ export class RouteRouting implements Routing {
   }
 
   /**
-   * True if a route for server names would take the request on a connection that was opened for its host. Browsers send it on an open
-   * connection for another name of the same certificate, where it would reach a route without that route's plugins.
+   * True if a route for server names would take the request on a connection that was opened for its host.
+   * Browsers send it on an open connection for another name of the same certificate, where it would reach a
+   * route without that route's plugins.
    */
   #isMisdirected(
     request: RoutedRequest,
@@ -235,8 +239,8 @@ function serverNameOf({ encrypted, connection }: IncomingRequest): string | unde
 const pairs = new WeakMap<Row, KeyPair>()
 
 /**
- * Returns the same object for the same row, as TLS contexts are cached by it. Undefined if a vault lacks the certificate or
- * its key.
+ * Returns the same object for the same row, as TLS contexts are cached by it. Undefined if a vault lacks the
+ * certificate or its key.
  */
 function certificatePair(certificate: Row): KeyPair | undefined {
   if (!certificate.cert || !certificate.key) return undefined

@@ -10,20 +10,23 @@ import {
 } from '../http/errors.ts'
 
 /**
- * Clients: `active` connections are open, of which `reading` have not sent a request yet, `writing` have one in
- * progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened, `handshakesFailed` those
- * whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane, `http2` came over HTTP/2 and
- * `routed` matched a route or an API; `unrouted` were taken by neither and got a status from 400; `open` have no
- * complete response yet. `evicted` connections were closed to make room, and `shed` requests were beyond a fair share.
+ * Clients: `active` connections are open, of which `reading` have not sent a request yet, `writing` have one
+ * in progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened,
+ * `handshakesFailed` those whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane,
+ * `http2` came over HTTP/2 and `routed` matched a route or an API; `unrouted` were taken by neither and got a
+ * status from 400; `open` have no complete response yet. `evicted` connections were closed to make room, and
+ * `shed` requests were beyond a fair share.
  *
- * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened` counts all
- * that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a connection that had carried
- * another. `retries` counts attempts after a failure, and `retriesDenied` the attempts that the retry budget prevented.
+ * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened`
+ * counts all that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a
+ * connection that had carried another. `retries` counts attempts after a failure, and `retriesDenied` the
+ * attempts that the retry budget prevented.
  *
- * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used instead.
+ * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used
+ * instead.
  *
- * Bodies: `heldBodyBytes` count against the budget. For lack of room in it, `bodiesWaiting` wait, `bodiesNotHeld` were passed on or
- * let go, and `bodiesRefused` ended their request.
+ * Bodies: `heldBodyBytes` count against the budget. For lack of room in it, `bodiesWaiting` wait,
+ * `bodiesNotHeld` were passed on or let go, and `bodiesRefused` ended their request.
  */
 const counterNames = [
   'active',
@@ -58,8 +61,8 @@ const counterNames = [
 export type Counter = (typeof counterNames)[number]
 
 /**
- * `proxy` lasts until the request goes upstream, `upstream` until the response's head, `request` until the last byte of
- * the response, also of the gateway's own.
+ * `proxy` lasts until the request goes upstream, `upstream` until the response's head, `request` until the
+ * last byte of the response, also of the gateway's own.
  */
 export const latencies = ['proxy', 'upstream', 'request'] as const
 export type Latency = (typeof latencies)[number]

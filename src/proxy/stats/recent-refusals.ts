@@ -1,4 +1,5 @@
-// The last requests that were refused or have failed. Recording is cheap, since floods consist of such requests.
+// The last requests that were refused or have failed. Recording is cheap, since floods consist of such
+// requests.
 
 import { TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
@@ -81,8 +82,8 @@ export class RecentRefusals {
 }
 
 /**
- * Returns the newest requests, among them the last one of each route and status. So a flood on one route does not hide why
- * another one fails.
+ * Returns the newest requests, among them the last one of each route and status. So a flood on one route does
+ * not hide why another one fails.
  * @param all  oldest first, as is the result
  */
 export function keepRecent<One extends Pick<Refused, 'route' | 'status'>>(all: readonly One[]): One[] {

@@ -1,6 +1,6 @@
-// Request counters of single APIs, routes and services, in memory that threads share: a scrape disturbs no worker, and the
-// counts of one that dies stay. Each subject takes some tens of series in the metrics, so only a limited number of each kind has a
-// slot of its own; slot 0 counts all others.
+// Request counters of single APIs, routes and services, in memory that threads share: a scrape disturbs no
+// worker, and the counts of one that dies stay. Each subject takes some tens of series in the metrics, so
+// only a limited number of each kind has a slot of its own; slot 0 counts all others.
 
 import { Histogram } from '../../base/histogram.ts'
 import { http } from '../../base/http/http.ts'
@@ -12,7 +12,10 @@ export function forEachKind<T>(make: (kind: SubjectKind) => T): Readonly<Record<
   return { api: make('api'), route: make('route'), service: make('service') }
 }
 
-/** The subjects of one kind that have a slot. One thread assigns them, and all others read them from shared memory. */
+/**
+ * The subjects of one kind that have a slot. One thread assigns them, and all others read them from shared
+ * memory.
+ */
 export class SubjectSlots {
   readonly #revision: Int32Array
   readonly #ids: Buffer
@@ -35,7 +38,10 @@ export class SubjectSlots {
     return this.#count
   }
 
-  /** Assigns a slot to a subject, or frees it. Called by one thread only; the others see it before any later message. */
+  /**
+   * Assigns a slot to a subject, or frees it. Called by one thread only; the others see it before any later
+   * message.
+   */
   assign(slot: number, id: string | undefined): void {
     this.#ids.fill(0, (slot - 1) * idBytes, slot * idBytes)
     if (id !== undefined) this.#ids.write(id, (slot - 1) * idBytes, idBytes, 'latin1')

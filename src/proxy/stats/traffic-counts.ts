@@ -20,8 +20,8 @@ export const routesMax = 1000
 export type CountsEntry<Id = string> = readonly [id: Id, counts: Counts]
 
 /**
- * Counts by route or by target. It holds up to twice `routesMax` of them, then drops the less busy half. So one that gets busy
- * always finds room, and the counts of quiet ones may be too low.
+ * Counts by route or by target. It holds up to twice `routesMax` of them, then drops the less busy half. So
+ * one that gets busy always finds room, and the counts of quiet ones may be too low.
  */
 export class BusiestCounts<Id = string> {
   #byId = new Map<Id, number[]>()

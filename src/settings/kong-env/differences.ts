@@ -1,4 +1,5 @@
-// Variables and directives that Troop does not follow, although clients or services can see their effect in Kong.
+// Variables and directives that Troop does not follow, although clients or services can see their effect in
+// Kong.
 import { difference, each, type Harmless, oneOf, type Row, switchedOff } from './row.ts'
 
 const switchedOn = oneOf('on', 'true')

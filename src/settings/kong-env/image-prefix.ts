@@ -1,5 +1,5 @@
-// The image sets KONG_PREFIX to /var/lib/troop, where its users have their volumes. A compose file for Kong expects
-// Kong's prefix instead, so this file finds the cases in which only that one can be meant.
+// The image sets KONG_PREFIX to /var/lib/troop, where its users have their volumes. A compose file for Kong
+// expects Kong's prefix instead, so this file finds the cases in which only that one can be meant.
 import { access, constants, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
@@ -9,7 +9,10 @@ export const imagePrefix = '/var/lib/troop'
 
 export const kongDefaultPrefix = '/usr/local/kong'
 
-/** True if the image's prefix is part of a read-only root, or if `kong start -p` has started a node in `kongPrefix`. */
+/**
+ * True if the image's prefix is part of a read-only root, or if `kong start -p` has started a node in
+ * `kongPrefix`.
+ */
 export async function prefersKongPrefix(kongPrefix: string): Promise<boolean> {
   // A volume that has data or a wrong owner must stay an error, or the node would start without its data.
   if ((await writeRefusalOf(imagePrefix)) === 'EROFS' && (await isEmpty(imagePrefix)))
@@ -25,7 +28,9 @@ async function isEmpty(dir: string): Promise<boolean> {
   return (await readdir(dir).catch(() => undefined))?.length === 0
 }
 
-/** A node of another container does not count, since several containers may share a volume on Kong's prefix. */
+/**
+ * A node of another container does not count, since several containers may share a volume on Kong's prefix.
+ */
 async function hasNode(dir: string): Promise<boolean> {
   const holder = await lockHolder(join(dir, 'troop.lock')).catch(() => undefined)
   return holder?.sharesPids === true

@@ -1,7 +1,9 @@
 // Kong's variables for the connections that stay open to services.
 import { type Row, translated } from './row.ts'
 
-/** The longest duration that a setting takes, nearly 25 days. It stands for Kong's 0, which means no limit. */
+/**
+ * The longest duration that a setting takes, nearly 25 days. It stands for Kong's 0, which means no limit.
+ */
 const idleMsMax = 2 ** 31 - 1
 
 export const keepaliveRows: Record<string, Row> = {

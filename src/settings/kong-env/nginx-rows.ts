@@ -79,7 +79,9 @@ export const commonDirectives: Record<string, Row> = {
 const tuningPattern =
   /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING|LUA_SOCKET|HTTP2|UPSTREAM_KEEPALIVE)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
 
-/** Any directive may guard something, as `allow`, `deny`, `include`, `limit_req` and `proxy_hide_header` do. */
+/**
+ * Any directive may guard something, as `allow`, `deny`, `include`, `limit_req` and `proxy_hide_header` do.
+ */
 export const unknownDirective = guard(
   'Troop cannot run this directive of nginx, which may guard something',
   'do the same with a plugin, such as ip-restriction or response-transformer, and remove the variable',
@@ -149,7 +151,9 @@ function headerBuffers(text: string): Outcome {
   }
 }
 
-/** A time of nginx without a unit is in seconds. Troop has no timeout of 0, so the shortest one stands for it. */
+/**
+ * A time of nginx without a unit is in seconds. Troop has no timeout of 0, so the shortest one stands for it.
+ */
 function timeout(name: SettingName): Row {
   return translated([name], '', (text) => {
     const [time = ''] = wordsOf(text)

@@ -18,7 +18,9 @@ export const pageRows: Record<string, Row> = {
   ),
 }
 
-/** Kong's Manager consists of files alone, so its listener must not carry the Admin API further than Kong did. */
+/**
+ * Kong's Manager consists of files alone, so its listener must not carry the Admin API further than Kong did.
+ */
 function pageListeners(text: string, { textOf }: Context): Outcome {
   const page = parseListeners(text, settings.admin_listen)
   if ('reason' in page) {

@@ -3,7 +3,9 @@ import { dirname, resolve } from 'node:path'
 import { joinWithAnd, splitList } from '../../base/list.ts'
 import { type Context, type Outcome, type Row, translated, unneeded, wordsOf } from './row.ts'
 
-/** Kong's own plugins. Their folders need Kong itself, so they are not loaded even if the machine has them. */
+/**
+ * Kong's own plugins. Their folders need Kong itself, so they are not loaded even if the machine has them.
+ */
 const bundled: ReadonlySet<string> = new Set(
   wordsOf(`
     bundled off acl acme ai-prompt-decorator ai-prompt-guard ai-prompt-template ai-proxy ai-request-transformer

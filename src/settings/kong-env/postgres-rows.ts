@@ -108,7 +108,9 @@ function configurationText(text: string, { textOf, isOwn }: Context): Outcome {
   return hasFile ? { unused: 'a file is given too, and comes first' } : { texts: { apply_text: text } }
 }
 
-/** A file replaces all entities, so it must never be applied to a database that Kong would have left alone. */
+/**
+ * A file replaces all entities, so it must never be applied to a database that Kong would have left alone.
+ */
 function withoutPostgres(row: Row): Row {
   const unused = 'as in Kong, it is read only with KONG_DATABASE=off'
   return {

@@ -4,7 +4,9 @@ import type { SettingName } from '../settings.ts'
 /** The values are written as in an environment variable of Troop. */
 export type SettingTexts = Partial<Record<SettingName, string | undefined>>
 
-/** The effect of one variable. No part of it repeats the value in a message, since any value may be a secret. */
+/**
+ * The effect of one variable. No part of it repeats the value in a message, since any value may be a secret.
+ */
 export interface Outcome {
   readonly texts?: SettingTexts
   /** Why the variable has no effect. */
@@ -21,7 +23,10 @@ export interface Refusal {
 
 /** The other variables and settings, as far as the meaning of a variable depends on them. */
 export interface Context {
-  /** Returns the value of a variable, named without `KONG_`. It is undefined if the variable is missing or empty. */
+  /**
+   * Returns the value of a variable, named without `KONG_`. It is undefined if the variable is missing or
+   * empty.
+   */
   textOf(name: string): string | undefined
   /** Returns true if Troop's own file or variables give the setting. */
   isOwn(name: SettingName): boolean
@@ -36,7 +41,9 @@ export type Translate = (text: string, context: Context) => Outcome
 
 export interface Row {
   readonly kind: 'setting' | 'unneeded' | 'difference' | 'guard'
-  /** The settings that take the variable's place. If the first one is given itself, the variable is not read. */
+  /**
+   * The settings that take the variable's place. If the first one is given itself, the variable is not read.
+   */
   readonly settings: readonly SettingName[]
   /** For the manual, in whole sentences. */
   readonly help: string
@@ -69,7 +76,8 @@ export interface Harmless {
 }
 
 /**
- * A variable that Troop does not follow, although clients or services can see its effect. It never stops the start.
+ * A variable that Troop does not follow, although clients or services can see its effect. It never stops the
+ * start.
  * @param instead  a clause that describes Troop's behaviour
  */
 export function difference(instead: string, harmless?: Harmless): Row {
@@ -112,7 +120,10 @@ export function flag(name: SettingName, help = ''): Row {
   }))
 }
 
-/** Gives one row to several variables. @param names  separated by white space */
+/**
+ * Gives one row to several variables.
+ * @param names  separated by white space
+ */
 export function each(names: string, row: Row): Record<string, Row> {
   return Object.fromEntries(wordsOf(names).map((name) => [name, row]))
 }

@@ -1,4 +1,5 @@
-// Collects Kong's settings from where its image reads them: kong.conf, the environment, and the files that `KONG_…_FILE` names.
+// Collects Kong's settings from where its image reads them: kong.conf, the environment, and the files that
+// `KONG_…_FILE` names.
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -52,7 +53,10 @@ function readConf(path: string): Promise<string> {
   })
 }
 
-/** A line is `name = value`. `#` begins a comment anywhere, and `\#` is the character itself. Quotes belong to the value. */
+/**
+ * A line is `name = value`. `#` begins a comment anywhere, and `\#` is the character itself. Quotes belong to
+ * the value.
+ */
 function parseKongConf(content: string, path: string): KongVariable[] {
   return content.split('\n').flatMap((line, index) => {
     const [, name, value = ''] = /^\s*(\w+)\s*=(.*)$/s.exec(line) ?? []

@@ -1,5 +1,6 @@
 // Every property of Kong 3.9, by the name of its variable without `KONG_`. The start, `troop check` and
-// docs/reference/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard something.
+// docs/reference/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard
+// something.
 import { isAbsolute, join } from 'node:path'
 import { splitList } from '../../base/list.ts'
 import type { SettingName } from '../settings.ts'

@@ -85,7 +85,10 @@ const notAPath: Refusal = {
   remedy: 'mount it as a file, and give its path',
 }
 
-/** Kong also takes the content of a file, plain or in base64. A private key must not be quoted as a missing path. */
+/**
+ * Kong also takes the content of a file, plain or in base64. A private key must not be quoted as a missing
+ * path.
+ */
 function isContent(text: string): boolean {
   return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)
 }
@@ -105,7 +108,9 @@ function decoded(content: string): string {
   return content.includes('-----') ? content : Buffer.from(content, 'base64').toString()
 }
 
-/** Kong's images have one of these files. Troop's image lacks them, since Node has the authorities built in. */
+/**
+ * Kong's images have one of these files. Troop's image lacks them, since Node has the authorities built in.
+ */
 const systemBundles = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/ssl/cert.pem',

@@ -1,4 +1,5 @@
-// Constant traffic to three servers, of which one fails for some seconds: how many requests fail, and for how long.
+// Constant traffic to three servers, of which one fails for some seconds: how many requests fail, and for how
+// long.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -137,8 +138,8 @@ function clientOf(protocol: Protocol, { plain, tls }: Ports): Client {
 }
 
 /**
- * Sends the same requests on all runs, a fifth of them POST: from a second before the fault until three after it. Returns the
- * number of requests of each run.
+ * Sends the same requests on all runs, a fifth of them POST: from a second before the fault until three after
+ * it. Returns the number of requests of each run.
  */
 async function send(runs: readonly Run[], fault: Fault | undefined, ms: number): Promise<number> {
   const targets = [...new Set(runs.map(({ target }) => target))]
@@ -197,8 +198,11 @@ async function startTroop({ names, pools, files, releases }: Stage): Promise<Por
   for (const [name, targets] of Object.entries(pools)) {
     const isGrpc = name === 'grpc'
     const active = {
-      ...{ type: isGrpc ? 'grpc' : 'http', http_path: probePath, timeout: 0.4 },
-      ...{ healthy: { ...healthy, interval: 0.5 }, unhealthy: { ...unhealthy, interval: 0.5 } },
+      type: isGrpc ? 'grpc' : 'http',
+      http_path: probePath,
+      timeout: 0.4,
+      healthy: { ...healthy, interval: 0.5 },
+      unhealthy: { ...unhealthy, interval: 0.5 },
     }
     await write('/upstreams', { name, healthchecks: { active, passive } })
     for (const target of targets) await write(`/upstreams/${name}/targets`, { target: target.name })

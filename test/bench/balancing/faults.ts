@@ -14,5 +14,8 @@ export type Fault = (typeof faults)[number]
 
 export const probePath = '/up'
 
-/** Connections that the system accepts for a server that does not. Beyond, it drops packets, as a firewall does. */
+/**
+ * Connections that the system accepts for a server that does not. Beyond, it drops packets, as a firewall
+ * does.
+ */
 export const backlog = 8

@@ -59,7 +59,9 @@ function configurationOf(upstreams: number, port: number, interval: number) {
   return {
     _format_version: '3.0',
     upstreams: Array.from({ length: upstreams }, (_, i) => ({
-      ...{ name: `upstream-${i}`, healthchecks: { active }, targets },
+      name: `upstream-${i}`,
+      healthchecks: { active },
+      targets,
     })),
   }
 }

@@ -53,7 +53,10 @@ export async function changing(
   }
 }
 
-/** When the row was last written, as Postgres noted it; how long ago that is, by its own clock, is taken from the time by ours. */
+/**
+ * When the row was last written, as Postgres noted it; how long ago that is, by its own clock, is taken from
+ * the time by ours.
+ */
 async function committedMs(database: TestDatabase, kind: Kind): Promise<number> {
   const row = kind === 'an API' ? `apis where name = 'watched'` : 'plugins'
   const before = systemClock.monotonic()

@@ -6,11 +6,16 @@ import type { Change } from './changing.ts'
 export interface Effect {
   /** From the write to its answer. */
   readonly answeredMs: number
-  /** From the commit until the last request was sent that was answered by the old state; 0 if there was none after it. */
+  /**
+   * From the commit until the last request was sent that was answered by the old state; 0 if there was none
+   * after it.
+   */
   readonly oldMs: number
   /** Requests that were sent after the write's answer, and answered by the old state. */
   readonly stale: number
-  /** The longest that a request took that was due within `windowMs` before the write, and from the write on. */
+  /**
+   * The longest that a request took that was due within `windowMs` before the write, and from the write on.
+   */
   readonly longestBeforeMs: number
   readonly longestAfterMs: number
 }
@@ -20,7 +25,10 @@ const windowMs = 100
 /** The client and the node are yet to be compiled. */
 const warmUpMs = 1000
 
-/** Of all changes that lie wholly within the time in which requests were sent; the first second of it is left out. */
+/**
+ * Of all changes that lie wholly within the time in which requests were sent; the first second of it is left
+ * out.
+ */
 export function effectsOf(changes: readonly Change[], result: OpenLoopResult): readonly Effect[] {
   const { dueMs, tookMs, sentMs, versions } = result
   const [startMs = 0, endMs = 0] = [dueMs[0], dueMs.at(-1)]

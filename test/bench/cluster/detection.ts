@@ -1,5 +1,5 @@
-// How soon the others know that a node is gone, and how soon that it is back. Nodes log the very step in which their
-// view changes: hearing that keeps nobody busy, as asking them again and again would.
+// How soon the others know that a node is gone, and how soon that it is back. Nodes log the very step in
+// which their view changes: hearing that keeps nobody busy, as asking them again and again would.
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import type { Fleet } from './fleet.ts'
@@ -9,7 +9,10 @@ export type Fault = 'SIGKILL' | 'SIGSTOP'
 export interface Detection {
   /** From the signal until each of the others called the node failed, by round. */
   readonly failedMs: readonly (readonly number[])[]
-  /** From SIGCONT, or from the registration of a node that was started again, until each of the others knew it. */
+  /**
+   * From SIGCONT, or from the registration of a node that was started again, until each of the others knew
+   * it.
+   */
   readonly backMs: readonly (readonly number[])[]
   /** Times that a member was called failed that was not, or once more than it was. */
   readonly falseAlarms: number
@@ -20,7 +23,10 @@ const limitMs = 60_000
 
 export interface DetectionOptions {
   readonly rounds: number
-  /** Before each fault: nodes that were late themselves, by a start or a pause, trust themselves again by then. */
+  /**
+   * Before each fault: nodes that were late themselves, by a start or a pause, trust themselves again by
+   * then.
+   */
   readonly calmMs: number
 }
 
@@ -89,7 +95,10 @@ function lifeOf(node: NodeProcess): string {
   return life
 }
 
-/** When each of `nodes` said so of the member with that life, in what it printed from now, or from its beginning, on. */
+/**
+ * When each of `nodes` said so of the member with that life, in what it printed from now, or from its
+ * beginning, on.
+ */
 async function hear(
   nodes: readonly NodeProcess[],
   life: string,

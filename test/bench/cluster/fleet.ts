@@ -1,4 +1,5 @@
-// The nodes of a benchmark: real processes on one datastore, each in sight of all others before anything is measured.
+// The nodes of a benchmark: real processes on one datastore, each in sight of all others before anything is
+// measured.
 import { Agent } from 'node:http'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'

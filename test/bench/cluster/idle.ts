@@ -1,4 +1,5 @@
-// What a node costs while nothing happens. Processor and memory are as Linux counts them; elsewhere they are unknown.
+// What a node costs while nothing happens. Processor and memory are as Linux counts them; elsewhere they are
+// unknown.
 import { systemClock } from '../../../src/base/clock.ts'
 import { type Usage, usageOf } from '../../support/usage.ts'
 import type { Fleet } from './fleet.ts'

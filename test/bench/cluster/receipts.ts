@@ -1,4 +1,5 @@
-// What receipts add to a write that waits for three nodes. Two clusters take turns, so that a slow moment hits both.
+// What receipts add to a write that waits for three nodes. Two clusters take turns, so that a slow moment
+// hits both.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { TestServer } from '../../support/datastore/postgres.ts'
 import { median, p50p99, table } from '../../support/measure.ts'

@@ -1,5 +1,5 @@
-// How long it takes until a change is served: nodes are asked for it, each one request after the other, until their
-// proxies know it.
+// How long it takes until a change is served: nodes are asked for it, each one request after the other, until
+// their proxies know it.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { RawResponse } from '../../support/proxy/raw-http.ts'

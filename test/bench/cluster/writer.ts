@@ -7,8 +7,8 @@ import type { RawRequest, RawResponse } from '../../support/proxy/raw-http.ts'
 import type { Fleet } from './fleet.ts'
 
 /**
- * `all` and `none`: to the first node's Admin API, with that `X-Troop-Wait`. `commit`: the same row by the same
- * statements, committed from here, so that no node knows of it by having done it.
+ * `all` and `none`: to the first node's Admin API, with that `X-Troop-Wait`. `commit`: the same row by the
+ * same statements, committed from here, so that no node knows of it by having done it.
  */
 export type Way = 'commit' | 'none' | 'all'
 

@@ -1,4 +1,5 @@
-// Says in words whether the load has kept the proxies busy. A proxy that waits pays for waking up, and does less in each system call.
+// Says in words whether the load has kept the proxies busy. A proxy that waits pays for waking up, and does
+// less in each system call.
 
 export interface BusyShare {
   readonly traffic: string

@@ -48,7 +48,10 @@ export class Client {
     for (let responses = 0; responses < requests; ) responses += await this.saturate(repeatMs)
   }
 
-  /** Asks at random moments, and resolves with the milliseconds from each of them until the response was complete. */
+  /**
+   * Asks at random moments, and resolves with the milliseconds from each of them until the response was
+   * complete.
+   */
   async pace(requestsPerS: number, durationMs: number): Promise<number[]> {
     const free = [...this.#slots]
     const nap = new Int32Array(new SharedArrayBuffer(4))

@@ -4,7 +4,10 @@ import { connect, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 
 export interface Connection {
-  /** Sends the request. @throws {Error} unless the response has the status 200 and the expected body */
+  /**
+   * Sends the request.
+   * @throws {Error} unless the response has the status 200 and the expected body
+   */
   ask(): Promise<void>
   close(): void
 }

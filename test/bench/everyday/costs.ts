@@ -1,4 +1,5 @@
-// What a request costs each proxy. The proxies take short turns on one core, so that a slow moment of the machine hits all of them.
+// What a request costs each proxy. The proxies take short turns on one core, so that a slow moment of the
+// machine hits all of them.
 import { inMs, mean, quantile, standardError } from '../../support/measure.ts'
 import type { BusyShare } from './busy-note.ts'
 import { type Contender, type Field, startContenders } from './contenders.ts'
@@ -29,7 +30,10 @@ interface Result {
   tookMs: readonly number[]
 }
 
-/** In one piece, the warm-up of a node on a busy machine would outlast the idle connections of the other proxies. */
+/**
+ * In one piece, the warm-up of a node on a busy machine would outlast the idle connections of the other
+ * proxies.
+ */
 const warmUpRounds = 5
 const turnMs = 50
 const roundsPerBatch = 8

@@ -1,5 +1,6 @@
-// The server behind gRPC calls, in a process of its own: `node grpc-upstream.ts <port>`. It gives every call the same response, and decodes no
-// headers. A server on node:http2 costs twice as much as nginx, and could not keep it busy.
+// The server behind gRPC calls, in a process of its own: `node grpc-upstream.ts <port>`. It gives every call
+// the same response, and decodes no headers. A server on node:http2 costs twice as much as nginx, and could
+// not keep it busy.
 import { createServer, type Socket } from 'node:net'
 import {
   endHeaders,

@@ -1,4 +1,5 @@
-// An HTTP/1.1 client for one request, which it repeats. It must cost less than the proxies that it keeps busy.
+// An HTTP/1.1 client for one request, which it repeats. It must cost less than the proxies that it keeps
+// busy.
 import type { Socket } from 'node:net'
 import type { Connection } from './connection.ts'
 import type { Exchange } from './traffic.ts'

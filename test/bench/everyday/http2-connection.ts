@@ -1,4 +1,5 @@
-// An HTTP/2 client for one request, which it repeats. The client of node:http2 costs more than nginx, and could not keep it busy.
+// An HTTP/2 client for one request, which it repeats. The client of node:http2 costs more than nginx, and
+// could not keep it busy.
 import type { Socket } from 'node:net'
 import {
   endHeaders,
@@ -120,7 +121,10 @@ export class Http2Connection implements Connection {
   }
 }
 
-/** As in a browser, the first request puts all fields but the path into the table of HPACK, and later ones refer to it. */
+/**
+ * As in a browser, the first request puts all fields but the path into the table of HPACK, and later ones
+ * refer to it.
+ */
 function headerBlocks({ method, target, headers }: Exchange): [first: Buffer, later: Buffer] {
   const path = Buffer.concat([Buffer.of(literalPath), text(target)])
   const fields = Object.entries({

@@ -1,6 +1,7 @@
-// The proxies that Troop is compared with, each with one thread. All keep their upstream connections and add X-Forwarded headers. In place of
-// the plugins, each checks the key, adds a CORS header, limits the rate, keeps metrics and writes a log in JSON, as far as it can: nginx has
-// no metrics, and Caddy no rate limit. They connect to the upstream only.
+// The proxies that Troop is compared with, each with one thread. All keep their upstream connections and add
+// X-Forwarded headers. In place of the plugins, each checks the key, adds a CORS header, limits the rate,
+// keeps metrics and writes a log in JSON, as far as it can: nginx has no metrics, and Caddy no rate limit.
+// They connect to the upstream only.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'

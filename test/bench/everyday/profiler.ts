@@ -1,4 +1,5 @@
-// A node loads this with `--import`. One SIGURG starts a CPU profile of its worker, and the next writes it to the file BENCH_PROFILE.
+// A node loads this with `--import`. One SIGURG starts a CPU profile of its worker, and the next writes it to
+// the file BENCH_PROFILE.
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { isMainThread, type Worker } from 'node:worker_threads'

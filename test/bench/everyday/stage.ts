@@ -17,7 +17,10 @@ export interface SplitStage extends Stage {
   readonly cores: Cores
 }
 
-/** Leaves one core to the proxies: this process, which makes the load, moves to another one, and the upstreams inherit that. */
+/**
+ * Leaves one core to the proxies: this process, which makes the load, moves to another one, and the upstreams
+ * inherit that.
+ */
 export async function setSplitStage(nginx: string, releases: AsyncDisposableStack): Promise<SplitStage> {
   const cores = new Cores()
   await cores.pin(process.pid, 'others')

@@ -1,5 +1,5 @@
-// The datacenters are cut apart for two minutes, and the far node restarts in the middle. Each second, the near node
-// revokes a key. A request is stale if a node admits a key whose revocation has counted that node.
+// The datacenters are cut apart for two minutes, and the far node restarts in the middle. Each second, the
+// near node revokes a key. A request is stale if a node admits a key whose revocation has counted that node.
 import { systemClock } from '../../../src/base/clock.ts'
 import { markdownTable } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -10,7 +10,9 @@ const writeIntervalMs = 1000
 const requestIntervalMs = 50
 /** The run fails if the far node is not counted again after this many writes. */
 const healWritesMax = 30
-/** More than a run revokes. The others stay valid, and the far node meets most of them first during the cut. */
+/**
+ * More than a run revokes. The others stay valid, and the far node meets most of them first during the cut.
+ */
 const revocableKeys = 200
 const keys = 1000
 

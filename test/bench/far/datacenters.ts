@@ -8,7 +8,10 @@ import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 
 const roundTripMs = 80
 
-/** One node in each datacenter. They reach each other through relays, and the second reaches Postgres through one. */
+/**
+ * One node in each datacenter. They reach each other through relays, and the second reaches Postgres through
+ * one.
+ */
 export class Datacenters {
   readonly group: NodeGroup
   readonly toPostgres: TcpProxy

@@ -1,4 +1,5 @@
-// The writes and requests that go on during the faults. Each write is checked on every node as soon as it is acknowledged.
+// The writes and requests that go on during the faults. Each write is checked on every node as soon as it is
+// acknowledged.
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -135,7 +136,10 @@ export class Clients {
     await Promise.all([...this.#stage.serving].map(act))
   }
 
-  /** A node keeps its name over restarts. The name is unknown until the node has first logged its registration. */
+  /**
+   * A node keeps its name over restarts. The name is unknown until the node has first logged its
+   * registration.
+   */
   #nameOf(node: NodeProcess): string | undefined {
     const name =
       this.#names.get(node) ??

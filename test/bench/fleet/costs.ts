@@ -127,7 +127,10 @@ async function measureWrites(
   ]
 }
 
-/** Writes through the first node. Returns the times of the writes that succeeded, and how many of them named a node. */
+/**
+ * Writes through the first node. Returns the times of the writes that succeeded, and how many of them named a
+ * node.
+ */
 async function writeRoutes(stage: Stage, prefix: string, count: number) {
   const [writer] = stage.serving
   const endMs = systemClock.monotonic() + stage.limitMs

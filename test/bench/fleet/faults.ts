@@ -22,17 +22,18 @@ const faults: Readonly<Record<string, Fault>> = {
 }
 
 export const faultsHead: readonly string[] = [
-  ...[
-    'fault',
-    'stale',
-    'lost writes',
-    'starts given up',
-    'requests',
-    'failed requests',
-    'writes',
-    'failed writes',
-  ],
-  ...['false verdicts', 'most connections', 'took s', 'then whole after s'],
+  'fault',
+  'stale',
+  'lost writes',
+  'starts given up',
+  'requests',
+  'failed requests',
+  'writes',
+  'failed writes',
+  'false verdicts',
+  'most connections',
+  'took s',
+  'then whole after s',
 ]
 
 /** Hands the row of each fault to `add`. Returns a sentence for each gate that was not met. */

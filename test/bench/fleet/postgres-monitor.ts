@@ -1,5 +1,5 @@
-// Watches the connections and transactions of a database. The monitor keeps one connection, so it also sees a full
-// server. That connection is to another database, so its own work is not counted.
+// Watches the connections and transactions of a database. The monitor keeps one connection, so it also sees a
+// full server. That connection is to another database, so its own work is not counted.
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { DatastoreAddress } from '../../support/node/node-process.ts'

@@ -1,4 +1,5 @@
-// Reads from the kernel how much nodes send to each other. Relays would count that too, but would delay the probes.
+// Reads from the kernel how much nodes send to each other. Relays would count that too, but would delay the
+// probes.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 

@@ -1,5 +1,5 @@
-// Many nodes with default settings on a Postgres of their own. Unlike in cluster/fleet.ts, nodes start all at once, and
-// a start that fails is a result.
+// Many nodes with default settings on a Postgres of their own. Unlike in cluster/fleet.ts, nodes start all at
+// once, and a start that fails is a result.
 import { Agent } from 'node:http'
 import { systemClock, waitAtMost, withTimeout } from '../../../src/base/clock.ts'
 import { describeError } from '../../../src/base/errors.ts'
@@ -126,7 +126,9 @@ export class Stage {
     })
   }
 
-  /** Returns false if `condition` has not held within `limitMs`. A condition that throws does not hold yet. */
+  /**
+   * Returns false if `condition` has not held within `limitMs`. A condition that throws does not hold yet.
+   */
   async eventually(condition: () => Promise<boolean>): Promise<boolean> {
     const endMs = systemClock.monotonic() + this.limitMs
     const attempt = () => withTimeout(systemClock, this.limitMs, condition(), () => new Error('no result'))

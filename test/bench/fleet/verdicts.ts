@@ -1,4 +1,5 @@
-// Counts false verdicts of failure in the logs of the nodes: one for each time that a node calls a running member failed.
+// Counts false verdicts of failure in the logs of the nodes: one for each time that a node calls a running
+// member failed.
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
 const registration = /"life":(\d+),"msg":"registered"/g

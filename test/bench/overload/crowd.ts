@@ -1,4 +1,5 @@
-// What a proxy gets done while ten times as many clients as it has connections ask a service that takes 100 ms.
+// What a proxy gets done while ten times as many clients as it has connections ask a service that takes 100
+// ms.
 import { readFile } from 'node:fs/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, markdownTable, mean, quantile } from '../../support/measure.ts'

@@ -1,4 +1,5 @@
-// Asks the healthy route at random moments, whatever the responses take. Half of the requests use kept connections, and half new ones.
+// Asks the healthy route at random moments, whatever the responses take. Half of the requests use kept
+// connections, and half new ones.
 import { Agent, get } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { gapMs } from '../proxy/open-loop.ts'

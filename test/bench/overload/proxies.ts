@@ -1,4 +1,5 @@
-// Starts a proxy in front of both services, with one thread, a limit of connections, and otherwise its defaults.
+// Starts a proxy in front of both services, with one thread, a limit of connections, and otherwise its
+// defaults.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { testDatabase } from '../../support/datastore/postgres.ts'

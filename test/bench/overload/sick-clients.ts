@@ -1,5 +1,6 @@
-// The clients of the sick service, in a process of their own: `node sick-clients.ts <port> <fault> <count>`. They wait as long as a
-// request takes. After a response or a closed connection, each comes back in about a second.
+// The clients of the sick service, in a process of their own: `node sick-clients.ts <port> <fault> <count>`.
+// They wait as long as a request takes. After a response or a closed connection, each comes back in about a
+// second.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, type ClientRequest, request } from 'node:http'

@@ -1,4 +1,5 @@
-// Counts with wrk how many requests get 200 in each second. Its clients never pause, also not after a 503 or a closed connection.
+// Counts with wrk how many requests get 200 in each second. Its clients never pause, also not after a 503 or
+// a closed connection.
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
-// Requests in short blocks: what is compared can be asked within milliseconds of each other, so that a slow moment of the
-// machine is one for both.
+// Requests in short blocks: what is compared can be asked within milliseconds of each other, so that a slow
+// moment of the machine is one for both.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 

@@ -1,4 +1,5 @@
-// Where the logging plugins of a benchmark send their records: receivers that take whatever comes, and do nothing with it.
+// Where the logging plugins of a benchmark send their records: receivers that take whatever comes, and do
+// nothing with it.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'

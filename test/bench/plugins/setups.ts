@@ -1,4 +1,5 @@
-// The plugins as the benchmark has them: each configured as it usually is, with a request that it lets through.
+// The plugins as the benchmark has them: each configured as it usually is, with a request that it lets
+// through.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { basic } from '../../support/model/passwords.ts'
@@ -47,7 +48,10 @@ function authenticating({ slapd, issuer }: Surroundings): Setup[] {
   const rsa = signer('RS256', generateKeyPairSync('rsa', { modulusLength: 2048 }))
   const ec = signer('ES256', generateKeyPairSync('ec', { namedCurve: 'prime256v1' }))
   const directory = {
-    ...{ ldap_host: '127.0.0.1', ldap_port: slapd?.port ?? 389, base_dn: slapdBase, attribute: 'uid' },
+    ldap_host: '127.0.0.1',
+    ldap_port: slapd?.port ?? 389,
+    base_dn: slapdBase,
+    attribute: 'uid',
     cache_ttl: 86_400,
   }
   return [

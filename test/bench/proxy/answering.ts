@@ -1,5 +1,5 @@
-// The upstream of benchmarks: an nginx that answers everything with 128 bytes, but with more where the path ends with a name of `sizes`,
-// and after the whole body has come where it ends with `swallow`.
+// The upstream of benchmarks: an nginx that answers everything with 128 bytes, but with more where the path
+// ends with a name of `sizes`, and after the whole body has come where it ends with `swallow`.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
@@ -18,7 +18,8 @@ export async function startUpstream(program: string, hosts = usualHosts): Promis
 }
 
 export function answering({ port, files }: NginxPlace, hosts = usualHosts): string {
-  // Whatever nginx answers by itself is answered before the body has come: it reads one only for somebody else.
+  // Whatever nginx answers by itself is answered before the body has come: it reads one only for somebody
+  // else.
   return `keepalive_requests 1000000000;
     open_file_cache max=10;
     client_max_body_size 0;

@@ -1,4 +1,5 @@
-// What a request costs this checkout beside another one: a node of each, with one worker, asked in turns on the same core.
+// What a request costs this checkout beside another one: a node of each, with one worker, asked in turns on
+// the same core.
 import { access, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -64,7 +65,8 @@ export async function compareCheckouts(options: CheckoutOptions): Promise<string
         set === 'route'
           ? ([await startWithRoute(place, nodes), theirs('plain')] as const)
           : ([ours(set), theirs(set)] as const)
-      // The first round only warms up. Each second one begins with the other node: what drifts meets both alike.
+      // The first round only warms up. Each second one begins with the other node: what drifts meets both
+      // alike.
       for (let round = 0; round <= Math.ceil(rounds / starts); round++) {
         const cost: [number, number] = [0, 0]
         for (const side of round % 2 === 0 ? ([0, 1] as const) : ([1, 0] as const)) {

@@ -1,4 +1,5 @@
-// Proxies that are asked the same in turns, so that a slow moment hits all, and what each takes for a request beside the first of them.
+// Proxies that are asked the same in turns, so that a slow moment hits all, and what each takes for a request
+// beside the first of them.
 import { median } from '../../support/measure.ts'
 import type { Cores } from './cores.ts'
 import { type Load, loadOn } from './load.ts'
@@ -11,8 +12,8 @@ export interface Shape {
   readonly ending: string
   readonly bodyBytes?: number
   /**
-   * Default: 50, with TLS 8: the handshakes of 50 take most of a turn, or all of it. A response that is incomplete at the end of a turn
-   * costs time but is not counted, so large bodies need few connections.
+   * Default: 50, with TLS 8: the handshakes of 50 take most of a turn, or all of it. A response that is
+   * incomplete at the end of a turn costs time but is not counted, so large bodies need few connections.
    */
   readonly connections?: number
   readonly tls?: true

@@ -1,5 +1,5 @@
-// One of the gateways that npm has, as its first page shows it: `node gateway.ts <package> <where it is installed> <port> <upstream>`. Its own
-// process, so that it can have a core of its own.
+// One of the gateways that npm has, as its first page shows it: `node gateway.ts <package> <where it is
+// installed> <port> <upstream>`. Its own process, so that it can have a core of its own.
 import { cp, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// The gateways that npm has. They are no dependencies of this package: the first run that needs them installs them into the cache.
+// The gateways that npm has. They are no dependencies of this package: the first run that needs them installs
+// them into the cache.
 import { execFile } from 'node:child_process'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
-// What a proxy adds to how long an answer takes, at fixed rates: shares of what it can do at most. Each is followed by the upstream
-// without it at the same rate, and what lies between them is added.
+// What a proxy adds to how long an answer takes, at fixed rates: shares of what it can do at most. Each is
+// followed by the upstream without it at the same rate, and what lies between them is added.
 import { inMs, median, quantile } from '../../support/measure.ts'
 import { loadOn } from './load.ts'
 import type { OpenLoopResult } from './open-loop.ts'

@@ -43,7 +43,11 @@ export async function loadOn(url: string, pid: number, options: LoadOptions): Pr
     '--timeout',
     '60s',
     ...fields,
-    ...['--script', join(import.meta.dirname, 'turn.lua'), url, '--', String(connections)],
+    '--script',
+    join(import.meta.dirname, 'turn.lua'),
+    url,
+    '--',
+    String(connections),
     ...(bodyBytes === undefined ? [] : [String(bodyBytes)]),
   ]
   const cpuMs = async () => (await usageOf(pid)).cpuMs

@@ -1,6 +1,7 @@
-// Asks at a fixed rate, whatever the answers take: each request has a moment at which it is due, and its time counts from then, not
-// from when a connection was free for it. So a server that stands still is charged for all whom it kept waiting. A process
-// of its own, `node open-loop.ts <plan as JSON>`, so that it can have a core of its own.
+// Asks at a fixed rate, whatever the answers take: each request has a moment at which it is due, and its time
+// counts from then, not from when a connection was free for it. So a server that stands still is charged for
+// all whom it kept waiting. A process of its own, `node open-loop.ts <plan as JSON>`, so that it can have a
+// core of its own.
 import { connect, type Socket } from 'node:net'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -30,7 +31,10 @@ export interface OpenLoopResult {
   readonly lateMs: readonly number[]
 }
 
-/** Turns that find nothing due sleep that long, so that they leave most of the core to others. The timers of Node are too coarse for it. */
+/**
+ * Turns that find nothing due sleep that long, so that they leave most of the core to others. The timers of
+ * Node are too coarse for it.
+ */
 export const napMs = 0.05
 /** A server that answers nothing for that long has a fault. */
 const patienceMs = 30_000
@@ -123,7 +127,10 @@ function turn(): Promise<void> {
 
 const headEnd = '\r\n\r\n'
 
-/** One connection with one request at a time. Understands answers with 200 and a Content-Length, and throws at others. */
+/**
+ * One connection with one request at a time. Understands answers with 200 and a Content-Length, and throws at
+ * others.
+ */
 class Connection {
   readonly opened: Promise<void>
   /** Of the newest answer. */

@@ -1,4 +1,5 @@
-// The proxies that Troop is compared with, each in one process with one thread, with TLS 1.3 by the certificate of the tests.
+// The proxies that Troop is compared with, each in one process with one thread, with TLS 1.3 by the
+// certificate of the tests.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -38,7 +39,10 @@ export async function writeCertificate(dir: string): Promise<CertificateFiles> {
   return { certificate: chain, key, both }
 }
 
-/** nginx as its documentation has it, but that bodies pass without being kept first, in either direction, as they do in Troop. */
+/**
+ * nginx as its documentation has it, but that bodies pass without being kept first, in either direction, as
+ * they do in Troop.
+ */
 export async function startNginx(
   program: string,
   upstreamPort: number,

@@ -1,5 +1,5 @@
-// Everything that takes part: the upstream, nginx and what else there is to compare with, and a node for each lane. Proxies have one core for
-// themselves, in turns; the upstream has the other.
+// Everything that takes part: the upstream, nginx and what else there is to compare with, and a node for each
+// lane. Proxies have one core for themselves, in turns; the upstream has the other.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Many APIs and credentials, put into a database before any node is there: past the log, which nobody has read yet.
+// Many APIs and credentials, put into a database before any node is there: past the log, which nobody has
+// read yet.
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 
 /** A third each: a host of its own, a wildcard host, and a path of two segments. All lead to one upstream. */

@@ -1,5 +1,5 @@
-// For how long a worker's event loop does nothing else: while it takes a part of all APIs, all that the seed still has to do,
-// and one change.
+// For how long a worker's event loop does nothing else: while it takes a part of all APIs, all that the seed
+// still has to do, and one change.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { packRows } from '../../../src/catalog/packed-rows.ts'
@@ -69,11 +69,14 @@ const idOf = (table: number, i: number) => `0000000${table}-0000-4000-8000-${Str
 
 function apiOf(i: number, path: string): Row {
   return {
-    ...{ id: idOf(0, i), name: `api-${i}`, created_at: 1_700_000_000_000 },
+    id: idOf(0, i),
+    name: `api-${i}`,
+    created_at: 1_700_000_000_000,
     request_host: i % 3 === 0 ? `host-${i}.example.com` : i % 3 === 1 ? `*.wild-${i}.example.com` : null,
     request_path: i % 3 === 2 ? `/team-${i % 100}/service-${i}` : null,
     upstream_url: `http://127.0.0.1:8080${path}`,
-    ...{ preserve_host: false, strip_request_path: false },
+    preserve_host: false,
+    strip_request_path: false,
   }
 }
 
@@ -86,27 +89,30 @@ const kinds = {
     projections: () => new RouteTables().projections,
     tables: {
       gateway_services: (i: number, path: string): Row => ({
-        ...{ id: idOf(1, i), ...common, name: `service-${i}`, protocol: 'http', host: '127.0.0.1', port: 80 },
+        id: idOf(1, i),
+        ...common,
+        name: `service-${i}`,
+        protocol: 'http',
+        host: '127.0.0.1',
+        port: 80,
         path: path || null,
       }),
       gateway_routes: (i: number, path: string): Row => ({
-        ...{
-          id: idOf(2, i),
-          ...common,
-          name: `route-${i}`,
-          protocols: ['http', 'https'],
-          service: idOf(1, i),
-        },
-        ...{ hosts: [`service-${i}.example.com`], paths: [`/v1${path}`], regex_priority: 0 },
+        id: idOf(2, i),
+        ...common,
+        name: `route-${i}`,
+        protocols: ['http', 'https'],
+        service: idOf(1, i),
+        hosts: [`service-${i}.example.com`],
+        paths: [`/v1${path}`],
+        regex_priority: 0,
       }),
       gateway_plugins: (i: number, path: string): Row => ({
-        ...{
-          id: idOf(3, i),
-          ...common,
-          name: 'correlation-id',
-          route: idOf(2, i),
-          protocols: ['http', 'https'],
-        },
+        id: idOf(3, i),
+        ...common,
+        name: 'correlation-id',
+        route: idOf(2, i),
+        protocols: ['http', 'https'],
         config: { header_name: 'Kong-Request-ID', generator: `uuid${path}` },
       }),
     },

@@ -1,4 +1,5 @@
-// How often threads can count one client, if they do nothing else: the most that the lock of a rate limit lets through.
+// How often threads can count one client, if they do nothing else: the most that the lock of a rate limit
+// lets through.
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { isMainThread, parentPort, threadId, Worker, workerData } from 'node:worker_threads'

@@ -1,5 +1,5 @@
-// Requests per second of nodes with more and more workers, in turns, with five plugins and one consumer: all workers then share one counter
-// and one log. The nodes share all cores with the load and the upstream.
+// Requests per second of nodes with more and more workers, in turns, with five plugins and one consumer: all
+// workers then share one counter and one log. The nodes share all cores with the load and the upstream.
 import { createReadStream } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,4 +1,5 @@
-// How the few connections of one client spread over the workers, beside connections that each choose a worker by chance.
+// How the few connections of one client spread over the workers, beside connections that each choose a worker
+// by chance.
 import { systemRandom } from '../../../src/base/random.ts'
 import { markdownTable, mean } from '../../support/measure.ts'
 import { countAccepted } from '../../support/proxy/connection-spread.ts'

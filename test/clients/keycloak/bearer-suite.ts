@@ -1,4 +1,5 @@
-// Sends each kind of JWT that Keycloak signs as a bearer token to each way in which the two plugins verify tokens.
+// Sends each kind of JWT that Keycloak signs as a bearer token to each way in which the two plugins verify
+// tokens.
 import { expect } from 'chai'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'

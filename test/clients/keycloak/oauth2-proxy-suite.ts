@@ -23,12 +23,13 @@ export function oauth2ProxySuite(stageOf: () => Stage): void {
       redirectUris: [stage.localize(page.code('http://127.0.0.1:8000/oauth2/'))],
     })
     proxy = await ServerProcess.start('env', (port) => [
-      ...[
-        `ISSUER=${stage.realm.issuer}`,
-        `CLIENT_SECRET=${clientSecret}`,
-        `COOKIE_SECRET=${'5e'.repeat(16)}`,
-      ],
-      ...['sh', '-uc', stage.localize(command, { 4180: port }), program],
+      `ISSUER=${stage.realm.issuer}`,
+      `CLIENT_SECRET=${clientSecret}`,
+      `COOKIE_SECRET=${'5e'.repeat(16)}`,
+      'sh',
+      '-uc',
+      stage.localize(command, { 4180: port }),
+      program,
     ])
   }
 

@@ -9,15 +9,17 @@ import { audienceMapper, type Realm, type User } from '../../support/programs/ke
 import { claimsOf, type Stage } from './stage.ts'
 
 /**
- * Returns the tokens by their kind. As far as their kind allows it, they are for the client `gateway` and of sessions that go on,
- * so only the kind can be the reason for a refusal.
+ * Returns the tokens by their kind. As far as their kind allows it, they are for the client `gateway` and of
+ * sessions that go on, so only the kind can be the reason for a refusal.
  */
 export async function signedTokens(stage: Stage): Promise<Record<string, string>> {
   const resources = new CleanupStack()
   try {
     const application = resources.use('application', await new Upstream().start())
     await stage.realm.putClient('gateway', {
-      ...{ directAccessGrantsEnabled: true, serviceAccountsEnabled: true, frontchannelLogout: false },
+      directAccessGrantsEnabled: true,
+      serviceAccountsEnabled: true,
+      frontchannelLogout: false,
       redirectUris: [application.url],
       protocolMappers: [audienceMapper('gateway')],
       attributes: { 'backchannel.logout.url': application.url, 'user.info.response.signature.alg': 'RS256' },

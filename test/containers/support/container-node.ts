@@ -70,7 +70,10 @@ export class ContainerNode {
     return { status: Number(output.slice(-3)), body: output.slice(0, -3) }
   }
 
-  /** Asks until the response has this status, as a probe does. Rejects if a started node does not listen there. */
+  /**
+   * Asks until the response has this status, as a probe does. Rejects if a started node does not listen
+   * there.
+   */
   async answers(url: string, status: number): Promise<void> {
     await this.#until(async () => {
       const hasStarted = /\[OK\] +Started/.test(this.#output)

@@ -1,4 +1,5 @@
-// The real control plane of Kubernetes in the network of a sandbox, where its usual ports are free. It ends with the sandbox.
+// The real control plane of Kubernetes in the network of a sandbox, where its usual ports are free. It ends
+// with the sandbox.
 import { generateKeyPairSync } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

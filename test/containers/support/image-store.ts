@@ -63,8 +63,19 @@ export class ImageStore {
 
   async #buildTarget(target: Target, flags: readonly string[]): Promise<void> {
     await this.#buildah(
-      ...['build', '--pull-never', '--isolation', 'chroot', '--format', 'docker', '--layers'],
-      ...['--build-arg', `BASE=${base}`, '--tag', imageOf(target), ...flags, root],
+      'build',
+      '--pull-never',
+      '--isolation',
+      'chroot',
+      '--format',
+      'docker',
+      '--layers',
+      '--build-arg',
+      `BASE=${base}`,
+      '--tag',
+      imageOf(target),
+      ...flags,
+      root,
     )
   }
 
@@ -84,16 +95,24 @@ export class ImageStore {
     const [, mirror, release] = /^(\S+) ([a-z]+)$/m.exec(sources) ?? []
     if (!mirror || !release) throw new Error('apt knows no mirror of Debian: run apt-get update')
     await this.#run(
-      ...['mmdebstrap', '--variant=apt', '--include=passwd', '--aptopt=Acquire::Retries "5"'],
+      'mmdebstrap',
+      '--variant=apt',
+      '--include=passwd',
+      '--aptopt=Acquire::Retries "5"',
       ...['doc', 'info', 'locale', 'man'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
       '--dpkgopt=force-unsafe-io',
       // Without the hook, Debian 12 would install all of Perl, which the real base lacks.
       '--hook-dir=/usr/share/mmdebstrap/hooks/maybe-merged-usr',
-      ...[release, rootDir, `deb ${mirror} ${release} main`],
+      release,
+      rootDir,
+      `deb ${mirror} ${release} main`,
     )
   }
 
-  /** Copies this process's Node and the machine's npm. Returns the variables with which npm reaches its registry. */
+  /**
+   * Copies this process's Node and the machine's npm. Returns the variables with which npm reaches its
+   * registry.
+   */
   async #installNode(rootDir: string): Promise<string[]> {
     const npm = dirname(dirname(await realpath(findProgram('npm') ?? 'npm')))
     await this.#run('cp', process.execPath, join(rootDir, 'usr/local/bin/node'))

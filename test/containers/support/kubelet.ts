@@ -1,4 +1,5 @@
-// A stand-in for scheduler and kubelet. It runs no container: it reports new pods as ready, and removes terminating ones.
+// A stand-in for scheduler and kubelet. It runs no container: it reports new pods as ready, and removes
+// terminating ones.
 import type { ControlPlane } from './control-plane.ts'
 
 /** A Service leads only to pods that are bound to a Node. */

@@ -1,4 +1,5 @@
-// Leads from the network of a sandbox to the Postgres of the tests: a Unix socket is reachable from every network.
+// Leads from the network of a sandbox to the Postgres of the tests: a Unix socket is reachable from every
+// network.
 import { once } from 'node:events'
 import { connect, createServer, type Server } from 'node:net'
 import { join } from 'node:path'

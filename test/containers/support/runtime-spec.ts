@@ -47,7 +47,10 @@ const rootCapabilities = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'KILL', 'SETGID', '
   (name) => `CAP_${name}`,
 )
 
-/** With version 2 of control groups, a container sees its own group only in a namespace, so Docker gives it one. */
+/**
+ * With version 2 of control groups, a container sees its own group only in a namespace, so Docker gives it
+ * one.
+ */
 const hasGroupsV2 = existsSync('/sys/fs/cgroup/cgroup.controllers')
 const namespaces = ['pid', 'ipc', 'uts', 'mount', ...(hasGroupsV2 ? ['cgroup'] : [])]
 

@@ -7,7 +7,9 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { requireProgram } from '../../support/programs/program.ts'
 
-/** `containers` has only a loopback device, so Kong's fixed ports are free. Builds need the machine's network. */
+/**
+ * `containers` has only a loopback device, so Kong's fixed ports are free. Builds need the machine's network.
+ */
 export type Network = 'containers' | 'machine'
 
 /** An address of the network `containers` that counts as another machine's (RFC 5737). */
@@ -16,8 +18,8 @@ export const outerAddress = '192.0.2.1'
 const programs = ['buildah', 'curl', 'ip', 'mmdebstrap', 'nsenter', 'runc', 'unshare']
 
 /**
- * The first process of the namespaces reads from a pipe of the test. When the pipe closes, even by the death of the
- * test, the kernel ends all processes in the namespaces and removes their mounts.
+ * The first process of the namespaces reads from a pipe of the test. When the pipe closes, even by the death
+ * of the test, the kernel ends all processes in the namespaces and removes their mounts.
  */
 export class Sandbox {
   readonly dir: string

@@ -1,4 +1,5 @@
-// Limits the requests of each consumer per minute, over all nodes: by its own allowance, or by the configured one.
+// Limits the requests of each consumer per minute, over all nodes: by its own allowance, or by the configured
+// one.
 import {
   counterTable,
   createCredentialTable,

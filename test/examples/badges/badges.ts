@@ -9,7 +9,10 @@ import {
   Refusal,
 } from 'troop'
 
-/** The Admin API has these rows at `/consumers/{consumer}/badges` and `/badges`, and files have them as `badges`. */
+/**
+ * The Admin API has these rows at `/consumers/{consumer}/badges` and `/badges`, and files have them as
+ * `badges`.
+ */
 const badge = defineEntity({
   name: 'badges',
   help: 'A badge lets its consumer in.',
@@ -49,8 +52,8 @@ export default definePlugin({
       if (config.hide) request.headers.remove('Badge')
       // If there are several, the upstream might read another one.
       if (code === undefined || code === '' || others.length > 0) throw refusal('show your badge')
-      // The lookup returns null if the badge does not exist. If Postgres is unreachable and the badge is not cached, it throws:
-      // do not catch that, so that the client gets 503 instead of 401.
+      // The lookup returns null if the badge does not exist. If Postgres is unreachable and the badge is not
+      // cached, it throws: do not catch that, so that the client gets 503 instead of 401.
       return andThen(catalog.one(badge, badge.lookups[0], code), (found) => {
         if (!found) throw refusal('nobody has this badge')
         return identifyOwner(request, found, catalog, () => refusal('nobody has this badge'))

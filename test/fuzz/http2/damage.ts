@@ -62,7 +62,8 @@ export function damageFrames(random: Random, frames: readonly Buffer[]): Buffer[
     () => frames.toSpliced(place, 0, oddFrame(random)),
     () => frames.toSpliced(place, 0, oddFrame(random)),
     () => frames.with(at, resized(random, chosen)),
-    // The type, the flags and the stream; then any place in the header and the pad length, and any place at all.
+    // The type, the flags and the stream; then any place in the header and the pad length, and any place at
+    // all.
     () => withByte(3, () => whole(random, 18)),
     () => withByte(4, flip),
     () => withByte(8, () => whole(random, 10)),

@@ -1,5 +1,5 @@
-// Troop and node:http2 exchange valid messages, while both pause, cancel streams, and change their windows and table sizes.
-// Each must read what the other has written.
+// Troop and node:http2 exchange valid messages, while both pause, cancel streams, and change their windows
+// and table sizes. Each must read what the other has written.
 import assert from 'node:assert/strict'
 import type { Http2Stream, ServerHttp2Stream, Settings } from 'node:http2'
 import type { Random } from '../../../src/base/random.ts'

@@ -15,7 +15,10 @@ export interface Difference {
   readonly ours: Message
   readonly theirs: Message
   readonly steps: readonly Step[]
-  /** Troop's error codes for the whole input. It can reset a stream some frames before or after node:http2 gives up. */
+  /**
+   * Troop's error codes for the whole input. It can reset a stream some frames before or after node:http2
+   * gives up.
+   */
   readonly resets: ReadonlyMap<number, number>
 }
 

@@ -1,4 +1,5 @@
-// One connection carries thousands of messages, and must hold no more memory afterwards than after the first of them.
+// One connection carries thousands of messages, and must hold no more memory afterwards than after the first
+// of them.
 import assert from 'node:assert/strict'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -12,7 +13,10 @@ const streamsAtOnce = 10
 const warmUpStreams = 2000
 const measuredStreams = 15_000
 
-/** Compiled code and the thread's cache of field names vary by less. That finds a leak of 100 bytes for each stream. */
+/**
+ * Compiled code and the thread's cache of field names vary by less. That finds a leak of 100 bytes for each
+ * stream.
+ */
 const growthBytesMax = 1_500_000
 
 /** Returns the outcomes to count, and throws a finding. */

@@ -1,5 +1,5 @@
-// `npm run fuzz -- http2 --minutes 60`: compares Troop's HTTP/2 with node:http2 until the time is up or a claim breaks.
-// Default 5 minutes. Each case has a seed of its own, so `--seed N --cases 1` replays it.
+// `npm run fuzz -- http2 --minutes 60`: compares Troop's HTTP/2 with node:http2 until the time is up or a
+// claim breaks. Default 5 minutes. Each case has a seed of its own, so `--seed N --cases 1` replays it.
 import { inspect } from 'node:util'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -49,7 +49,10 @@ export async function fuzzHttp2(args: string[]): Promise<boolean> {
   return finding === undefined
 }
 
-/** Stops at the first finding. @param end  in ms on the monotonic clock */
+/**
+ * Stops at the first finding.
+ * @param end  in ms on the monotonic clock
+ */
 export async function runCases(firstSeed: number, casesMax: number, end = Infinity): Promise<Report> {
   const report: Report = { cases: 0, counts: {} }
   while (!report.finding && report.cases < casesMax && systemClock.monotonic() < end) {

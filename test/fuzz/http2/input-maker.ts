@@ -1,4 +1,5 @@
-// All that a peer sends on one connection: interleaved messages, with any frames between them that RFC 9113 allows.
+// All that a peer sends on one connection: interleaved messages, with any frames between them that RFC 9113
+// allows.
 import type { Random } from '../../../src/base/random.ts'
 import { pick, whole } from '../../simulation/chance.ts'
 import { endHeaders, endStream, frame, int32 } from '../../support/proxy/http2-frames.ts'

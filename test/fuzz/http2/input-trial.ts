@@ -1,5 +1,5 @@
-// One valid or damaged stream of frames goes to Troop and to node:http2. Both get it frame by frame, so that a late error
-// cannot hide what they made of earlier frames. Troop then gets it again, cut at random places.
+// One valid or damaged stream of frames goes to Troop and to node:http2. Both get it frame by frame, so that
+// a late error cannot hide what they made of earlier frames. Troop then gets it again, cut at random places.
 import assert from 'node:assert/strict'
 import type { ServerHttp2Stream } from 'node:http2'
 import { isDeepStrictEqual } from 'node:util'

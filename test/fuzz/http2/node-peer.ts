@@ -13,7 +13,9 @@ import { emptyMessage, type Field, inOrder, type Message, type Role } from './me
 
 export class NodePeer {
   readonly session: Http2Session
-  /** By stream. node:http2 can also end the body of a stream that is reset, so `isWhole` alone proves nothing. */
+  /**
+   * By stream. node:http2 can also end the body of a stream that is reset, so `isWhole` alone proves nothing.
+   */
   readonly messages = new Map<number, Message>()
   readonly streams = new Map<number, Http2Stream>()
   error: string | undefined
@@ -49,7 +51,10 @@ export class NodePeer {
     if (bytes.length > 0 && !this.session.destroyed) this.#sockets[0].write(Buffer.from(bytes))
   }
 
-  /** Resolves when there is no more. node:http2 takes a turn of the event loop to begin a write, and one to finish it. */
+  /**
+   * Resolves when there is no more. node:http2 takes a turn of the event loop to begin a write, and one to
+   * finish it.
+   */
   async takeOutput(): Promise<Buffer> {
     for (let count = -1; count < this.#output.length; ) {
       count = this.#output.length

@@ -56,7 +56,10 @@ export class TroopPeer {
     return stream
   }
 
-  /** Overwrites the input afterwards, as the next read would. A second passes, so that the budget plays no part. */
+  /**
+   * Overwrites the input afterwards, as the next read would. A second passes, so that the budget plays no
+   * part.
+   */
   receive(bytes: Buffer): void {
     const lent = Buffer.from(bytes)
     this.#now += 1000

@@ -1,5 +1,5 @@
-// Whether what the fast lane takes is what the ordinary one takes, and the same to both: method, target, fields, where the
-// body ends, and whether another request may follow.
+// Whether what the fast lane takes is what the ordinary one takes, and the same to both: method, target,
+// fields, where the body ends, and whether another request may follow.
 import type { Random } from '../../../src/base/random.ts'
 import { type FastHead, FastRequestParser } from '../../../src/proxy/inbound/fast-head.ts'
 import { validateHead } from '../../../src/proxy/inbound/head-validation.ts'

@@ -1,5 +1,5 @@
-// Heads that are worth keeping: of each something else was made than of all before it. One on a line of corpus.txt, as
-// a JSON text with a char for each byte.
+// Heads that are worth keeping: of each something else was made than of all before it. One on a line of
+// corpus.txt, as a JSON text with a char for each byte.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 

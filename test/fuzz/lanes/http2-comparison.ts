@@ -1,5 +1,6 @@
-// Whether a request is the same to the gateway, said over HTTP/2 or to the ordinary lane: method, path, query, fields and
-// body. What the ordinary lane refuses is refused here, too, and so is what RFC 9113 forbids.
+// Whether a request is the same to the gateway, said over HTTP/2 or to the ordinary lane: method, path,
+// query, fields and body. What the ordinary lane refuses is refused here, too, and so is what RFC 9113
+// forbids.
 import type { Random } from '../../../src/base/random.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import { parseTarget } from '../../../src/proxy/http/url.ts'
@@ -115,7 +116,10 @@ function isSharedFault(fault: string, form: Http2Form, target: string): boolean 
   return ['method', 'target', 'expectation'].includes(fault)
 }
 
-/** Twice the same one, which is refused over HTTP/1.1 alone, or beside another field that is none and so left out. */
+/**
+ * Twice the same one, which is refused over HTTP/1.1 alone, or beside another field that is none and so left
+ * out.
+ */
 function saysOneHost({ fields }: Http2Form): boolean {
   const hosts = pairsOf(fields).filter(([name]) => name === 'host' || name === ':authority')
   const told = hosts.filter(([name, value]) => name !== 'host' || isHost(value))

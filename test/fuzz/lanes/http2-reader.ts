@@ -105,7 +105,8 @@ export class Http2Reader {
     this.#lane.add(Object.assign(far, { localPort: number }) as unknown as Socket)
     const line: Line = {
       client: await FrameClient.over(near),
-      ...{ stream: 1, resets: 0 },
+      stream: 1,
+      resets: 0,
       close() {
         near.destroy()
         far.destroy()

@@ -1,5 +1,6 @@
-// `npm run fuzz -- lanes --cases 10000000 [--seed 1] [--grow]`: heads without end, each read by the fast lane, and what that
-// takes by node:http as well. With --grow, what was new is added to the corpus. A tenth as many are said over HTTP/2, too.
+// `npm run fuzz -- lanes --cases 10000000 [--seed 1] [--grow]`: heads without end, each read by the fast
+// lane, and what that takes by node:http as well. With --grow, what was new is added to the corpus. A tenth
+// as many are said over HTTP/2, too.
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { seededRandom, whole } from '../../simulation/chance.ts'

@@ -1,5 +1,5 @@
-// What node:http makes of bytes, as strict as the ordinary lane has it: a server that listens nowhere, on connections in
-// memory.
+// What node:http makes of bytes, as strict as the ordinary lane has it: a server that listens nowhere, on
+// connections in memory.
 import http, { type IncomingMessage, type Server } from 'node:http'
 import { Duplex } from 'node:stream'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -8,7 +8,10 @@ import { hasBody } from '../../../src/proxy/inbound/http-reply.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 
 export interface OrdinaryRequest {
-  /** Which of the events tells of it: `request` for all but those that expect something, or want another protocol. */
+  /**
+   * Which of the events tells of it: `request` for all but those that expect something, or want another
+   * protocol.
+   */
   readonly event: string
   readonly method: string
   readonly target: string

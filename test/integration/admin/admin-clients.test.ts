@@ -1,4 +1,5 @@
-// Clients of the Admin API that take their time, or more than their share: what is bounded, over real sockets.
+// Clients of the Admin API that take their time, or more than their share: what is bounded, over real
+// sockets.
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'

@@ -79,8 +79,14 @@ describe('/cluster/events', () => {
       const { at, ...rest } = created
       expect(at).to.be.closeTo(Date.now(), 60_000)
       expect(rest).to.deep.equal({
-        ...{ position: base + 1, first: base + 1, entity: 'apis', operation: 'create', schema: 1 },
-        ...{ actor: 'admin-api 127.0.0.1', old: null, new: api.body },
+        position: base + 1,
+        first: base + 1,
+        entity: 'apis',
+        operation: 'create',
+        schema: 1,
+        actor: 'admin-api 127.0.0.1',
+        old: null,
+        new: api.body,
       })
       expect(updated).to.deep.include({ changed: ['request_path'], old: api.body })
       expect(last).to.deep.include({ position: base + 4, first: base + 3, actor: null })
@@ -215,7 +221,9 @@ describe('/cluster/events', () => {
       })
       expect(of('plugins', 'update')).to.deep.include({ changed: ['config'] })
       expect(of('plugins', 'update').new.config).to.deep.equal({
-        ...{ url: 'u', token: '******', login: { user: 'me', password: '******' } },
+        url: 'u',
+        token: '******',
+        login: { user: 'me', password: '******' },
       })
       expect(of('others', 'create').new).to.include({ secret: '******' })
       expect(of('consumers', 'update')).to.deep.include({ schema: 2, changed: ['custom_id'] })
@@ -323,7 +331,9 @@ describe('/cluster/events', () => {
         insert into consumers (username) values ('another'); commit`)
       await until(() => client.events.length === 2)
       expect(client.events[1]).to.deep.equal({
-        ...{ id: base + 1, name: 'reset', data: { position: base + 1, reason: 'other-history' } },
+        id: base + 1,
+        name: 'reset',
+        data: { position: base + 1, reason: 'other-history' },
       })
       await addConsumers('next')
       await client.reaches(base + 2)
@@ -431,7 +441,8 @@ describe('/cluster/events', () => {
       expect(warned).to.deep.equal([
         {
           sentence: 'event stream closed: client does not read',
-          ...{ client: '127.0.0.1', stallMs: 1000 },
+          client: '127.0.0.1',
+          stallMs: 1000,
         },
       ])
       const { head } = (await get('?size=0')).body

@@ -82,12 +82,22 @@ describe('Admin API', () => {
         digest: 'ab',
         data: [
           {
-            ...{ name: 'a', address: '10.0.0.1:7946', status: 'alive', applied: 9, lag: 0 },
-            ...{ freshness: 12.5, propagation: { push: 1.5 } },
+            name: 'a',
+            address: '10.0.0.1:7946',
+            status: 'alive',
+            applied: 9,
+            lag: 0,
+            freshness: 12.5,
+            propagation: { push: 1.5 },
           },
           {
-            ...{ name: 'b', address: '10.0.0.2:7946', status: 'failed', applied: null, lag: null },
-            ...{ freshness: null, propagation: {} },
+            name: 'b',
+            address: '10.0.0.2:7946',
+            status: 'failed',
+            applied: null,
+            lag: null,
+            freshness: null,
+            propagation: {},
           },
         ],
         total: 2,
@@ -182,7 +192,9 @@ describe('Admin API', () => {
         '/b.c',
       ])
       expect(body.request_path_arr[1]).to.deep.equal({
-        ...{ request_path: '/b.c', strip_request_path_pattern: '/b%.c', api: wildcard },
+        request_path: '/b.c',
+        strip_request_path_pattern: '/b%.c',
+        api: wildcard,
       })
     })
 

@@ -236,7 +236,9 @@ describe('admin requests', () => {
       expect(announced.status).to.equal(413)
       expect(announced.body.message).to.include('larger than 10485760 bytes')
       const chunked = await admin.fetch('POST', '/consumers', {
-        ...{ body: new Blob([text(bodyBytesMax + 1)]).stream(), headers: form, duplex: 'half' },
+        body: new Blob([text(bodyBytesMax + 1)]).stream(),
+        headers: form,
+        duplex: 'half',
       } as RequestInit)
       expect(chunked.status).to.equal(413)
       const most = await post('/consumers', JSON.stringify({ foo: 'a'.repeat(bodyBytesMax - 10) }))

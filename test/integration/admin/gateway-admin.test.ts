@@ -495,7 +495,12 @@ describe("Kong 3's Admin API", () => {
       'consumer_groups',
       'ca_certificates',
       'vaults',
-      ...['key-auths', 'basic-auths', 'hmac-auths', 'jwts', 'oauth2', 'acls'],
+      'key-auths',
+      'basic-auths',
+      'hmac-auths',
+      'jwts',
+      'oauth2',
+      'acls',
     ])
       expect((await ask(`GET /${list}?size=1000`)).status, list).to.equal(200)
     expect((await ask('GET /partials?size=1000')).status).to.equal(404)

@@ -1,4 +1,5 @@
-// The specification against the Admin API: what it says there is, is there, and what it says is taken is taken.
+// The specification against the Admin API: what it says there is, is there, and what it says is taken is
+// taken.
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import formats from 'ajv-formats'

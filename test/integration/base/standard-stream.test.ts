@@ -1,4 +1,5 @@
-// Lines on the standard output of a process, for each kind of output. Standard error leads to the same reader.
+// Lines on the standard output of a process, for each kind of output. Standard error leads to the same
+// reader.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, constants, openSync } from 'node:fs'

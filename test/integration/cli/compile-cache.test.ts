@@ -6,7 +6,9 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { root } from '../../support/sources.ts'
 
-/** Prints the cache in use. Other processes of this checkout write to the same one, so its files tell less. */
+/**
+ * Prints the cache in use. Other processes of this checkout write to the same one, so its files tell less.
+ */
 const observer = `data:text/javascript,
   import module from 'node:module';
   process.once('exit', () => console.log(module.getCompileCacheDir()))`

@@ -48,7 +48,8 @@ inEachLaneAndModel('connection-based logins', (lane, model) => {
     return async (authorization?: string, more: string[] = []) => {
       const login = authorization === undefined ? [] : ['Authorization', authorization]
       const { status, body } = await ask(gateway.port, '/', {
-        ...{ agent, headers: ['Host', 'test', ...login, ...more] },
+        agent,
+        headers: ['Host', 'test', ...login, ...more],
       })
       return `${status} ${body}`.trim()
     }

@@ -391,7 +391,8 @@ describe('Postgres database', () => {
       async (trx) => {
         await sql`update consumers set custom_id = '1' where username = 'locked'`.execute(trx)
         const other = open({ queryTimeoutMs: 1000 })
-        // The lock timeout comes first only if the wait begins within 200 ms. A new session loads its catalogs before that.
+        // The lock timeout comes first only if the wait begins within 200 ms. A new session loads its
+        // catalogs before that.
         await sql`update consumers set custom_id = '2' where username = 'missing'`.execute(other.primary)
         return failure(
           sql`update consumers set custom_id = '2' where username = 'locked'`.execute(other.primary),

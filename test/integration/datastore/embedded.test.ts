@@ -62,7 +62,9 @@ describe('embedded Postgres', () => {
 
   after(() => usedBefore.remove())
 
-  /** With a directory that has been used before: to make one takes longer than most of what is done with it. */
+  /**
+   * With a directory that has been used before: to make one takes longer than most of what is done with it.
+   */
   beforeEach(async () => {
     place = await serverPlace()
     root = place.root

@@ -106,7 +106,8 @@ describe('the gate of the datastore', () => {
       it(`lets a ${name} give way, and succeed afterwards @slow`, async () => {
         await restore.query('begin; lock table gateway_routes, consumers')
         const outcome = act()
-        // Postgres looks for a deadlock once, after a second of waiting. So only the restore would find this one.
+        // Postgres looks for a deadlock once, after a second of waiting. So only the restore would find this
+        // one.
         await restore.query('select pg_sleep(1.5); lock table events; commit')
         expect(await outcome).to.equal('done')
       })

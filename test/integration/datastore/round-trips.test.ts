@@ -1,4 +1,5 @@
-// Far from Postgres, the cost of a task is its number of round trips. `npm run bench -- far` counts them on real nodes.
+// Far from Postgres, the cost of a task is its number of round trips. `npm run bench -- far` counts them on
+// real nodes.
 import { expect } from 'chai'
 import { stringify } from 'yaml'
 import { createRun } from '../../../src/admin/declarative/configuration-service.ts'
@@ -226,7 +227,9 @@ describe('round trips to Postgres', () => {
     const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
     const fileOf = (retries: number, count: number): JsonObject => ({
       services: Array.from({ length: count }, (_, i) => ({
-        ...{ name: `shop-${i}`, host: 'shop.test', retries },
+        name: `shop-${i}`,
+        host: 'shop.test',
+        retries,
         routes: [{ name: `shop-${i}`, paths: [`/shop/${i}`] }],
         plugins: [{ name: 'key-auth' }],
       })),

@@ -62,8 +62,15 @@ describe('many rows in one transaction', () => {
 
   const services = table('services')
   const service = (name: string, id: string = systemRandom.uuid()): Row => ({
-    ...{ id, name, protocol: 'http', host: 'a.test', port: 80, retries: 5, enabled: true },
-    ...{ created_at: 1, updated_at: 1 },
+    id,
+    name,
+    protocol: 'http',
+    host: 'a.test',
+    port: 80,
+    retries: 5,
+    enabled: true,
+    created_at: 1,
+    updated_at: 1,
   })
   const head = async () => (await store.scan([], () => undefined)).stamp.position
   const failure = (changes: readonly RowChange[], since: number) =>
@@ -114,8 +121,14 @@ describe('many rows in one transaction', () => {
     const owner = service('deleted')
     const plugins = table('plugins')
     const plugin = (name: string): Row => ({
-      ...{ id: systemRandom.uuid(), name, service: owner.id as string, config: {}, enabled: true },
-      ...{ protocols: ['http'], created_at: 1, updated_at: 1 },
+      id: systemRandom.uuid(),
+      name,
+      service: owner.id as string,
+      config: {},
+      enabled: true,
+      protocols: ['http'],
+      created_at: 1,
+      updated_at: 1,
     })
     const before = plugin('cors')
     await store.write(null, async (rows) => {

@@ -174,8 +174,14 @@ describe('Postgres store', () => {
         name: null,
       }))
       expect(updated?.row).to.deep.equal({
-        ...{ id: row.id, created_at: row.created_at, name: null, request_host: null, request_path: '/b' },
-        ...{ strip_request_path: false, upstream_url: 'http://b', preserve_host: false },
+        id: row.id,
+        created_at: row.created_at,
+        name: null,
+        request_host: null,
+        request_path: '/b',
+        strip_request_path: false,
+        upstream_url: 'http://b',
+        preserve_host: false,
       })
       expect(updated?.operation).to.equal('update')
     })

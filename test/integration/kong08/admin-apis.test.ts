@@ -34,8 +34,11 @@ describe('/apis', () => {
         expect(created_at % 1000).to.equal(0)
         expect(Math.abs(created_at - Date.parse(reply.headers.get('date') ?? ''))).to.be.below(60_000)
         expect(rest).to.deep.equal({
-          ...{ name: 'api', request_host: 'api-test.com', upstream_url },
-          ...{ strip_request_path: false, preserve_host: false },
+          name: 'api',
+          request_host: 'api-test.com',
+          upstream_url,
+          strip_request_path: false,
+          preserve_host: false,
         })
       })
 
@@ -92,8 +95,13 @@ describe('/apis', () => {
         const reply = await send('PUT', '/apis/', body)
         expect(reply.status).to.equal(200)
         expect(reply.body).to.deep.equal({
-          ...{ id: api.id, name: 'new', request_host: 'new.com', upstream_url, created_at: api.created_at },
-          ...{ strip_request_path: false, preserve_host: false },
+          id: api.id,
+          name: 'new',
+          request_host: 'new.com',
+          upstream_url,
+          created_at: api.created_at,
+          strip_request_path: false,
+          preserve_host: false,
         })
         expect((await admin.get('/apis/new')).body).to.deep.equal(reply.body)
       })

@@ -28,27 +28,45 @@ interface Kind {
 
 const kinds: readonly Kind[] = [
   {
-    ...{ path: 'jwt', entity: 'jwt_secrets', name: 'key', secret: 'secret', wrongId: 'message' },
+    path: 'jwt',
+    entity: 'jwt_secrets',
+    name: 'key',
+    secret: 'secret',
+    wrongId: 'message',
     body: { key: 'bobs', secret: 'sesame' },
     defaults: { algorithm: 'HS256' },
   },
   {
-    ...{ path: 'hmac-auth', entity: 'hmacauth_credentials', name: 'username', secret: 'secret' },
-    ...{ wrongId: 'message', required: ['username'] },
+    path: 'hmac-auth',
+    entity: 'hmacauth_credentials',
+    name: 'username',
+    secret: 'secret',
+    wrongId: 'message',
+    required: ['username'],
     body: { username: 'bobs', secret: 'sesame' },
     defaults: { secret: 'sesame' },
   },
   {
-    ...{ path: 'basic-auth', entity: 'basicauth_credentials', name: 'username', secret: 'password' },
-    ...{ wrongId: 'id', required: ['username'] },
+    path: 'basic-auth',
+    entity: 'basicauth_credentials',
+    name: 'username',
+    secret: 'password',
+    wrongId: 'id',
+    required: ['username'],
     body: { username: 'bobs', password: 'sesame' },
     defaults: {},
   },
   {
-    ...{ path: 'oauth2', entity: 'oauth2_credentials', name: 'client_id', secret: 'client_secret' },
-    ...{ wrongId: 'message', required: ['name', 'redirect_uri'] },
+    path: 'oauth2',
+    entity: 'oauth2_credentials',
+    name: 'client_id',
+    secret: 'client_secret',
+    wrongId: 'message',
+    required: ['name', 'redirect_uri'],
     body: {
-      ...{ client_id: 'bobs', client_secret: 'sesame', name: 'an app' },
+      client_id: 'bobs',
+      client_secret: 'sesame',
+      name: 'an app',
       redirect_uri: ['http://google.com/'],
     },
     defaults: { name: 'an app', redirect_uri: ['http://google.com/'] },
@@ -158,7 +176,14 @@ for (const { path, entity, name, secret, required, body, defaults, wrongId } of 
     it(`masks the ${secret} in events`, async () => {
       const { body: row } = await admin.get(collection + (await make()).id)
       const event = {
-        ...{ position: 1, first: 1, at: 0, digest: '', actor: null, schema: 1, old: null, new: row },
+        position: 1,
+        first: 1,
+        at: 0,
+        digest: '',
+        actor: null,
+        schema: 1,
+        old: null,
+        new: row,
       }
       const shown = redaction.show({ ...event, entity, operation: 'create' })
       expect(shown.new).to.deep.equal({ ...row, [secret]: '******' })
@@ -254,7 +279,9 @@ describe('jwt credentials', () => {
     ])
     const made = await admin.form('POST', '/apis/a/plugins', 'name=jwt&config.claims_to_verify=exp')
     expect(made.body.config).to.deep.equal({
-      ...{ uri_param_names: ['jwt'], key_claim_name: 'iss', secret_is_base64: false },
+      uri_param_names: ['jwt'],
+      key_claim_name: 'iss',
+      secret_is_base64: false,
       claims_to_verify: ['exp'],
     })
   })

@@ -153,7 +153,10 @@ describe('Admin API of oauth2', () => {
       const bare = { credential_id: application.id as string, expires_in: 7 }
       const { id, ...own } = (await admin.json('PUT', tokens + one.id, bare)).body
       expect([id, own.scope, own.refresh_token, own.expires_in]).to.deep.equal([
-        ...[one.id, undefined, undefined, 7],
+        one.id,
+        undefined,
+        undefined,
+        7,
       ])
     })
 
@@ -204,7 +207,9 @@ describe('Admin API of oauth2', () => {
       expect(await count()).to.equal(0)
       const { database } = (await admin.get('/status')).body
       expect(database).to.include({
-        ...{ oauth2_tokens: 0, oauth2_credentials: 0, oauth2_authorization_codes: 0 },
+        oauth2_tokens: 0,
+        oauth2_credentials: 0,
+        oauth2_authorization_codes: 0,
       })
     })
 
@@ -215,8 +220,16 @@ describe('Admin API of oauth2', () => {
         new PluginShapes(kong08Plugins),
       )
       const shown = redaction.show({
-        ...{ position: 1, first: 1, at: 0, digest: '', actor: null, schema: 1, old: null, new: row },
-        ...{ entity: 'oauth2_tokens', operation: 'create' },
+        position: 1,
+        first: 1,
+        at: 0,
+        digest: '',
+        actor: null,
+        schema: 1,
+        old: null,
+        new: row,
+        entity: 'oauth2_tokens',
+        operation: 'create',
       })
       expect(shown.new).to.deep.equal({ ...row, access_token: '******', refresh_token: '******' })
     })
@@ -257,9 +270,14 @@ describe('Admin API of oauth2', () => {
       const { provision_key, ...rest } = config
       expect(provision_key).to.match(/^[0-9a-f]{32}$/)
       expect(rest).to.deep.equal({
-        ...{ mandatory_scope: false, token_expiration: 7200, enable_authorization_code: true },
-        ...{ enable_implicit_grant: false, enable_client_credentials: false, enable_password_grant: false },
-        ...{ hide_credentials: false, accept_http_if_already_terminated: false },
+        mandatory_scope: false,
+        token_expiration: 7200,
+        enable_authorization_code: true,
+        enable_implicit_grant: false,
+        enable_client_credentials: false,
+        enable_password_grant: false,
+        hide_credentials: false,
+        accept_http_if_already_terminated: false,
       })
       const item = `/apis/a/plugins/${id}`
       const changed = await admin.json('PATCH', item, { config: { token_expiration: 0 } })

@@ -59,7 +59,9 @@ describe('plugin configurations', () => {
           const { id, created_at, ...rest } = given.body
           expect(created_at).to.be.a('number')
           expect(rest).to.deep.equal({
-            ...{ api_id: api.id, name: 'key-auth', enabled: true },
+            api_id: api.id,
+            name: 'key-auth',
+            enabled: true,
             config: { key_names: ['apikey', 'key'], hide_credentials: false },
           })
           await admin.delete(`/plugins/${id}`)
@@ -93,9 +95,11 @@ describe('plugin configurations', () => {
         expect(await stored(made.id)).to.deep.equal(bare.body)
 
         const limit = await make({ name: 'rate-limiting', config: { hour: 2 } })
-        const minute = { ...{ id: limit.id, name: 'rate-limiting', created_at: 1 }, config: { minute: 3 } }
+        const minute = { id: limit.id, name: 'rate-limiting', created_at: 1, config: { minute: 3 } }
         expect((await send('PUT', collection, minute)).body.config).to.deep.equal({
-          ...{ minute: 3, async: false, continue_on_error: false },
+          minute: 3,
+          async: false,
+          continue_on_error: false,
         })
       })
 
@@ -146,7 +150,9 @@ describe('plugin configurations', () => {
         expect(
           (await send('PATCH', collection + made.id, { config: { async: true } })).body.config,
         ).to.deep.equal({
-          ...{ minute: 1, async: true, continue_on_error: false },
+          minute: 1,
+          async: true,
+          continue_on_error: false,
         })
       })
 

@@ -33,17 +33,28 @@ describe('plugins of discontinued services', () => {
         'config.log_bodies': 'log_bodies is not a boolean',
       })
       expect(await made('galileo', least.galileo as JsonObject)).deep.equal({
-        ...{ service_token: 'secret', host: 'collector.galileo.mashape.com', port: 443, https: true },
-        ...{ https_verify: false, log_bodies: false, retry_count: 10, connection_timeout: 30 },
-        ...{ flush_timeout: 2, queue_size: 1000 },
+        service_token: 'secret',
+        host: 'collector.galileo.mashape.com',
+        port: 443,
+        https: true,
+        https_verify: false,
+        log_bodies: false,
+        retry_count: 10,
+        connection_timeout: 30,
+        flush_timeout: 2,
+        queue_size: 1000,
       })
       expect(await made('runscope', {})).deep.equal({
         'config.bucket_key': 'bucket_key is required',
         'config.access_token': 'access_token is required',
       })
       expect(await made('runscope', least.runscope as JsonObject)).deep.equal({
-        ...{ api_endpoint: 'https://api.runscope.com', bucket_key: 'bucket', access_token: 'secret' },
-        ...{ timeout: 10_000, keepalive: 30, log_body: false },
+        api_endpoint: 'https://api.runscope.com',
+        bucket_key: 'bucket',
+        access_token: 'secret',
+        timeout: 10_000,
+        keepalive: 30,
+        log_body: false,
       })
     } finally {
       await admin.stop()

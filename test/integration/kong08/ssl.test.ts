@@ -36,7 +36,10 @@ describe('ssl', () => {
   const addApi = (request_host: string) => gateway.addApi({ request_host, upstream_url: upstream.url })
   const add = (api: Row | null, { certificate: cert, key }: KeyPair, config: JsonObject = {}) =>
     gateway.addPlugin(api, 'ssl', {
-      ...{ cert, key, only_https: false, accept_http_if_already_terminated: false },
+      cert,
+      key,
+      only_https: false,
+      accept_http_if_already_terminated: false,
       ...config,
     })
 
@@ -282,7 +285,9 @@ describe('configuration of ssl', () => {
     expect(shown.changed).deep.equal(['config'])
     for (const [image, { certificate }] of [[shown.old, one] as const, [shown.new, two] as const]) {
       expect((image as JsonObject).config).deep.equal({
-        ...{ cert: certificate, key: '******', _key_der_cache: '******' },
+        cert: certificate,
+        key: '******',
+        _key_der_cache: '******',
       })
     }
   })

@@ -249,7 +249,7 @@ describe('cluster counters on Postgres', () => {
   function askOf(ask: Partial<CountRequest>): CountRequest {
     const limits = [null, null, null, null, null, 1_000_000]
     const { table, api, identifier } = askFor({})
-    return { ...{ table, api, identifier, limits, wanted: 1, forced: 0 }, ...ask }
+    return { table, api, identifier, limits, wanted: 1, forced: 0, ...ask }
   }
 
   /** Holds a lock until the function that it returns is called. */

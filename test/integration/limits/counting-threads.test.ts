@@ -20,7 +20,12 @@ describe('local counters on several threads', () => {
 
   function spawn(ask: Ask, times: number, more: Partial<CountingTask> = {}): Worker {
     const task: CountingTask = {
-      ...{ buffer, owner: threads.length + 1, ask, times, shared: signals.buffer, hangs: false },
+      buffer,
+      owner: threads.length + 1,
+      ask,
+      times,
+      shared: signals.buffer,
+      hangs: false,
       ...more,
     }
     const thread = new Worker(new URL('./counting-worker.ts', import.meta.url), { workerData: task })

@@ -19,7 +19,9 @@ const recordTables = {
   'Kong 0.8': 'schema_migrations (id text, migrations varchar(100)[])',
 }
 
-/** Kong has these tables under the same names as Troop. The function and the type stand for all other objects. */
+/**
+ * Kong has these tables under the same names as Troop. The function and the type stand for all other objects.
+ */
 const sharedTables = ['consumers', 'plugins', 'apis', 'nodes', 'acls', 'keyauth_credentials', 'oauth2_tokens']
 
 describe("a database with Kong's tables", () => {

@@ -39,7 +39,9 @@ describe('sweeper of expired rows', () => {
 
   const sweep = () =>
     new Sweeper({
-      ...{ ...parts, clock: systemClock, database },
+      ...parts,
+      clock: systemClock,
+      database,
       entities: () => entitiesOf(kong08Plugins),
     }).sweep()
   const addToken = (access_token: string, expires_at: number | null) =>

@@ -198,14 +198,16 @@ describe('the access log', () => {
       expect(upstream_ms).within(0, duration_ms)
       expect(request_id).match(/^[\da-f]{32}$/)
       expect(rest).deep.equal({
-        ...{
-          client_ip: '127.0.0.1',
-          method: 'GET',
-          uri: '/a?key=REDACTED',
-          protocol: 'HTTP/1.1',
-          host: 'test',
-        },
-        ...{ status: 200, body_bytes: 5, upstream_status: 200, route: 'orders', service: 'shop' },
+        client_ip: '127.0.0.1',
+        method: 'GET',
+        uri: '/a?key=REDACTED',
+        protocol: 'HTTP/1.1',
+        host: 'test',
+        status: 200,
+        body_bytes: 5,
+        upstream_status: 200,
+        route: 'orders',
+        service: 'shop',
         user_agent: agent,
       })
     })

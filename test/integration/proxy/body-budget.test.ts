@@ -1,4 +1,5 @@
-// Each holder of a body against the worker's budget, on real sockets. The clock stands still unless a test moves it.
+// Each holder of a body against the worker's budget, on real sockets. The clock stands still unless a test
+// moves it.
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'

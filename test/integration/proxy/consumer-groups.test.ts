@@ -1,4 +1,5 @@
-// Which configuration runs for the member of a group. system/plugins/consumer-groups.test.ts has files, the Admin API and the cluster.
+// Which configuration runs for the member of a group. system/plugins/consumer-groups.test.ts has files, the
+// Admin API and the cluster.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -49,9 +50,18 @@ describe('consumer groups', () => {
   it('rank the twelve scopes of a plugin as Kong does', async () => {
     const all: Row = { ...ids, consumer_group: join('gold') }
     const scopes = [
-      ...['consumer route service', 'consumer_group route service', 'consumer route', 'consumer service'],
-      ...['consumer_group route', 'consumer_group service', 'route service'],
-      ...['consumer', 'consumer_group', 'route', 'service', 'all'],
+      'consumer route service',
+      'consumer_group route service',
+      'consumer route',
+      'consumer service',
+      'consumer_group route',
+      'consumer_group service',
+      'route service',
+      'consumer',
+      'consumer_group',
+      'route',
+      'service',
+      'all',
     ]
     for (const scope of scopes.toReversed()) {
       await answer(

@@ -89,8 +89,11 @@ describe('explain', () => {
     addRoute('elsewhere', { paths: ['/v1'], hosts: ['other.test'] })
     const told = await explain('https://shop.test/v1/orders/7?a=b')
     expect(told).deep.include({
-      ...{ outcome: 'served', status: null, message: null },
-      ...{ target: 'orders.test:8080', url: 'http://orders.test:8080/api/7?a=b' },
+      outcome: 'served',
+      status: null,
+      message: null,
+      target: 'orders.test:8080',
+      url: 'http://orders.test:8080/api/7?a=b',
       route: { id: route.id, name: 'orders' },
       service: { id: service.id, name: 'orders' },
     })
@@ -127,23 +130,25 @@ describe('explain', () => {
       ]
     }
     expect(await plugins({})).deep.equal([
-      ...['refused', 401, 'No badge'],
-      ...[
-        ['badge', 'refuses', null],
-        ['counter', 'skipped', null],
-        ['closed', 'skipped', null],
-      ],
+      'refused',
+      401,
+      'No badge',
+      ['badge', 'refuses', null],
+      ['counter', 'skipped', null],
+      ['closed', 'skipped', null],
     ])
     expect(await plugins({ headers: { badge: '1' } })).deep.equal([
-      ...['answered', 200, 'Closed'],
-      ...[
-        ['badge', 'passes', 'a badge of ann'],
-        ['counter', 'unknown', null],
-        ['closed', 'answers', null],
-      ],
+      'answered',
+      200,
+      'Closed',
+      ['badge', 'passes', 'a badge of ann'],
+      ['counter', 'unknown', null],
+      ['closed', 'answers', null],
     ])
     expect((await plugins({ consumers: { service: { id: 'c2', username: 'bob' } } }))[3]).deep.equal([
-      ...['badge', 'passes', 'as bob, given by --consumer'],
+      'badge',
+      'passes',
+      'as bob, given by --consumer',
     ])
   })
 
@@ -175,7 +180,9 @@ describe('explain', () => {
       'http://old.test:9000/v1/x',
     ])
     expect(kept.close).deep.include({
-      ...{ route: { id: kept.close[0]?.route?.id, name: 'same' }, api: null, lacks: 'exactness' },
+      route: { id: kept.close[0]?.route?.id, name: 'same' },
+      api: null,
+      lacks: 'exactness',
       reason: 'its host and path are no more exact than those of the API old',
     })
     addRoute('orders', { paths: ['/v1'] })

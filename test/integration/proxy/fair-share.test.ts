@@ -103,7 +103,11 @@ describe('a worker that is nearly full', () => {
   async function openStreamListener(isEncrypted: boolean): Promise<number> {
     const { connectionLimit, counters } = gateway
     const inbound = new StreamInbound({
-      ...{ handler: gateway.gateway.handleStream, clock, logger: collect([]), counters, connectionLimit },
+      handler: gateway.gateway.handleStream,
+      clock,
+      logger: collect([]),
+      counters,
+      connectionLimit,
       ...(isEncrypted && { tls: { pair: { certificate, key: certificateKey } } }),
     })
     cleanups.push(() => inbound.stop())

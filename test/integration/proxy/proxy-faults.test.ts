@@ -1,5 +1,5 @@
-// What rows, plugins and clients do wrong costs their own request. An exception that leaves an event handler, or a
-// rejection that nobody hears, would end the worker; mocha fails the test in which either happens.
+// What rows, plugins and clients do wrong costs their own request. An exception that leaves an event handler,
+// or a rejection that nobody hears, would end the worker; mocha fails the test in which either happens.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { definePlugin, type Phases } from '../../../src/plugins/api/plugin.ts'

@@ -1097,7 +1097,8 @@ forEachProtocolAndModel('proxy', (way, model) => {
       socket.on('error', failed.reject)
       socket.pause()
       socket.write('POST / HTTP/1.1\r\nHost: test\r\nConnection: close\r\nContent-Length: 12000000\r\n\r\n')
-      // More than the system keeps for a connection: a gateway that had closed it would have to refuse some of this.
+      // More than the system keeps for a connection: a gateway that had closed it would have to refuse some
+      // of this.
       const sent = new Promise<void>((resolve) => socket.write(Buffer.alloc(12_000_000), () => resolve()))
       await Promise.race([sent, failed.promise])
       let reply = ''

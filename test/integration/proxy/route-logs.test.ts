@@ -222,7 +222,8 @@ describe('log plugins for routes', () => {
     it('encrypts with tls, names the server, and does not verify its certificate', async () => {
       const names: string[] = []
       const tls = createTlsServer({
-        ...{ key: certificateKey, cert: certificate },
+        key: certificateKey,
+        cert: certificate,
         SNICallback(name, done) {
           names.push(name)
           done(null)
@@ -294,11 +295,18 @@ describe('log plugins for routes', () => {
       await until(() => lines().length === 12)
       const service = 'kong.service.127_0_0_1'
       expect(shown()).deep.equal([
-        ...[`${service}.request.count:1|c`, `${service}.latency:N|ms`, `${service}.request.size:N|c`],
-        ...[`${service}.status.200:1|c`, `${service}.response.size:N|c`, `${service}.user.uniques:c_1|s`],
-        ...[`${service}.user.c_1.request.count:1|c`, `${service}.upstream_latency:N|ms`],
-        ...[`${service}.kong_latency:N|ms`, `${service}.user.c_1.status.200:1|c`],
-        ...[`${service}.workspace.W.status.200:1|c`, `kong.route.${row.route}.user.c_1.status.200:1|c`],
+        `${service}.request.count:1|c`,
+        `${service}.latency:N|ms`,
+        `${service}.request.size:N|c`,
+        `${service}.status.200:1|c`,
+        `${service}.response.size:N|c`,
+        `${service}.user.uniques:c_1|s`,
+        `${service}.user.c_1.request.count:1|c`,
+        `${service}.upstream_latency:N|ms`,
+        `${service}.kong_latency:N|ms`,
+        `${service}.user.c_1.status.200:1|c`,
+        `${service}.workspace.W.status.200:1|c`,
+        `kong.route.${row.route}.user.c_1.status.200:1|c`,
       ])
       expect(receiver.all).have.length(1)
     })
@@ -312,7 +320,9 @@ describe('log plugins for routes', () => {
     for (const [tag_style, line] of Object.entries(tagged))
       it(`statsd writes tags for ${tag_style}`, async () => {
         const metrics = ['request_count', 'status_count'].map((name) => ({
-          ...{ name, stat_type: 'counter', sample_rate: 1 },
+          name,
+          stat_type: 'counter',
+          sample_rate: 1,
         }))
         const row = await setup.add('statsd', { ...to, prefix: 'p', tag_style, metrics })
         await call()
@@ -369,12 +379,12 @@ describe('log plugins for routes', () => {
       await until(() => lines().length === 6)
       const end = '|#name:127.0.0.1,status:200,consumer:c 1,app:kong'
       expect(shown()).deep.equal([
-        ...[`kong.request.count:1|c${end}`, `kong.latency:N|ms${end}`, `kong.request.size:N|ms${end}`],
-        ...[
-          `kong.response.size:N|ms${end}`,
-          `kong.upstream_latency:N|ms${end}`,
-          `kong.kong_latency:N|ms${end}`,
-        ],
+        `kong.request.count:1|c${end}`,
+        `kong.latency:N|ms${end}`,
+        `kong.request.size:N|ms${end}`,
+        `kong.response.size:N|ms${end}`,
+        `kong.upstream_latency:N|ms${end}`,
+        `kong.kong_latency:N|ms${end}`,
       ])
     })
 

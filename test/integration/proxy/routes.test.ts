@@ -339,7 +339,8 @@ describe('requests through routes and services', () => {
 
   it('presents certificates that the environment has, and its own in place of unknown ones', async () => {
     const { id } = gateway.add('certificates', {
-      ...{ cert: '{vault://safe/test-pair/cert}', key: '{vault://safe/test-pair/key}' },
+      cert: '{vault://safe/test-pair/cert}',
+      key: '{vault://safe/test-pair/key}',
     })
     gateway.add('snis', { name: 'shop.example', certificate: id as string })
     const nameOf = async () => {
@@ -365,7 +366,8 @@ describe('requests through routes and services', () => {
     const { id } = gateway.add('routes', { paths: ['/'], service: service.id as string })
     const headers = { A: '{vault://safe/test-a}', B: '{vault://env/troop-missing}' }
     const plugin = gateway.add('plugins', {
-      ...{ name: 'secretive', route: id as string },
+      name: 'secretive',
+      route: id as string,
       config: { key: '{vault://safe/test-a}', label: '{vault://safe/test-a}', more: { headers } },
     })
     const received = async () => JSON.parse(JSON.parse((await get('/')).body).headers['x-secrets'])

@@ -195,8 +195,10 @@ describe('certificates of the TLS listener', () => {
       await file('o.pem', makeSelfSigned({ validFrom: 0, validTo: 1, serial: '00' }).key),
     ]
     const settings = (keyPath: string, caPath: string) => ({
-      ...{ TROOP_SSL_CERT_PATH: cert, TROOP_SSL_KEY_PATH: key },
-      ...{ TROOP_ADMIN_API_SSL_CERT_PATH: cert, TROOP_ADMIN_API_SSL_KEY_PATH: keyPath },
+      TROOP_SSL_CERT_PATH: cert,
+      TROOP_SSL_KEY_PATH: key,
+      TROOP_ADMIN_API_SSL_CERT_PATH: cert,
+      TROOP_ADMIN_API_SSL_KEY_PATH: keyPath,
       TROOP_PROXY_UPSTREAM_CERTIFICATE_AUTHORITY: caPath,
     })
     const faults = async (env: Record<string, string>) =>

@@ -66,7 +66,8 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       oracle.forgetWrites()
       changePast(1)
       changePast(1)
-      // Somebody asks for what it has not got, so it reads the log; the page is on its way while the push comes.
+      // Somebody asks for what it has not got, so it reads the log; the page is on its way while the push
+      // comes.
       world.ask(node(3), 0, questionOf('/a0', undefined, before + 2))
       run(50)
       held()
@@ -116,7 +117,8 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
     }))
 
   it('follows the datastore, although members still have the lost changes', async () => {
-    // Whether a node meets one that knows of them, before it has found out itself, is a matter of milliseconds.
+    // Whether a node meets one that knows of them, before it has found out itself, is a matter of
+    // milliseconds.
     for (const downMs of [450, 560]) {
       await scenario(
         3,

@@ -39,7 +39,9 @@ const settings: NodeSettings = {
 
 const warmUpMs = 3000
 
-/** Runs `play` on a cluster that has met; after it all is mended, and every claim must have held all along. */
+/**
+ * Runs `play` on a cluster that has met; after it all is mended, and every claim must have held all along.
+ */
 export async function scenario(
   nodes: number,
   play: (scenario: Scenario) => void,
@@ -47,7 +49,9 @@ export async function scenario(
 ): Promise<void> {
   const plan = {
     ...planOf({ seed: 1, nodes, faults: [] }),
-    ...{ operations: [], replicaLagMs: 0, settings: { ...settings, ...differently } },
+    operations: [],
+    replicaLagMs: 0,
+    settings: { ...settings, ...differently },
   }
   const outcome = await inTurn(() => {
     const world = new World(plan, 'lines')

@@ -1,5 +1,6 @@
-// Small configurations with every kind of entity, and changes of them, for fast-check. A configuration has a fixed set of
-// slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that they bear on each other.
+// Small configurations with every kind of entity, and changes of them, for fast-check. A configuration has a
+// fixed set of slots, each of which is empty or holds one of a few rows. Most of the rows overlap, so that
+// they bear on each other.
 import fc from 'fast-check'
 import type { StoredRows } from '../../../src/admin/declarative/planning/matching.ts'
 import { blankRow, idsIn, referencesOf } from '../../../src/admin/declarative/planning/plan.ts'
@@ -172,7 +173,10 @@ function pluginOf(
   return fc
     .tuple(oneOf(...samples), fc.record(scopes), oneOf<JsonObject>({}, {}, ...owners))
     .map(([{ name, config, isForConsumers }, scope, owner]) => ({
-      ...{ name, config, protocols, ...scope },
+      name,
+      config,
+      protocols,
+      ...scope,
       ...(isForConsumers && owner),
     }))
 }
@@ -186,8 +190,9 @@ export function configurationsOf(slots: readonly Slot[]): fc.Arbitrary<Drawn> {
 }
 
 /**
- * Draws a configuration, and others that an undo could lead to. Chance alone would seldom hit the one row that matters, so
- * each slot of the `varied` kinds is emptied and replaced in turn. A few further undos change several slots of any kind.
+ * Draws a configuration, and others that an undo could lead to. Chance alone would seldom hit the one row
+ * that matters, so each slot of the `varied` kinds is emptied and replaced in turn. A few further undos
+ * change several slots of any kind.
  */
 export function undosOf(
   entities: ReadonlyMap<string, Entity>,
@@ -217,7 +222,10 @@ export function undosOf(
   })
 }
 
-/** Leaves out the rows that Postgres would not keep: those without their owner, and a second plugin for one scope. */
+/**
+ * Leaves out the rows that Postgres would not keep: those without their owner, and a second plugin for one
+ * scope.
+ */
 export function rowsOf(
   entities: ReadonlyMap<string, Entity>,
   slots: readonly Slot[],

@@ -48,7 +48,9 @@ export async function startEventNode(
   const node = await startNode(test, { makeSubscriber: (log) => new Teller(log, feed) })
   const admin = await startAdmin(new PostgresStore(database), { log: feed, ...options })
   return {
-    ...{ admin, node, feed },
+    admin,
+    node,
+    feed,
     async stop() {
       await admin.stop()
       await node.stop()

@@ -1,4 +1,5 @@
-// Random configurations, as a file would give them. Few names and ids, so that two of them collide in all ways.
+// Random configurations, as a file would give them. Few names and ids, so that two of them collide in all
+// ways.
 
 import fc from 'fast-check'
 import type { Entry } from '../../../src/admin/declarative/entry.ts'

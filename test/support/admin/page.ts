@@ -1,5 +1,5 @@
-// The page in the system's Chromium, on a cluster of three nodes. With PAGE_PICTURES=<folder>, each view that a test inspects is
-// saved there.
+// The page in the system's Chromium, on a cluster of three nodes. With PAGE_PICTURES=<folder>, each view that
+// a test inspects is saved there.
 import { join } from 'node:path'
 import axe from 'axe-core'
 import { expect } from 'chai'
@@ -102,7 +102,10 @@ export class PageCluster {
     return page
   }
 
-  /** Opens a view and signs in. @param admin  the URL of the Admin API */
+  /**
+   * Opens a view and signs in.
+   * @param admin  the URL of the Admin API
+   */
   async open(view: string, token = tokens.editor, admin = `${this.nodes[0].gatewayAdmin}/`): Promise<Page> {
     const page = await this.visit(`${admin}#${view}`)
     await signIn(page, token)

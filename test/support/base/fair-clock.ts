@@ -7,8 +7,8 @@ const tickMs = 1
 const gapMaxMs = 3
 
 /**
- * Stands still while the process does. Otherwise a busy machine would let time limits end at once for clients and servers
- * that had no chance to send anything.
+ * Stands still while the process does. Otherwise a busy machine would let time limits end at once for clients
+ * and servers that had no chance to send anything.
  */
 class FairClock implements Clock {
   readonly now = systemClock.now

@@ -1,5 +1,5 @@
-// A program that writes lines to its standard streams as a node does, and tells on descriptor 3 how far it is.
-// Arguments: `wait` or `stop`, for its action while its reader lags, and optionally a user id to take.
+// A program that writes lines to its standard streams as a node does, and tells on descriptor 3 how far it
+// is. Arguments: `wait` or `stop`, for its action while its reader lags, and optionally a user id to take.
 import { spawnSync } from 'node:child_process'
 import { fstatSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'

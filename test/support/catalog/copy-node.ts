@@ -57,7 +57,10 @@ export class CopyNode {
     return this.#follower.start()
   }
 
-  /** Resolves once the fill has ended. @throws if it has failed */
+  /**
+   * Resolves once the fill has ended.
+   * @throws if it has failed
+   */
   async filled(): Promise<void> {
     await until(() => this.copy.status.state !== 'filling')
     const { reason } = this.copy.status

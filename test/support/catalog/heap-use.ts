@@ -1,4 +1,5 @@
-// Prints the heap use of several kinds of cache entries, beside the cache's own estimate, as JSON. Needs --expose-gc.
+// Prints the heap use of several kinds of cache entries, beside the cache's own estimate, as JSON. Needs
+// --expose-gc.
 import type { Json } from '../../../src/base/json.ts'
 import { Cache } from '../../../src/catalog/cache/cache.ts'
 

@@ -94,7 +94,10 @@ export class CommandLine {
   #spawn(file: string, args: readonly string[], { input = '', typed, interruptAt }: Keys): Promise<Ran> {
     const { PATH, NODE_COMPILE_CACHE } = process.env
     const env = {
-      ...{ PATH, HOME: this.dir, NO_COLOR: '1', TROOP_CONFIG: this.configPath },
+      PATH,
+      HOME: this.dir,
+      NO_COLOR: '1',
+      TROOP_CONFIG: this.configPath,
       ...(NODE_COMPILE_CACHE && { NODE_COMPILE_CACHE }),
     }
     const child = spawn(file, args, { env })

@@ -1,5 +1,5 @@
-// The values that an observer may see while a test writes: old and new value from the start of a write until it returns,
-// the current one otherwise.
+// The values that an observer may see while a test writes: old and new value from the start of a write until
+// it returns, the current one otherwise.
 
 export class ExpectedState<State> {
   #possible: readonly State[]

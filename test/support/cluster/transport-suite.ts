@@ -14,7 +14,10 @@ import type {
 
 /** A network in which transports can reach each other. */
 export interface TransportWorld {
-  /** Returns a transport that is not started. @param cluster  id of the cluster */
+  /**
+   * Returns a transport that is not started.
+   * @param cluster  id of the cluster
+   */
   transport(cluster: string): Transport
   /** Address without a listener. */
   readonly nowhere: Address

@@ -1,4 +1,5 @@
-// Test suite for the Postgres datastore and the simulated one, which is useful only as far as both behave alike.
+// Test suite for the Postgres datastore and the simulated one, which is useful only as far as both behave
+// alike.
 import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -29,7 +30,11 @@ export interface DatastoreWorld {
 
 const [byKey] = credential.lookups
 const identity = (name: string, differently: Partial<NodeIdentity> = {}): NodeIdentity => ({
-  ...{ name, address: '10.0.0.1:7946', version: '1', ttlSeconds: 60, refusesAfterMs: null },
+  name,
+  address: '10.0.0.1:7946',
+  version: '1',
+  ttlSeconds: 60,
+  refusesAfterMs: null,
   ...differently,
 })
 

@@ -1,5 +1,6 @@
-// Postgres for tests. Each process of a run starts one server on demand, a copy of one that suite.ts has prepared if
-// there is one. Each test file gets its own databases, copied from a template with all migrations.
+// Postgres for tests. Each process of a run starts one server on demand, a copy of one that suite.ts has
+// prepared if there is one. Each test file gets its own databases, copied from a template with all
+// migrations.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdtemp, readFile, rm, statfs } from 'node:fs/promises'
@@ -65,8 +66,8 @@ export async function testDatabase(): Promise<TestDatabase> {
 }
 
 /**
- * Starts a separate server, for tests that stop it or need other settings. It is removed at the end of the run at the
- * latest.
+ * Starts a separate server, for tests that stop it or need other settings. It is removed at the end of the
+ * run at the latest.
  * @param settings  passed on the command line, so that no SQL statement can change them
  */
 export async function testServer(settings: Readonly<Record<string, string>> = {}): Promise<TestServer> {
@@ -132,7 +133,10 @@ const preparedVariable = 'PREPARED_SERVER'
 
 function openServer(dir: string, settings: Readonly<Record<string, string>>): Promise<EmbeddedServer> {
   return EmbeddedServer.open({
-    ...{ dir, clock: systemClock, random: systemRandom, durable: false },
+    dir,
+    clock: systemClock,
+    random: systemRandom,
+    durable: false,
     settings: { ...careless, ...settings },
   })
 }
@@ -150,8 +154,8 @@ export async function removeServers(): Promise<void> {
 }
 
 /**
- * Kills the postmaster under `dir`. The port can accept connections until its last child process has ended, so this
- * waits until it refuses them.
+ * Kills the postmaster under `dir`. The port can accept connections until its last child process has ended,
+ * so this waits until it refuses them.
  */
 export async function killPostmaster(dir: string): Promise<void> {
   const [pid, , , port] = (await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8')).split('\n')
@@ -221,8 +225,8 @@ export async function dropDatabase(server: ServerAddress, database: string): Pro
 const sessionsEndMs = 1_000
 
 /**
- * Waits for the sessions on `database` to end, which a pool's `end` does not. A session terminated meanwhile would raise
- * an unhandled error on its client.
+ * Waits for the sessions on `database` to end, which a pool's `end` does not. A session terminated meanwhile
+ * would raise an unhandled error on its client.
  */
 async function sessionsEnd(address: ServerAddress, database: string): Promise<void> {
   const deadline = systemClock.monotonic() + sessionsEndMs
@@ -253,7 +257,10 @@ export interface ServerPlace {
 /** Free memory that the directory needs. All processes of a run together use a fraction of it. */
 const memoryBytesLeast = 4 * 2 ** 30
 
-/** Returns a directory in memory, where servers start much faster; undefined if the machine has no suitable one. */
+/**
+ * Returns a directory in memory, where servers start much faster; undefined if the machine has no suitable
+ * one.
+ */
 async function memoryDir(): Promise<string | undefined> {
   const dir = '/dev/shm'
   const room = await statfs(dir).catch(() => undefined)
@@ -283,7 +290,10 @@ export async function serverPlace(): Promise<ServerPlace> {
   }
 }
 
-/** Starts a process that waits until this one has ended in any way, stops the servers under `root` and removes it. */
+/**
+ * Starts a process that waits until this one has ended in any way, stops the servers under `root` and removes
+ * it.
+ */
 function startReaper(root: string): ChildProcess {
   const script = `
     trap '' INT TERM HUP

@@ -19,7 +19,10 @@ export async function startStandby(server: TestServer, delayMs: number): Promise
   const { host, port, user, password } = server
   const dir = join(dirname(server.dir), `standby-${systemRandom.hex(4)}`)
   const standby = await EmbeddedServer.open({
-    ...{ dir, clock: systemClock, random: systemRandom, durable: false },
+    dir,
+    clock: systemClock,
+    random: systemRandom,
+    durable: false,
     settings: { fsync: 'off', shared_buffers: '32MB', hot_standby: 'on' },
   })
   const client = new pg.Client({ host, port, user, password, database: 'postgres' })

@@ -44,7 +44,11 @@ export async function startNode(
   await follower.start()
   pull.start()
   return {
-    ...{ database, log, subscriber, follower, pull },
+    database,
+    log,
+    subscriber,
+    follower,
+    pull,
     async stop() {
       pull.stop()
       follower.stop()

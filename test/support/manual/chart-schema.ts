@@ -1,4 +1,5 @@
-// The schema of the Helm chart's values. It takes the names of settings from their table, so Helm refuses a misspelt one.
+// The schema of the Helm chart's values. It takes the names of settings from their table, so Helm refuses a
+// misspelt one.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { settingsList } from '../../../src/settings/settings.ts'
 

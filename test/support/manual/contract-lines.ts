@@ -1,5 +1,5 @@
-// The behaviours of Kong 0.8 that its own specs assert, by the numbers that test names cite: `[contract 7, 12-14]`.
-// The list has only subjects: the tests themselves define the behaviour.
+// The behaviours of Kong 0.8 that its own specs assert, by the numbers that test names cite:
+// `[contract 7, 12-14]`. The list has only subjects: the tests themselves define the behaviour.
 
 export interface ContractLines {
   readonly from: number

@@ -5,7 +5,10 @@ import type { Field, Fields } from '../../../src/model/schema.ts'
 /** A field with its name. Dots stand between records, and `[]` for each element of a list. */
 export type NamedField = readonly [path: string, field: Field, optionalRecord?: string]
 
-/** Returns the fields that hold values: the members of records stand in their place. Former names are left out. */
+/**
+ * Returns the fields that hold values: the members of records stand in their place. Former names are left
+ * out.
+ */
 export function leavesOf(fields: Fields, prefix = ''): NamedField[] {
   return Object.entries(fields).flatMap(([name, field]): NamedField[] => {
     const path = prefix + name

@@ -134,7 +134,10 @@ function fieldsSection(plugin: string): string {
   return `${table}\n\nShared fields: ${others.join('; ')}.`
 }
 
-/** Returns the heading in the overview that explains a field, unless this plugin has its own default or meaning for it. */
+/**
+ * Returns the heading in the overview that explains a field, unless this plugin has its own default or
+ * meaning for it.
+ */
 function groupOf(name: string, field: Field): string | undefined {
   const rowsOf = (one: Field) =>
     leavesOf({ [name]: one })

@@ -5,8 +5,8 @@ const interfaceFiles =
   /^src\/plugins\/(api\/(plugin|request|response|host|admin|job)|kit\/(http-client|per-request))\.ts$/
 
 /**
- * Returns the names of the members by their interface or class, for the types that src/index.ts exports and the types
- * that their members refer to. Deprecated members are left out.
+ * Returns the names of the members by their interface or class, for the types that src/index.ts exports and
+ * the types that their members refer to. Deprecated members are left out.
  */
 export function publicMembers(): Map<string, string[]> {
   const sources = readSources('src')

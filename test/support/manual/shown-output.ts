@@ -4,7 +4,10 @@ import { expect } from 'chai'
 /** The lines of a `.curlrc` with which curl prints each status for `expectShownOutput`. */
 export const curlSettings = 'silent\nwrite-out = "\\nstatus %{http_code}\\n"\n'
 
-/** `# 200` after a command is its status. A comment on its own line is a part of the output, with `…` for any text. */
+/**
+ * `# 200` after a command is its status. A comment on its own line is a part of the output, with `…` for any
+ * text.
+ */
 export function expectShownOutput(commands: string, output: string): void {
   const report = `${commands}\n${output}`
   expect(captures(/^status (\d+)$/gm, output), report).to.deep.equal(captures(/ # (\d{3})$/gm, commands))

@@ -1,4 +1,5 @@
-// An outgoing HTTP proxy on loopback. It connects to 127.0.0.1 for every name, so tests can use names that do not resolve.
+// An outgoing HTTP proxy on loopback. It connects to 127.0.0.1 for every name, so tests can use names that do
+// not resolve.
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'

@@ -1,8 +1,9 @@
 // Hands out ports that belong to this process alone, also while nothing listens on them.
 //
-// The system gives a closed port to the next program that asks for any. A node goes on calling the port of a stopped
-// peer, and would then write into the server of another test. So these ports lie below the system's range, and below
-// that of the embedded Postgres. A process owns a block of them for as long as it listens on the block's first port.
+// The system gives a closed port to the next program that asks for any. A node goes on calling the port of a
+// stopped peer, and would then write into the server of another test. So these ports lie below the system's
+// range, and below that of the embedded Postgres. A process owns a block of them for as long as it listens on
+// the block's first port.
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { canBind } from '../../../src/base/os/port.ts'

@@ -9,7 +9,10 @@ export interface Issued {
   /** In PEM, followed by the intermediate certificates. */
   readonly cert: string
   readonly key: string
-  /** The path of its files without their endings: `.pem` is the certificate alone, `.chain` is `cert`, and `.key` is the key. */
+  /**
+   * The path of its files without their endings: `.pem` is the certificate alone, `.chain` is `cert`, and
+   * `.key` is the key.
+   */
   readonly path: string
   readonly isRoot: boolean
 }
@@ -40,7 +43,10 @@ export class Issuing {
     rmSync(this.#dir, { recursive: true })
   }
 
-  /** The certificate is valid for 30 days. @param subject  e.g. `/O=Shop/CN=alice` */
+  /**
+   * The certificate is valid for 30 days.
+   * @param subject  e.g. `/O=Shop/CN=alice`
+   */
   issue(subject: string, { by, extensions = [], flags = [], rsaBits }: Order = {}): Issued {
     const serial = String(++this.#serial)
     const path = join(this.#dir, serial)

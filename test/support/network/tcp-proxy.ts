@@ -9,7 +9,9 @@ import { freePort } from './free-port.ts'
 export class TcpProxy {
   /** Called with each piece of client data before it is forwarded. */
   onRequest: (data: Buffer, wire: ProxiedConnection) => void = () => {}
-  /** Delay in each direction, so a round trip takes twice as long. A new connection pays one round trip first. */
+  /**
+   * Delay in each direction, so a round trip takes twice as long. A new connection pays one round trip first.
+   */
   delayMs = 0
   /** Number of bytes received from both sides. */
   bytes = 0
@@ -45,9 +47,9 @@ export class TcpProxy {
   }
 
   /**
-   * Runs `act`, and counts its round trips in a row: data sent after an answer arrived, on any connection, is one round
-   * trip further. TCP's handshake counts as one. Exchanges at the same time count once if `delayMs` is long enough for
-   * them to overlap. Background traffic counts too, so keep heartbeats rare.
+   * Runs `act`, and counts its round trips in a row: data sent after an answer arrived, on any connection, is
+   * one round trip further. TCP's handshake counts as one. Exchanges at the same time count once if `delayMs`
+   * is long enough for them to overlap. Background traffic counts too, so keep heartbeats rare.
    */
   async countRoundTrips(act: () => Promise<unknown>): Promise<number> {
     const before = this.#roundTrips
@@ -77,7 +79,10 @@ export class TcpProxy {
     this.cut()
   }
 
-  /** Ends `isolate` as a mended network does: connections stay open, and TCP delivers the data that was held up. */
+  /**
+   * Ends `isolate` as a mended network does: connections stay open, and TCP delivers the data that was held
+   * up.
+   */
   resume(): void {
     this.#isIsolated = false
     for (const wire of this.#wires) wire.resume()

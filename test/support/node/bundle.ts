@@ -1,5 +1,5 @@
-// The program that the tests start. suite.ts builds the bundle of the package once per run. A test file that runs by
-// itself starts the sources.
+// The program that the tests start. suite.ts builds the bundle of the package once per run. A test file that
+// runs by itself starts the sources.
 import { copyFile, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { root } from '../sources.ts'

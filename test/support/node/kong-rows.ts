@@ -1,4 +1,5 @@
-// Fills Kong's tables with each kind of entity, each plugin that Kong and Troop share, and any number of consumers.
+// Fills Kong's tables with each kind of entity, each plugin that Kong and Troop share, and any number of
+// consumers.
 import { createPublicKey, hash, pbkdf2Sync } from 'node:crypto'
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'

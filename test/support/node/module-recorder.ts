@@ -1,4 +1,5 @@
-// For `node --import`: appends the URL of each module that a thread loads to `agent` or `threads` in $RECORDED_MODULES.
+// For `node --import`: appends the URL of each module that a thread loads to `agent` or `threads` in
+// $RECORDED_MODULES.
 import { appendFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Pauses nodes as a busy machine does, to show tests that rely on quick answers. See docs/internals/testing.md.
+// Pauses nodes as a busy machine does, to show tests that rely on quick answers. See
+// docs/internals/testing.md.
 import type { ChildProcess } from 'node:child_process'
 import { systemClock, type Timer } from '../../../src/base/clock.ts'
 

@@ -72,8 +72,8 @@ export class NodeProcess {
   }
 
   /**
-   * Starts a node on `datastore`, and resolves when it serves. It has one worker, as each further one adds half of the
-   * start time. Tests about threads set `workers: 2`.
+   * Starts a node on `datastore`, and resolves when it serves. It has one worker, as each further one adds
+   * half of the start time. Tests about threads set `workers: 2`.
    */
   static async start(datastore: DatastoreAddress, settings: JsonObject = {}): Promise<NodeProcess> {
     const node = await NodeProcess.prepare(datastore, settings)
@@ -202,7 +202,9 @@ export class NodeProcess {
     }
   }
 
-  /** Resumes a paused node, and launches one again that has ended or is ending. For tests that share a node. */
+  /**
+   * Resumes a paused node, and launches one again that has ended or is ending. For tests that share a node.
+   */
   async revive(): Promise<void> {
     if (this.#runs && !this.#isEnding) return this.signal('SIGCONT')
     await this.#kill()

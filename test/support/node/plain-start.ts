@@ -1,4 +1,5 @@
-// Starts a node as a container does: with one worker, settings from the environment, and a small file of Kong.
+// Starts a node as a container does: with one worker, settings from the environment, and a small file of
+// Kong.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// The two nodes that the files of test/system/everyday share. The first test that asks starts them, and they end with the
-// run. Each test gives its entities names of its own, and leaves both nodes running.
+// The two nodes that the files of test/system/everyday share. The first test that asks starts them, and they
+// end with the run. Each test gives its entities names of its own, and leaves both nodes running.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -22,7 +22,8 @@ const settings = {
   stream_listen: '127.0.0.1:0',
   proxy: { access_log: '/dev/stdout' },
   custom_plugins: ['stamp.mjs', 'lua-stamp'].map((name) => join(root, 'test/system/everyday/plugins', name)),
-  // A write waits for a node that a busy machine holds up, and for a killed node only until it counts as failed.
+  // A write waits for a node that a busy machine holds up, and for a killed node only until it counts as
+  // failed.
   cluster: { ack_timeout: '60s', suspicion_timeout: '3s' },
 }
 
@@ -96,7 +97,10 @@ export class SharedCluster {
     return answer
   }
 
-  /** Adds a service for the upstream, and a route with the path `/<name>`. Resolves with the answer for the route. */
+  /**
+   * Adds a service for the upstream, and a route with the path `/<name>`. Resolves with the answer for the
+   * route.
+   */
   async addRoute(name: string, url = this.upstream.url): Promise<Answer> {
     await this.write('POST', '/services', { name, url })
     return this.write('POST', `/services/${name}/routes`, { name, paths: [`/${name}`] })

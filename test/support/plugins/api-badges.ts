@@ -1,4 +1,5 @@
-// A plugin with credentials for the consumers of APIs, as the manual of 0.1.0 and 0.2.0 has it. It has to run unchanged.
+// A plugin with credentials for the consumers of APIs, as the manual of 0.1.0 and 0.2.0 has it. It has to run
+// unchanged.
 import {
   andThen,
   commonFields,
@@ -55,8 +56,8 @@ export default definePlugin({
       if (config.hide) request.headers.remove('Badge')
       // If there are several, the upstream might read another one.
       if (code === undefined || code === '' || others.length > 0) throw refusal('show your badge')
-      // The lookup returns null if the badge does not exist. If the node cannot tell without Postgres, it throws:
-      // do not catch that, so that the client gets 503 instead of 401.
+      // The lookup returns null if the badge does not exist. If the node cannot tell without Postgres, it
+      // throws: do not catch that, so that the client gets 503 instead of 401.
       return andThen(catalog.one(badge, badge.lookups[0], code), (found) => {
         if (!found) throw refusal('nobody has this badge')
         return identifyOwner(request, found, catalog, () => refusal('nobody has this badge'))

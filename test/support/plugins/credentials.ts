@@ -45,29 +45,45 @@ export interface Shown {
 
 const ofApis: readonly CredentialKind[] = [
   {
-    ...{ plugin: 'key-auth', entity: 'keyauth_credentials', family: 'keyauth_credentials', name: 'key' },
+    plugin: 'key-auth',
+    entity: 'keyauth_credentials',
+    family: 'keyauth_credentials',
+    name: 'key',
     refused: 403,
     show: ({ name }) => ({ apikey: name }),
   },
   {
-    ...{ plugin: 'basic-auth', entity: 'basicauth_credentials', family: 'basicauth_credentials' },
-    ...{ name: 'username', secret: 'password' },
+    plugin: 'basic-auth',
+    entity: 'basicauth_credentials',
+    family: 'basicauth_credentials',
+    name: 'username',
+    secret: 'password',
     refused: 403,
     show: ({ name, secret }) => ({ authorization: basic(name, secret) }),
   },
   {
-    ...{ plugin: 'hmac-auth', entity: 'hmacauth_credentials', family: 'hmacauth_credentials' },
-    ...{ name: 'username', secret: 'secret' },
+    plugin: 'hmac-auth',
+    entity: 'hmacauth_credentials',
+    family: 'hmacauth_credentials',
+    name: 'username',
+    secret: 'secret',
     refused: 403,
     show: ({ name, secret }) => signedByDate(name, secret),
   },
   {
-    ...{ plugin: 'jwt', entity: 'jwt_secrets', family: 'jwtauth_credentials', name: 'key', secret: 'secret' },
+    plugin: 'jwt',
+    entity: 'jwt_secrets',
+    family: 'jwtauth_credentials',
+    name: 'key',
+    secret: 'secret',
     refused: 403,
     show: ({ name, secret }) => ({ authorization: `Bearer ${signedToken({ iss: name }, secret)}` }),
   },
   {
-    ...{ plugin: 'oauth2', entity: 'oauth2_tokens', family: 'oauth2_token', name: 'access_token' },
+    plugin: 'oauth2',
+    entity: 'oauth2_tokens',
+    family: 'oauth2_token',
+    name: 'access_token',
     needs: (consumer) => ({
       path: 'oauth2',
       attributes: { name: `an app of ${consumer}`, redirect_uri: ['https://app.test/'] },
@@ -77,7 +93,12 @@ const ofApis: readonly CredentialKind[] = [
     show: ({ name }) => ({ authorization: `Bearer ${name}` }),
   },
   {
-    ...{ plugin: 'acl', after: 'key-auth', path: 'acls', entity: 'acls', name: 'group', isShared: true },
+    plugin: 'acl',
+    after: 'key-auth',
+    path: 'acls',
+    entity: 'acls',
+    name: 'group',
+    isShared: true,
     config: (name) => ({ whitelist: [name] }),
     needs: (consumer) => ({ path: 'key-auth', attributes: { key: `key of ${consumer}` } }),
     refused: 403,
@@ -91,7 +112,9 @@ const ofRoutes = ofApis
   .map(
     (kind): CredentialKind => ({
       ...kind,
-      ...{ isForRoutes: true, entity: `gateway_${kind.entity}`, refused: 401 },
+      isForRoutes: true,
+      entity: `gateway_${kind.entity}`,
+      refused: 401,
       ...(['key-auth', 'oauth2'].includes(kind.plugin) && { expires: true }),
       ...(kind.plugin === 'oauth2' && {
         config: () => ({ enable_client_credentials: true, global_credentials: true }),

@@ -1,5 +1,5 @@
-// For each shipped guard: settings of different strictness, and the requests that it tells apart. The servers that guards
-// ask run on loopback.
+// For each shipped guard: settings of different strictness, and the requests that it tells apart. The servers
+// that guards ask run on loopback.
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -61,8 +61,11 @@ export class GuardSamples {
     const openid = { issuer: this.#issuer.url, auth_methods: ['bearer'], audience_required: ['gateway'] }
     const byClaim = { ...openid, consumer_claim: ['sub'] }
     const oidc = {
-      ...{ discovery: `${this.#issuer.url}/.well-known/openid-configuration`, client_id: 'gateway' },
-      ...{ client_secret: 'secret', bearer_only: 'yes', use_jwks: 'yes' },
+      discovery: `${this.#issuer.url}/.well-known/openid-configuration`,
+      client_id: 'gateway',
+      client_secret: 'secret',
+      bearer_only: 'yes',
+      use_jwks: 'yes',
     }
     const ldap_port = (this.#directory.address() as AddressInfo).port
     const mtls = { ca_certificates: [authorityId], revocation_check_mode: 'SKIP' }
@@ -103,7 +106,10 @@ export class GuardSamples {
         (name) => ({ authorization: basic(name, name).replace('Basic', 'ldap') }),
         'consumers',
         {
-          ...{ ldap_host: '127.0.0.1', ldap_port, base_dn: 'dc=test', attribute: 'uid' },
+          ldap_host: '127.0.0.1',
+          ldap_port,
+          base_dn: 'dc=test',
+          attribute: 'uid',
         },
       ),
       'limit-conn': { configs: [{ conn: 100 }, { conn: 100, limit_by: 'consumer' }], callers: [] },
@@ -121,7 +127,9 @@ export class GuardSamples {
         effort: 6,
       },
       oauth2: authenticating((name) => ({ authorization: `Bearer ${name}` }), 'oauth2_credentials', {
-        ...{ enable_client_credentials: true, global_credentials: true, provision_key: 'key' },
+        enable_client_credentials: true,
+        global_credentials: true,
+        provision_key: 'key',
       }),
       oidc: { configs: [oidc, { ...oidc, realm: 'other' }], callers: bearers },
       'openid-connect': {

@@ -27,7 +27,10 @@ export class RoutePlugin {
     await this.upstream.stop()
   }
 
-  /** Replaces the configuration. @throws {Error} as the Admin API refuses it */
+  /**
+   * Replaces the configuration.
+   * @throws {Error} as the Admin API refuses it
+   */
   async configure(config: JsonObject): Promise<Row> {
     for (const row of this.#rows.splice(0)) this.setup.remove('plugins', row)
     const row = await this.setup.add(this.#name, config)

@@ -1,4 +1,5 @@
-// An OpenID issuer on loopback whose keys and answers a test decides. test/clients has the proofs with a certified one.
+// An OpenID issuer on loopback whose keys and answers a test decides. test/clients has the proofs with a
+// certified one.
 import { generateKeyPairSync, hash, type KeyObject, sign } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -68,7 +69,9 @@ export class ScriptedIssuer {
     return this.calls.filter((one) => one === call).length
   }
 
-  /** Returns a token of `ann` for the audience `gateway`, which is valid for years. Null leaves a claim out. */
+  /**
+   * Returns a token of `ann` for the audience `gateway`, which is valid for years. Null leaves a claim out.
+   */
   sign(
     claims: JsonObject = {},
     { kid, privateKey } = this.keys[0] as SigningKey,

@@ -8,21 +8,19 @@ import { WebSocket } from 'ws'
 
 /** Turns off background requests, and trusts the certificate of the tests. */
 const flags = [
-  ...[
-    '--headless',
-    '--no-sandbox',
-    '--disable-gpu',
-    '--disable-dev-shm-usage',
-    '--disable-quic',
-    '--disable-sync',
-  ],
-  ...[
-    '--no-first-run',
-    '--disable-background-networking',
-    '--disable-component-update',
-    '--disable-extensions',
-  ],
-  ...['--no-proxy-server', '--ignore-certificate-errors', '--remote-debugging-port=0'],
+  '--headless',
+  '--no-sandbox',
+  '--disable-gpu',
+  '--disable-dev-shm-usage',
+  '--disable-quic',
+  '--disable-sync',
+  '--no-first-run',
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-extensions',
+  '--no-proxy-server',
+  '--ignore-certificate-errors',
+  '--remote-debugging-port=0',
 ]
 
 interface Reply {

@@ -81,9 +81,16 @@ export class DebianPostgres {
 
   async start(): Promise<void> {
     const settings = {
-      ...{ port: this.port, listen_addresses: '127.0.0.1', unix_socket_directories: this.dir },
-      ...{ ssl: 'on', ssl_cert_file: '../chain.pem', ssl_key_file: '../key.pem', ssl_ca_file: '../root.pem' },
-      ...{ fsync: 'off', shared_buffers: '16MB', wal_keep_size: '128MB' },
+      port: this.port,
+      listen_addresses: '127.0.0.1',
+      unix_socket_directories: this.dir,
+      ssl: 'on',
+      ssl_cert_file: '../chain.pem',
+      ssl_key_file: '../key.pem',
+      ssl_ca_file: '../root.pem',
+      fsync: 'off',
+      shared_buffers: '16MB',
+      wal_keep_size: '128MB',
     }
     const options = Object.entries(settings).map(([name, value]) => `-c ${name}=${value}`)
     await this.#control('start', '-l', join(this.dir, 'log'), '-o', options.join(' '))

@@ -1,4 +1,5 @@
-// Builds and runs test/clients/programs/deck, a command line around the library that does the work of today's decK.
+// Builds and runs test/clients/programs/deck, a command line around the library that does the work of today's
+// decK.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buildGoProgram } from './go-program.ts'

@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 import { root } from '../sources.ts'
 
 /**
- * Resolves with the path of the program. The first build on a machine downloads the modules and takes minutes. Later
- * ones use Go's cache.
+ * Resolves with the path of the program. The first build on a machine downloads the modules and takes
+ * minutes. Later ones use Go's cache.
  * @param go      path of the Go command
  * @param name    of the module's folder
  * @param folder  takes the program

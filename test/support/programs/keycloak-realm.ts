@@ -69,9 +69,13 @@ export class Realm {
     const password = `password-of-${username}`
     const email = `${username}@${domain}`
     const id = await this.ask('POST', '/users', {
-      ...{ username, email, emailVerified: true, enabled: true },
+      username,
+      email,
+      emailVerified: true,
+      enabled: true,
       // Keycloak asks for missing names at the first sign-in.
-      ...{ firstName: 'Ann', lastName: 'Example' },
+      firstName: 'Ann',
+      lastName: 'Example',
       credentials: [{ type: 'password', value: password }],
     })
     return { id, username, password, email }

@@ -1,4 +1,5 @@
-// Runs Keycloak on loopback, with its data in memory. Its first start rewrites its own folder, so a temporary copy runs.
+// Runs Keycloak on loopback, with its data in memory. Its first start rewrites its own folder, so a temporary
+// copy runs.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, mkdtemp, realpath, rm } from 'node:fs/promises'
@@ -7,10 +8,17 @@ import { join } from 'node:path'
 import type { Json } from '../../../src/base/json.ts'
 import { freePort } from '../network/free-port.ts'
 
-/** Most of Keycloak's code runs once, so neither the optimizing compiler nor the verifier of classes pays off. */
+/**
+ * Most of Keycloak's code runs once, so neither the optimizing compiler nor the verifier of classes pays off.
+ */
 const javaOptions = [
-  ...['-Xms256m', '-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData'],
-  ...['-XX:+UnlockDiagnosticVMOptions', '-XX:-BytecodeVerificationRemote'],
+  '-Xms256m',
+  '-Xmx512m',
+  '-XX:+UseSerialGC',
+  '-XX:TieredStopAtLevel=1',
+  '-XX:-UsePerfData',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
 ]
 const admin = { client_id: 'tests', client_secret: 'the-secret-of-the-tests' }
 
@@ -42,10 +50,16 @@ export class Keycloak {
     await cp(join(await realpath(program), '../..'), dir, { recursive: true })
     const port = await freePort()
     const args = [
-      ...['start-dev', '--db=dev-mem', '--cache=local', '--http-host=127.0.0.1', `--http-port=${port}`],
-      ...['--http-management-host=127.0.0.1', `--http-management-port=${await freePort()}`],
+      'start-dev',
+      '--db=dev-mem',
+      '--cache=local',
+      '--http-host=127.0.0.1',
+      `--http-port=${port}`,
+      '--http-management-host=127.0.0.1',
+      `--http-management-port=${await freePort()}`,
       // The development mode would read its templates again for each page.
-      ...['--spi-theme--cache-themes=true', '--spi-theme--cache-templates=true'],
+      '--spi-theme--cache-themes=true',
+      '--spi-theme--cache-templates=true',
     ]
     const env = {
       ...process.env,
@@ -91,7 +105,8 @@ export class Keycloak {
   }
 
   async stop(): Promise<void> {
-    // During its build, Java is a child of the script, which passes only SIGTERM on. Then Java replaces the script.
+    // During its build, Java is a child of the script, which passes only SIGTERM on. Then Java replaces the
+    // script.
     this.#child.kill(this.#isStarted ? 'SIGKILL' : 'SIGTERM')
     await this.#closed
     await rm(this.#dir, { recursive: true, force: true })

@@ -3,7 +3,10 @@ import { execFileSync } from 'node:child_process'
 /** Debian's packages belong to /usr/bin/python3, which need not be the first in PATH. */
 const pythons = ['python3', '/usr/bin/python3']
 
-/** Returns a Python with `module`. Skips the tests of `context` if there is none, or fails if TEST_SKIPS is `none`. */
+/**
+ * Returns a Python with `module`. Skips the tests of `context` if there is none, or fails if TEST_SKIPS is
+ * `none`.
+ */
 export function requirePython(context: Mocha.Context, module: string): string {
   for (const python of pythons) {
     try {

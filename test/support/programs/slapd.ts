@@ -1,4 +1,5 @@
-// Runs Debian's OpenLDAP server with its own directory and port, and reads binds and connections from its log.
+// Runs Debian's OpenLDAP server with its own directory and port, and reads binds and connections from its
+// log.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

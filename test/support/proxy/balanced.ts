@@ -1,4 +1,5 @@
-// Upstreams with targets for tests of balancing: rows as the Admin API stores them, and balancers without a main thread.
+// Upstreams with targets for tests of balancing: rows as the Admin API stores them, and balancers without a
+// main thread.
 
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { AddressMemory } from '../../../src/proxy/balancing/address-memory.ts'
@@ -54,7 +55,11 @@ export class SharedUpstream {
   constructor(weights: readonly number[], row: Parameters<typeof upstreamRow>[1] = {}, workers = 1) {
     this.#row = upstreamRow('u', row)
     this.#addresses = weights.map((weight, i) => ({
-      ...{ id: i, host: `10.0.0.${i}`, address: `10.0.0.${i}`, port: 80, weight },
+      id: i,
+      host: `10.0.0.${i}`,
+      address: `10.0.0.${i}`,
+      port: 80,
+      weight,
       memory: AddressMemory.bufferFor(workers),
     }))
     this.memories = this.#addresses.map(({ memory }) => new AddressMemory(memory))
@@ -71,7 +76,9 @@ export class SharedUpstream {
   /** @param count  addresses, from the first */
   state(count = this.#addresses.length): UpstreamState {
     return {
-      ...{ id: 'u', name: 'u', epoch: this.epoch.buffer as SharedArrayBuffer },
+      id: 'u',
+      name: 'u',
+      epoch: this.epoch.buffer as SharedArrayBuffer,
       settings: upstreamSettings(this.#row, null).balancer,
       addresses: this.#addresses.slice(0, count),
       targets: count,

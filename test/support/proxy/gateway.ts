@@ -63,7 +63,9 @@ export class TestGateway extends DataPlane {
   constructor(options: TestGatewayOptions = {}) {
     const lines: { sentence: string; fields: LogFields }[] = []
     super({
-      ...{ clock: fairClock, pluginClock: fairClock, ...options },
+      clock: fairClock,
+      pluginClock: fairClock,
+      ...options,
       plugins: [...kong08Plugins, ...(options.plugins ?? [])],
       logger: collect(lines),
       limits: limitsOf(options),

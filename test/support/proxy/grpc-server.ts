@@ -4,9 +4,13 @@ import { certificate, certificateKey } from '../network/certificate.ts'
 
 const bytes = (value: Buffer) => value
 const method = (name: string, requestStream: boolean, responseStream: boolean) => ({
-  ...{ path: `/test.Echo/${name}`, requestStream, responseStream },
-  ...{ requestSerialize: bytes, requestDeserialize: bytes },
-  ...{ responseSerialize: bytes, responseDeserialize: bytes },
+  path: `/test.Echo/${name}`,
+  requestStream,
+  responseStream,
+  requestSerialize: bytes,
+  requestDeserialize: bytes,
+  responseSerialize: bytes,
+  responseDeserialize: bytes,
 })
 
 export const service = {

@@ -85,7 +85,10 @@ export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Answered
   await new Promise<void>((resolve) => stream.once('close', resolve))
   const { ':status': status = 0, ...headers } = head
   return {
-    ...{ status, headers, trailers, informed },
+    status,
+    headers,
+    trailers,
+    informed,
     body: Buffer.concat(chunks).toString(),
     code: stream.rstCode ?? 0,
   }
@@ -128,8 +131,13 @@ function answeringOf(stream: ClientHttp2Stream): Promise<StreamedResponse> {
   return new Promise((resolve, reject) => {
     stream.once('response', (headers, _flags, ...[raw]: [raw?: string[]]) =>
       resolve({
-        ...{ status: headers[':status'] as number, reason: '', headers: fieldsOf(headers), informed },
-        ...{ rawHeaders: raw?.slice(2) ?? [], trailers: () => trailers, body: stream },
+        status: headers[':status'] as number,
+        reason: '',
+        headers: fieldsOf(headers),
+        informed,
+        rawHeaders: raw?.slice(2) ?? [],
+        trailers: () => trailers,
+        body: stream,
       }),
     )
     stream.once('close', () =>

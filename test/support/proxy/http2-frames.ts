@@ -1,4 +1,5 @@
-// Sends single HTTP/2 frames, also invalid ones (RFC 9113, 4 and 6). Header fields are uncompressed (RFC 7541).
+// Sends single HTTP/2 frames, also invalid ones (RFC 9113, 4 and 6). Header fields are uncompressed (RFC
+// 7541).
 import type { Duplex } from 'node:stream'
 import { connectTls } from './raw-http.ts'
 

@@ -5,7 +5,10 @@ import { forRoutesAndApis, type Model, route } from './models.ts'
 export const lanes = ['fast', 'ordinary'] as const
 export type Lane = (typeof lanes)[number]
 
-/** The ordinary lane belongs to the full run. Even in the fast lane, the node:http path serves unusual requests. */
+/**
+ * The ordinary lane belongs to the full run. Even in the fast lane, the node:http path serves unusual
+ * requests.
+ */
 export function inEachLane(title: string, suite: (lane: Lane) => void): void {
   describe(`${title}, fast lane`, () => suite('fast'))
   describe(`${title}, ordinary lane ${slowTag}`, () => suite('ordinary'))

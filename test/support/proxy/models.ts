@@ -1,4 +1,5 @@
-// Configures a gateway with routes or with APIs of Kong 0.8, so that the behaviour of both models is tested by one suite.
+// Configures a gateway with routes or with APIs of Kong 0.8, so that the behaviour of both models is tested
+// by one suite.
 
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
@@ -64,8 +65,11 @@ export const api: Model = {
   via: 'troop/1.2.3',
   forward(gateway, { url, host = null, path = null, stripsPath = false, preservesHost = false }) {
     const row = gateway.addApi({
-      ...{ request_host: host, request_path: path, upstream_url: url },
-      ...{ strip_request_path: stripsPath, preserve_host: preservesHost },
+      request_host: host,
+      request_path: path,
+      upstream_url: url,
+      strip_request_path: stripsPath,
+      preserve_host: preservesHost,
     })
     return {
       id: row.id as string,
@@ -105,8 +109,12 @@ export const route: Model = {
   forward(gateway, { url, host, path, stripsPath = false, preservesHost = false, streamsBodies = false }) {
     const service = gateway.add('services', serviceOf(url, gateway))
     const id = gateway.add('routes', {
-      ...{ hosts: host ? [host] : null, paths: path ? [path] : null, service: service.id as string },
-      ...{ strip_path: stripsPath, preserve_host: preservesHost, request_buffering: !streamsBodies },
+      hosts: host ? [host] : null,
+      paths: path ? [path] : null,
+      service: service.id as string,
+      strip_path: stripsPath,
+      preserve_host: preservesHost,
+      request_buffering: !streamsBodies,
     }).id as string
     return {
       id,
@@ -133,13 +141,19 @@ export const route: Model = {
   lists: ['allow', 'deny'],
 }
 
-/** Returns a service that is called as an API's upstream is: with the gateway's timeouts, and without retries. */
+/**
+ * Returns a service that is called as an API's upstream is: with the gateway's timeouts, and without retries.
+ */
 function serviceOf(url: string, { timeouts = {} }: TestGateway): Row {
   // `URL` would change the case of the host.
   const [, protocol = '', host = '', port, path = null] =
     /^(\w+):\/\/([^:/]+)(?::(\d+))?(\/.*)?$/.exec(url) ?? []
   return {
-    ...{ protocol, host, port: Number(port ?? (protocol.endsWith('s') ? 443 : 80)), path, retries: 0 },
+    protocol,
+    host,
+    port: Number(port ?? (protocol.endsWith('s') ? 443 : 80)),
+    path,
+    retries: 0,
     connect_timeout: timeouts.connectMs ?? null,
     write_timeout: timeouts.sendMs ?? null,
     read_timeout: timeouts.readMs ?? null,
@@ -168,7 +182,10 @@ export class ModelSetup {
   async add(name: string, config: JsonObject = {}, consumer?: Row): Promise<Row> {
     const { complete, ofConsumer } = this.#model
     return this.put('plugins', {
-      ...{ name, enabled: true, ...this.#place, config: await complete(name, config) },
+      name,
+      enabled: true,
+      ...this.#place,
+      config: await complete(name, config),
       ...(consumer && { [ofConsumer]: consumer.id as string }),
     })
   }

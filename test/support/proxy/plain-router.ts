@@ -1,4 +1,5 @@
-// "Which route gets a request?" of docs/reference/proxying.md, sentence by sentence. It shares no code with the router.
+// "Which route gets a request?" of docs/reference/proxying.md, sentence by sentence. It shares no code with
+// the router.
 
 export interface PlainRoute {
   readonly id: string
@@ -21,7 +22,9 @@ export interface PlainRequest {
   readonly serverName: string | undefined
 }
 
-/** Returns the ids of the routes that may get the request: several only where the manual leaves a tie open. */
+/**
+ * Returns the ids of the routes that may get the request: several only where the manual leaves a tie open.
+ */
 export function routesFor(routes: readonly PlainRoute[], request: PlainRequest): string[] {
   let ways = routes.flatMap((route) => waysOf(route, request))
   for (let step = 0; step < 7; step++) {

@@ -1,4 +1,5 @@
-// Runs a suite with both HTTP/1.1 parsers and with HTTP/2. Tests skip HTTP/2 where they are about HTTP/1.1 syntax.
+// Runs a suite with both HTTP/1.1 parsers and with HTTP/2. Tests skip HTTP/2 where they are about HTTP/1.1
+// syntax.
 import type { ClientHttp2Session } from 'node:http2'
 import type { HttpInbound } from '../../../src/proxy/inbound/http-inbound.ts'
 import { slowTag } from '../../runner/jobs.ts'
@@ -45,7 +46,9 @@ export function forEachProtocolAndModel(
 
 function http1(lane: Lane): ProtocolVariant {
   return {
-    ...{ title: `${lane} lane`, lane, isHttp2: false },
+    title: `${lane} lane`,
+    lane,
+    isHttp2: false,
     inbound: ({ inbound }) => inbound,
     origin: ({ port }) => `http://test:${port}`,
     ask: ({ port }, target, asked) => answeredTo(begin(port, target, asked)),
@@ -65,7 +68,9 @@ function http2(isEncrypted: boolean): ProtocolVariant {
     return session
   }
   return {
-    ...{ title: isEncrypted ? 'HTTP/2' : 'HTTP/2 without TLS', lane: 'fast', isHttp2: true },
+    title: isEncrypted ? 'HTTP/2' : 'HTTP/2 without TLS',
+    lane: 'fast',
+    isHttp2: true,
     inbound: ({ inbound, tlsInbound }) => (isEncrypted ? tlsInbound : inbound),
     origin: (gateway) => `${isEncrypted ? 'https' : 'http'}://test:${portOf(gateway)}`,
     async ask(gateway, target, asked) {

@@ -51,7 +51,10 @@ export interface StreamedResponse extends Omit<RawResponse, 'trailers' | 'body'>
 /** TLS options that trust the certificate of the tests. */
 export const trusting: ConnectionOptions = { ca: certificate, servername: 'localhost' }
 
-/** Sends a request on a new connection, with the target unchanged. `headers` alternates names and values, Host included. */
+/**
+ * Sends a request on a new connection, with the target unchanged. `headers` alternates names and values, Host
+ * included.
+ */
 export function ask(port: number, target: string, asked: RawRequest = {}): Promise<RawResponse> {
   return answeredTo(begin(port, target, asked))
 }

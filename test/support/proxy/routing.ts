@@ -30,7 +30,9 @@ export function requestOf(request: RequestText = {}): RequestAttributes {
   )
   const publicPort = serverName === undefined ? 80 : 443
   return {
-    ...{ method, headers: Headers.from(fields), serverName },
+    method,
+    headers: Headers.from(fields),
+    serverName,
     ...hostAttributes(host ?? undefined, publicPort),
     publicPort,
     path: normalizePath(uri.replace(/\?.*/, '')) ?? '',

@@ -1,4 +1,5 @@
-// An upstream that records all bytes, parses them by the strictest reading of RFC 9112 and reports deviations.
+// An upstream that records all bytes, parses them by the strictest reading of RFC 9112 and reports
+// deviations.
 import net, { type AddressInfo, type Socket } from 'node:net'
 
 export interface Recorded {

@@ -1,5 +1,5 @@
-// A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of two workers, the budget for
-// retries and the attempts are the real ones.
+// A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of two
+// workers, the budget for retries and the attempts are the real ones.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Timer } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -26,7 +26,10 @@ import { ManualClock } from '../base/manual-clock.ts'
 import { addTo, targetRows, upstreamRow } from './balanced.ts'
 import { collect } from './gateway.ts'
 
-/** `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free one in its pool. */
+/**
+ * `hangs` accepts a request and never responds; `vanished` accepts no connection; `busy` has no free one in
+ * its pool.
+ */
 export type Server =
   | { readonly ms: number; readonly status?: number }
   | 'refuses'
@@ -86,13 +89,17 @@ export class TimedService {
       const random = seededRandom(i)
       const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
       return {
-        ...{ timeouts: defaultTimeouts, counters, tlsFault: () => undefined },
+        timeouts: defaultTimeouts,
+        counters,
+        tlsFault: () => undefined,
         isAskingAgain: () => false,
         retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
         balancing: {
           find: ({ host }) => balancing.find(host),
           lookUpRecords: () => undefined,
-          ...{ upstreams: new TargetUpstreams(), clock, random },
+          upstreams: new TargetUpstreams(),
+          clock,
+          random,
         },
         createAttempt: (owner) => this.#createAttempt(owner),
       }
@@ -166,7 +173,9 @@ export class TimedService {
     const address = owner.request.upstream.target?.address ?? `10.0.0.${turn % this.servers.length}`
     let timer: Timer | undefined
     return {
-      ...{ address, bodyBytes: 0, resume() {} },
+      address,
+      bodyBytes: 0,
+      resume() {},
       start: () => {
         timer = this.#serve(owner, serverOf(address))
       },

@@ -90,15 +90,19 @@ describe('activity of a cluster', () => {
     const { data } = await read('/cluster/refusals')
     expect(data.map(({ status }: JsonObject) => status)).to.have.members([401, 401, 401, 404, 404])
     expect(data[0]).to.deep.equal({
-      ...{
-        at: data[0].at,
-        id: headers.get('x-kong-request-id'),
-        node: names[1],
-        method: 'GET',
-        scheme: 'http',
-      },
-      ...{ host: new URL(two.proxy).host, path: '/shop/last', route: { id: route, name: 'shop' } },
-      ...{ status: 401, plugin: 'key-auth', reason: null, address: null, consumer: null },
+      at: data[0].at,
+      id: headers.get('x-kong-request-id'),
+      node: names[1],
+      method: 'GET',
+      scheme: 'http',
+      host: new URL(two.proxy).host,
+      path: '/shop/last',
+      route: { id: route, name: 'shop' },
+      status: 401,
+      plugin: 'key-auth',
+      reason: null,
+      address: null,
+      consumer: null,
     })
     expect(data.find(({ status }: JsonObject) => status === 404)).to.include({ route: null, plugin: null })
   })

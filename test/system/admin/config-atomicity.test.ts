@@ -40,7 +40,8 @@ describe('a configuration file', () => {
   const apply = (node: NodeProcess, text: string, options: JsonObject = {}): Promise<Answer> =>
     node.askGateway('POST', '/config/apply', {
       files: [{ name: 'kong.yml', text: `_format_version: "3.0"\n${text}` }],
-      ...{ timeout_ms: 60_000, ...options },
+      timeout_ms: 60_000,
+      ...options,
     })
   const consumersOf = (team: string, count: number) =>
     `consumers:\n${Array.from({ length: count }, (_, i) => `- username: ${team}-${i}\n`).join('')}`

@@ -45,7 +45,9 @@ describe('configuration files on two nodes', () => {
       text: JSON.stringify({
         _format_version: '3.0',
         services: drawn.names.map((name, at) => ({
-          ...{ id: drawn.ids[at], name, url: `${group.upstream.url}${drawn.services[at]?.path}/${name}` },
+          id: drawn.ids[at],
+          name,
+          url: `${group.upstream.url}${drawn.services[at]?.path}/${name}`,
           routes: [{ name: drawn.routes[at], paths: [`/${name}`] }],
           plugins: drawn.services[at]?.hasKey ? [{ name: 'key-auth' }] : [],
         })),

@@ -49,31 +49,42 @@ interface Config {
 /** Requests that do not get 200 from the route that they are for: who answers, and how. */
 const expected = [
   // The request has no credentials that the route accepts.
-  ...['badge-route: badge-route 401', 'bakery-route: bakery-route 401', 'office-up: office-up 401'],
-  ...['orchard-row-b: orchard-row-b 403', 'orchard-scales: orchard-scales 403', 'room-all: room-all 401'],
+  'badge-route: badge-route 401',
+  'bakery-route: bakery-route 401',
+  'office-up: office-up 401',
+  'orchard-row-b: orchard-row-b 403',
+  'orchard-scales: orchard-scales 403',
+  'room-all: room-all 401',
   // request-termination closes them.
-  ...['helper: helper 403', 'helper-closed: helper-closed 403'],
-  ...['live-v2-doc: live-v2-doc 403', 'live-v2-tenants: live-v2-tenants 403'],
-  // A route with methods and paths goes before one with paths alone, and a regular expression before a prefix.
-  ...['voice-live: voice-rest 200', 'unmarked: regex 200'],
+  'helper: helper 403',
+  'helper-closed: helper-closed 403',
+  'live-v2-doc: live-v2-doc 403',
+  'live-v2-tenants: live-v2-tenants 403',
+  // A route with methods and paths goes before one with paths alone, and a regular expression before a
+  // prefix.
+  'voice-live: voice-rest 200',
+  'unmarked: regex 200',
   // An expression takes the bare prefix of this route.
   'charts-v2-all: charts-v2-root 200',
 ]
 
-/** Plugins that open no connection. Others would send to the addresses in the files, or to their default ones. */
+/**
+ * Plugins that open no connection. Others would send to the addresses in the files, or to their default ones.
+ */
 const quiet = new Set([
-  ...[
-    'acl',
-    'basic-auth',
-    'bot-detection',
-    'cors',
-    'hmac-auth',
-    'ip-restriction',
-    'jwt',
-    'key-auth',
-    'oauth2',
-  ],
-  ...['prometheus', 'request-size-limiting', 'request-termination', 'request-transformer'],
+  'acl',
+  'basic-auth',
+  'bot-detection',
+  'cors',
+  'hmac-auth',
+  'ip-restriction',
+  'jwt',
+  'key-auth',
+  'oauth2',
+  'prometheus',
+  'request-size-limiting',
+  'request-termination',
+  'request-transformer',
   'response-transformer',
 ])
 
@@ -82,8 +93,8 @@ function isQuiet({ name, config }: Plugin): boolean {
 }
 
 /**
- * Returns the configuration with the test's upstream in the place of all others, and with a header by which each route
- * shows. Services and upstreams are made anew, so that no address of the file can remain.
+ * Returns the configuration with the test's upstream in the place of all others, and with a header by which
+ * each route shows. Services and upstreams are made anew, so that no address of the file can remain.
  */
 function redirect(config: Config, port: number): { file: JsonObject; routes: readonly Route[] } {
   const names = new Set((config.upstreams ?? []).map(({ name }) => name))
@@ -100,7 +111,9 @@ function redirect(config: Config, port: number): { file: JsonObject; routes: rea
     return { name, ...to, routes: routes.map(marked), plugins: local(plugins) }
   })
   const file = {
-    ...{ _format_version: '3.0', _transform: config._transform ?? true, services },
+    _format_version: '3.0',
+    _transform: config._transform ?? true,
+    services,
     routes: (config.routes ?? []).map(marked),
     upstreams: [...names].map((name) => ({ name, targets: [{ target: `127.0.0.1:${port}` }] })),
     consumers: (config.consumers ?? []).map(({ plugins, ...rest }) => ({ ...rest, plugins: local(plugins) })),

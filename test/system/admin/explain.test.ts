@@ -19,7 +19,10 @@ describe('explain', () => {
     admin = `http://${(await line.status()).status.listeners.admin_listen}`
     await post('/services', { name: 'orders', url: 'http://orders.test:8080' })
     await post('/services/orders/routes', {
-      ...{ name: 'orders-read', hosts: ['api.example.com'], paths: ['/v1/orders'], methods: ['GET'] },
+      name: 'orders-read',
+      hosts: ['api.example.com'],
+      paths: ['/v1/orders'],
+      methods: ['GET'],
     })
     await post('/consumers', { username: 'acme-mobile' })
   })
@@ -38,7 +41,10 @@ describe('explain', () => {
     expect(response.status).to.equal(200)
     const { outcome, route, url, reason } = (await response.json()) as RequestExplanation
     expect([outcome, route?.name, url, reason]).to.deep.equal([
-      ...['served', 'orders-read', 'http://orders.test:8080/7', 'host api.example.com, path /v1/orders, GET'],
+      'served',
+      'orders-read',
+      'http://orders.test:8080/7',
+      'host api.example.com, path /v1/orders, GET',
     ])
   })
 

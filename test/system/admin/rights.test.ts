@@ -53,7 +53,10 @@ describe('a token that can only read', () => {
   })
   after(() => group?.remove())
 
-  /** Returns the paths that a pattern stands for: each parameter is filled from the list before it, or else by an unknown id. */
+  /**
+   * Returns the paths that a pattern stands for: each parameter is filled from the list before it, or else by
+   * an unknown id.
+   */
   async function pathsOf(pattern: string, list: (path: string) => Promise<string[]>): Promise<string[]> {
     const [, start, rest = ''] = /^(.*?)\/\{\w+\}(.*)$/.exec(pattern) ?? []
     if (start === undefined) return [pattern]
@@ -62,7 +65,9 @@ describe('a token that can only read', () => {
     return (await Promise.all(filled)).flat()
   }
 
-  /** Sends every operation of the API's specification, and returns the answers by `get /services/{services}`. */
+  /**
+   * Sends every operation of the API's specification, and returns the answers by `get /services/{services}`.
+   */
   async function walk(api: Api): Promise<Map<string, Answer[]>> {
     const [writer, reader] = [asking(tokens.write, api), asking(tokens.read, api)]
     const lists = new Map<string, string[]>()

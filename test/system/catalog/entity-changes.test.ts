@@ -1,5 +1,5 @@
-// Each entity of the new model is created, changed and deleted through any of three nodes under traffic. What a completed
-// write has ended, no worker of any node serves.
+// Each entity of the new model is created, changed and deleted through any of three nodes under traffic. What
+// a completed write has ended, no worker of any node serves.
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../src/base/json.ts'

@@ -1,4 +1,5 @@
-// Disks that are full: the one of the working directory and the one of the datastore, both small file systems in memory.
+// Disks that are full: the one of the working directory and the one of the datastore, both small file systems
+// in memory.
 import { execFile, execFileSync } from 'node:child_process'
 import { chown, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Nodes restart while Postgres is away: they serve from their local copies, and never what they have acknowledged as revoked.
+// Nodes restart while Postgres is away: they serve from their local copies, and never what they have
+// acknowledged as revoked.
 import { execFile } from 'node:child_process'
 import { cp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -22,7 +22,10 @@ describe('troop dev', () => {
     place = await serverPlace()
     home = place.root
     env = {
-      ...{ ...process.env, HOME: home, TROOP_POSTGRES_EMBEDDED_DIR: join(home, 'server'), ...ephemeralPorts },
+      ...process.env,
+      HOME: home,
+      TROOP_POSTGRES_EMBEDDED_DIR: join(home, 'server'),
+      ...ephemeralPorts,
       // A busy machine leaves healthy nodes without CPU time for a second.
       TROOP_CLUSTER_ACK_TIMEOUT: '10s',
       TROOP_WORKERS: '1',
@@ -156,7 +159,8 @@ describe('troop dev', () => {
     const [test, run, configure, takeAway] = commands.map(({ command }) => command)
     expect(await type(test as string)).to.match(/pass 3\n/)
 
-    // As it is typed, but for two nodes rather than three, and without npm, which Ctrl-C reaches on a terminal only.
+    // As it is typed, but for two nodes rather than three, and without npm, which Ctrl-C reaches on a
+    // terminal only.
     const direct = (run as string).replace('npm run -s troop --', `'${process.execPath}' '${troopProgram}'`)
     const dev = new Running('sh', ['-c', `exec env ${direct} --nodes 2`], { ...env, TROOP_WORKERS: '2' })
     try {

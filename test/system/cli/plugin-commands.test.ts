@@ -1,4 +1,5 @@
-// `troop plugin create` and `troop plugin test`, where they refuse and where tests fail; dev.test.ts has the good way.
+// `troop plugin create` and `troop plugin test`, where they refuse and where tests fail; dev.test.ts has the
+// good way.
 import { execFile } from 'node:child_process'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Taking a cluster key away: from when that holds, and what becomes of the connections that were made with it.
+// Taking a cluster key away: from when that holds, and what becomes of the connections that were made with
+// it.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

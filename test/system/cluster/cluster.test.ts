@@ -1,5 +1,5 @@
-// Real nodes, real sockets: they find each other, agree on who is there, and a change is everywhere when the write
-// returns, or it says where not.
+// Real nodes, real sockets: they find each other, agree on who is there, and a change is everywhere when the
+// write returns, or it says where not.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'

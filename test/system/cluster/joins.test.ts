@@ -1,4 +1,5 @@
-// Nodes that start in numbers, and those that join: in the middle of changes, or on a copy of another’s directory.
+// Nodes that start in numbers, and those that join: in the middle of changes, or on a copy of another’s
+// directory.
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

@@ -1,4 +1,5 @@
-// Reading one's own write elsewhere: real nodes on one datastore, written through one and read through another.
+// Reading one's own write elsewhere: real nodes on one datastore, written through one and read through
+// another.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'

@@ -1,5 +1,5 @@
-// Nodes that answer nothing once they can't be certain to know everything: with `on_stale: refuse` on all of them, what
-// a complete write has ended is served nowhere, whoever can't be reached.
+// Nodes that answer nothing once they can't be certain to know everything: with `on_stale: refuse` on all of
+// them, what a complete write has ended is served nowhere, whoever can't be reached.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -73,7 +73,10 @@ describe('node with cluster.max_staleness', () => {
       await until(async () => (await cut.call('/a')).status === 200)
     })
 
-    /** A proof counts from the start of its read. So the first one after an outage can expire before the second arrives. */
+    /**
+     * A proof counts from the start of its read. So the first one after an outage can expire before the
+     * second arrives.
+     */
     async function firstServedUrl(): Promise<string | undefined> {
       const { body } = await askUntil(
         () => cut.call('/a'),

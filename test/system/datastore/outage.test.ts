@@ -1,5 +1,5 @@
-// The datastore goes away and comes back, for a node without a local copy (resume.test.ts has one with): cached traffic does
-// not notice, nothing unknown is called absent.
+// The datastore goes away and comes back, for a node without a local copy (resume.test.ts has one with):
+// cached traffic does not notice, nothing unknown is called absent.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'

@@ -1,4 +1,5 @@
-// What the datastore itself does to a cluster: a replica that lags, a restart in the middle, a log that loses its tail.
+// What the datastore itself does to a cluster: a replica that lags, a restart in the middle, a log that loses
+// its tail.
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

@@ -1,4 +1,5 @@
-// The promise of a write on real nodes: every node has it or is named, also when Postgres or a node goes away.
+// The promise of a write on real nodes: every node has it or is named, also when Postgres or a node goes
+// away.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'

@@ -34,10 +34,19 @@ describe('the program kong', () => {
     await writeFile(join(dir, 'kong.yml'), fileWith('imported'))
     const { PATH, NODE_COMPILE_CACHE } = process.env
     env = {
-      ...{ PATH, NODE_COMPILE_CACHE, HOME: dir, NO_COLOR: '1', TROOP_CONFIG: '/dev/null' },
-      ...{ KONG_PREFIX: join(dir, 'prefix'), KONG_PG_PASSWORD_FILE: 'password', TROOP_WORKERS: '1' },
-      ...{ TROOP_PROXY_LISTEN: anyPort, TROOP_PROXY_LISTEN_SSL: anyPort, TROOP_ADMIN_LISTEN: anyPort },
-      ...{ TROOP_CLUSTER_LISTEN: anyPort, TROOP_CLUSTER_LISTEN_RPC: anyPort },
+      PATH,
+      NODE_COMPILE_CACHE,
+      HOME: dir,
+      NO_COLOR: '1',
+      TROOP_CONFIG: '/dev/null',
+      KONG_PREFIX: join(dir, 'prefix'),
+      KONG_PG_PASSWORD_FILE: 'password',
+      TROOP_WORKERS: '1',
+      TROOP_PROXY_LISTEN: anyPort,
+      TROOP_PROXY_LISTEN_SSL: anyPort,
+      TROOP_ADMIN_LISTEN: anyPort,
+      TROOP_CLUSTER_LISTEN: anyPort,
+      TROOP_CLUSTER_LISTEN_RPC: anyPort,
     }
   })
 

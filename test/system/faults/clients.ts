@@ -1,5 +1,5 @@
-// Clients that never stop: some ask through the proxies, some change things through the Admin APIs. All that they
-// see goes into a history.
+// Clients that never stop: some ask through the proxies, some change things through the Admin APIs. All that
+// they see goes into a history.
 import http from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'

@@ -1,5 +1,5 @@
-// A clock of its own for one process, which can be set while it runs: by libfaketime, where that is installed. What
-// is monotonic goes on as it does on a machine whose clock is set.
+// A clock of its own for one process, which can be set while it runs: by libfaketime, where that is
+// installed. What is monotonic goes on as it does on a machine whose clock is set.
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

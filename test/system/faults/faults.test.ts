@@ -1,4 +1,5 @@
-// The most telling of the faults, on three real nodes under load; `npm run faults` has them all (faults/README.md).
+// The most telling of the faults, on three real nodes under load; `npm run faults` has them all
+// (faults/README.md).
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -34,11 +35,21 @@ describe('cluster under load', () => {
 
 describe('verification of client observations', () => {
   const at = (times: Partial<Answer>): Answer => ({
-    ...{ register: 'r', node: 0, sentAt: 30, endedAt: 31, status: 200 },
+    register: 'r',
+    node: 0,
+    sentAt: 30,
+    endedAt: 31,
+    status: 200,
     ...times,
   })
   const write = (value: string, change: Partial<Write> = {}): Write => ({
-    ...{ register: 'r', value, node: 0, sentAt: 10, endedAt: 20, outcome: 'complete', lagging: [] },
+    register: 'r',
+    value,
+    node: 0,
+    sentAt: 10,
+    endedAt: 20,
+    outcome: 'complete',
+    lagging: [],
     ...change,
   })
   const log: readonly Committed[] = ['r-1', 'r-2', 'r-3'].map((value, i) => ({

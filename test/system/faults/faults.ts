@@ -1,4 +1,5 @@
-// What is broken, one thing at a time: each fault breaks it, repairs it, and is done when nothing is broken any more.
+// What is broken, one thing at a time: each fault breaks it, repairs it, and is done when nothing is broken
+// any more.
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -388,7 +389,10 @@ async function processesOf({ dir }: TestServer): Promise<readonly number[]> {
   return [Number(postmaster), ...stdout.trim().split(/\s+/).map(Number)]
 }
 
-/** Takes every connection that is free, then those that the nodes have; resolves with the call that gives them back. */
+/**
+ * Takes every connection that is free, then those that the nodes have; resolves with the call that gives them
+ * back.
+ */
 async function takeAllConnections(server: TestServer, database: string): Promise<() => Promise<void>> {
   const { host, port, user, password } = server
   const held: pg.Client[] = []

@@ -6,7 +6,9 @@ export interface Verdict {
   readonly lost: readonly string[]
   /** Writes that were answered as not done and are there. */
   readonly untrue: readonly string[]
-  /** Answers of a node, asked after a write that it has according to the answer, that show what was before. */
+  /**
+   * Answers of a node, asked after a write that it has according to the answer, that show what was before.
+   */
   readonly stale: readonly string[]
   /** Answers that show what was before a write whose answer named that node as one that may lag. */
   readonly older: number
@@ -65,7 +67,10 @@ class Timeline {
     }
   }
 
-  /** Answers to requests that were sent after a write in `known` had been answered, and that show what was before it. */
+  /**
+   * Answers to requests that were sent after a write in `known` had been answered, and that show what was
+   * before it.
+   */
   #older(answers: readonly Answer[], known: (node: number) => readonly Write[]): readonly Answer[] {
     return [...Map.groupBy(answers, ({ node }) => node)].flatMap(([node, own]) => {
       const writes = known(node).toSorted((a, b) => a.endedAt - b.endedAt)

@@ -1,6 +1,6 @@
-// Nodes that live in network namespaces of their own, with a bridge between them where packets can be dropped: real
-// silence, as between machines. Everything vanishes with this process, however it ends: what holds a namespace is a
-// process that reads our end of a pipe.
+// Nodes that live in network namespaces of their own, with a bridge between them where packets can be
+// dropped: real silence, as between machines. Everything vanishes with this process, however it ends: what
+// holds a namespace is a process that reads our end of a pipe.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'

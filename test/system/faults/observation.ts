@@ -12,7 +12,10 @@ export interface Observation extends Verdict {
   readonly failed: Readonly<Record<string, number>>
   /** Of nodes that something was done to. */
   readonly failedOnAfflicted: Readonly<Record<string, number>>
-  /** The longest time for which one of the nodes that nothing was done to served none; undefined if there was none. */
+  /**
+   * The longest time for which one of the nodes that nothing was done to served none; undefined if there was
+   * none.
+   */
   readonly gapMs: number | undefined
   /** The same of the others. */
   readonly gapOnAfflictedMs: number | undefined

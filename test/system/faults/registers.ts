@@ -28,8 +28,8 @@ export const firstKeys = { steady: 'steady-0', rotated: 'rotated-0', keyed: 'key
 export const cachedRoutes: readonly string[] = ['open', 'guarded', 'sql', 'service']
 
 /**
- * Two APIs whose upstream changes, the second with a key that stays; a key that changes; an API changed by SQL; a service
- * whose path changes, and a key that changes for another one.
+ * Two APIs whose upstream changes, the second with a key that stays; a key that changes; an API changed by
+ * SQL; a service whose path changes, and a key that changes for another one.
  * @param rotating  ids of the keys that change
  */
 export function registersOn(

@@ -38,7 +38,10 @@ export async function listenAt(address: string, says: 'nothing' | 'garbage'): Pr
   }
 }
 
-/** Connects again and again and says garbage: three times of four unlike, else very like, what a node would say. */
+/**
+ * Connects again and again and says garbage: three times of four unlike, else very like, what a node would
+ * say.
+ */
 export function pester(address: string): Stranger {
   let isLeaving = false
   let met = 0

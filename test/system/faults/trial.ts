@@ -1,5 +1,5 @@
-// A cluster of real nodes under constant load, and everything of it within reach of whoever is to break it: its
-// processes, its datastore, and the wires in between.
+// A cluster of real nodes under constant load, and everything of it within reach of whoever is to break it:
+// its processes, its datastore, and the wires in between.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
@@ -43,9 +43,14 @@ export interface TrialOptions {
 const settleLimitMs = 90_000
 /** Load before anything breaks, and after everything is well again. */
 const calmMs = 1000
-/** Two workers, so that one can know what the other does not; memory as for one of many nodes on a small machine. */
+/**
+ * Two workers, so that one can know what the other does not; memory as for one of many nodes on a small
+ * machine.
+ */
 const modest = { workers: 2, memory_cache_size: 32 }
-/** A crash of the server is to lose no commit: these are promises about it. Its disk is not put to the test. */
+/**
+ * A crash of the server is to lose no commit: these are promises about it. Its disk is not put to the test.
+ */
 const safeEnough = { synchronous_commit: 'on' }
 
 export class Trial {

@@ -67,7 +67,10 @@ describe('limit-conn on real nodes @slow', () => {
     expect(made.status, made.text).equal(201)
   }
 
-  /** Each request has a connection of its own, so that they reach all threads. The status is 0 without a response. */
+  /**
+   * Each request has a connection of its own, so that they reach all threads. The status is 0 without a
+   * response.
+   */
   function send(node: NodeProcess, path: string, headers = {}) {
     const request = get(`${node.proxy}${path}`, { agent: false, headers })
     const status = new Promise<number>((resolve) => {
@@ -89,7 +92,8 @@ describe('limit-conn on real nodes @slow', () => {
     await limit('crowd', { conn: 10, burst: 200, queue_timeout: 60_000, policy: 'cluster' })
     let most = 0
     let left = 600
-    // The service keeps each request until it has ten, and then for a while, so that an eleventh would be seen.
+    // The service keeps each request until it has ten, and then for a while, so that an eleventh would be
+    // seen.
     const kept: ServerResponse[] = []
     let unanswered = 0
     respond = (response) => {

@@ -1,4 +1,5 @@
-// Limits held by real nodes: over all threads of one, over several nodes, and through an outage of the datastore.
+// Limits held by real nodes: over all threads of one, over several nodes, and through an outage of the
+// datastore.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'

@@ -1,5 +1,6 @@
-// Follows each page of docs/guides as a reader would: it writes the files, runs the commands, and compares their output.
-// A block other than `sh` is a file, and the text before it ends with its name. Blocks for troop.yml add settings.
+// Follows each page of docs/guides as a reader would: it writes the files, runs the commands, and compares
+// their output. A block other than `sh` is a file, and the text before it ends with its name. Blocks for
+// troop.yml add settings.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -27,7 +28,9 @@ const commandMsMax = 120_000
 const forThreeNodes = ['upgrade.md', 'backup.md', 'lost-database.md', 'large-cluster.md']
 const guides = readdirSync(join(root, 'docs/guides'))
 
-/** The test has no other users, no systemd and no newer package. `systemctl` acts as the manual's unit does. */
+/**
+ * The test has no other users, no systemd and no newer package. `systemctl` acts as the manual's unit does.
+ */
 const standIns = `
   troop() { '${process.execPath}' '${troopProgram}' "$@"; }
   sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
@@ -66,8 +69,12 @@ describe('guides of the manual', function () {
     await Promise.all([mkdir(dir), mkdir(join(node.dir, 'etc'))])
     await writeFile(join(dir, '.curlrc'), curlSettings)
     env = {
-      ...{ PATH: [bin, process.env.PATH].join(delimiter), HOME: dir, TROOP_CONFIG: node.configPath },
-      ...{ PGHOST: postgres.dir, PGPORT: String(postgres.port), PGUSER: 'troop' },
+      PATH: [bin, process.env.PATH].join(delimiter),
+      HOME: dir,
+      TROOP_CONFIG: node.configPath,
+      PGHOST: postgres.dir,
+      PGPORT: String(postgres.port),
+      PGUSER: 'troop',
       TROOP_ADMIN_TOKEN: secret,
       TOKEN: issuer.sign({ aud: 'wiki-api' }),
     }
@@ -93,7 +100,9 @@ describe('guides of the manual', function () {
 
   async function run(commands: string): Promise<string> {
     const child = spawn('bash', ['-euc', `exec 2>&1${standIns}\n${commands}`], {
-      ...{ cwd: dir, env, timeout: commandMsMax },
+      cwd: dir,
+      env,
+      timeout: commandMsMax,
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     const [output, [code]] = await Promise.all([text(child.stdout), once(child, 'close')])

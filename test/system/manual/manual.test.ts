@@ -1,5 +1,5 @@
-// The examples of docs/reference/plugins.md and docs/reference/plugins/, as readers try them: a node gets the file, and the commands below it
-// print the statuses and lines that the page shows.
+// The examples of docs/reference/plugins.md and docs/reference/plugins/, as readers try them: a node gets the
+// file, and the commands below it print the statuses and lines that the page shows.
 import { spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -38,7 +38,8 @@ const examples = pages.flatMap((page): Example[] => {
         .slice(0, index)
         .match(/^#+ .*$/gm)
         ?.at(-1)}`,
-      ...{ file, commands },
+      file,
+      commands,
     }),
   )
 })
@@ -66,7 +67,8 @@ describe('examples of the manual', () => {
     await writeFile(logger, '#!/bin/sh\nexec cat > /dev/null\n')
     await chmod(logger, 0o755)
     const env = { PATH: [join(dir, 'bin'), process.env.PATH].join(delimiter) }
-    // /dev/stdout can be opened if it is a pipe, as in a container, but not the socket that child processes get.
+    // /dev/stdout can be opened if it is a pipe, as in a container, but not the socket that child processes
+    // get.
     const through = ['bash', '-c', 'exec "$@" > >(exec cat)', 'bash']
     node = await NodeProcess.prepare(database, {}, { env, through })
     resources.defer('node', () => node.remove())
@@ -82,10 +84,14 @@ describe('examples of the manual', () => {
     const people = { einstein: 'relativity' }
     const directory = slapd && resources.use('directory server', await Slapd.start(slapd, { people }))
     ports = {
-      ...{ 8009: upstream.port, 50051: upstream.port, 9001: logs.port, 8125: datagrams.port },
+      8009: upstream.port,
+      50051: upstream.port,
+      9001: logs.port,
+      8125: datagrams.port,
       9091: judge.port,
       8180: issuer.port,
-      ...{ 4318: spans.port, 9411: spans.port },
+      4318: spans.port,
+      9411: spans.port,
       // The issuer of acme fails here. test/clients/acme.test.ts runs the example against a real one.
       14000: judge.port,
       ...(directory && { 389: directory.port }),

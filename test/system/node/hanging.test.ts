@@ -1,5 +1,5 @@
-// Workers that a plugin holds up for good are named, ended and replaced, while the others serve; a main thread that breaks
-// leaves in order.
+// Workers that a plugin holds up for good are named, ended and replaced, while the others serve; a main
+// thread that breaks leaves in order.
 import { execFileSync } from 'node:child_process'
 import { open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -204,7 +204,9 @@ describe('node with a plugin that blocks or crashes it', () => {
     await finish()
   })
 
-  /** A call that returns when it is told to: it reads a pipe. `held` resolves when it does, with what ends it. */
+  /**
+   * A call that returns when it is told to: it reads a pipe. `held` resolves when it does, with what ends it.
+   */
   function callOf(name: string) {
     const path = join(node.dir, name)
     execFileSync('mkfifo', [path])

@@ -1,4 +1,5 @@
-// Nodes and commands that take over a database of Kong. integration/node/kong-import.test.ts has the rows and the conditions.
+// Nodes and commands that take over a database of Kong. integration/node/kong-import.test.ts has the rows and
+// the conditions.
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

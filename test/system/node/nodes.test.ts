@@ -1,4 +1,5 @@
-// Several nodes on one datastore: they register, prove their caches anew when one joins, and take their leave.
+// Several nodes on one datastore: they register, prove their caches anew when one joins, and take their
+// leave.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { Upstream } from '../../../src/testing/upstream.ts'

@@ -21,7 +21,8 @@ describe('two containers on one volume', () => {
   before(async function () {
     requireNamespaces(this)
     requireProgram(this, 'curl')
-    // Not `serverPlace`: its cleanup signals the pid in postmaster.pid, which names another process outside the container.
+    // Not `serverPlace`: its cleanup signals the pid in postmaster.pid, which names another process outside
+    // the container.
     volume = await mkdtemp(join(tmpdir(), 'troop-volume-'))
     await chmod(volume, 0o755)
     first = await startContainer('first')

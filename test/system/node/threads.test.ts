@@ -74,7 +74,8 @@ describe('node', () => {
     await node.logged(/a worker was replaced/, from)
     for (const { release } of slow) release()
     const outcomes = await Promise.all(slow.map(({ outcome }) => outcome))
-    // The kernel spread them over two workers; those on the one that died are lost with it, the others are whole.
+    // The kernel spread them over two workers; those on the one that died are lost with it, the others are
+    // whole.
     expect(outcomes.filter((outcome) => outcome === 'whole').length).to.be.greaterThan(0)
     upstream.answer = undefined
     for (let i = 0; i < 20; i++) {

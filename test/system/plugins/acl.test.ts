@@ -1,4 +1,5 @@
-// Groups on two real nodes: what is written through one counts at the other from the moment at which the write returns.
+// Groups on two real nodes: what is written through one counts at the other from the moment at which the
+// write returns.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -54,7 +55,10 @@ describe('acl group changed on one node', () => {
   const rowsOf = async (path: string) => (await one.ask('GET', path)).body.data
   const idOf = async (name: string) => (await one.ask('GET', `/consumers/${name}`)).body.id as string
 
-  /** In order; each begins where the one before it ended, with what it changes in the caches of the second node. */
+  /**
+   * In order; each begins where the one before it ended, with what it changes in the caches of the second
+   * node.
+   */
   const steps: [what: string, path: string, before: number, write: () => Promise<unknown>, after: number][] =
     [
       ['given', '/gold?apikey=bob', 403, () => written('POST', bobs, { group: 'gold' }), 200],

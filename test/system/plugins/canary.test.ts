@@ -92,7 +92,10 @@ describe('canary on three nodes @slow', () => {
   }
   const variantAt = async (name: string, headers = {}, i = 0) =>
     (await node(i).call(`/${name}`, { headers })).text
-  /** Sends a request for each of the first callers, and returns the numbers of the callers that got the canary. */
+  /**
+   * Sends a request for each of the first callers, and returns the numbers of the callers that got the
+   * canary.
+   */
   async function canaryCallers(name: string, count: number, shift = 0): Promise<number[]> {
     const variants: string[] = []
     while (variants.length < count) {

@@ -1,6 +1,6 @@
-// Credentials of all kinds on three real nodes: what is changed about one through any of them counts at all of them, for
-// each of their workers, at the moment at which the write returns. Clients never stop to ask at each node, and hold every
-// answer against what was true at some moment of the request.
+// Credentials of all kinds on three real nodes: what is changed about one through any of them counts at all
+// of them, for each of their workers, at the moment at which the write returns. Clients never stop to ask at
+// each node, and hold every answer against what was true at some moment of the request.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -165,7 +165,9 @@ describe('credentials on three nodes under load', () => {
       const patch = (values: JsonObject) => write('PATCH', `${collection('bob')}/${id}`, values)
       const remove = async () => write('DELETE', `${collection('bob')}/${id}`)
 
-      /** Every node, and each worker as far as the system deals connections out, does as is true in `state`. */
+      /**
+       * Every node, and each worker as far as the system deals connections out, does as is true in `state`.
+       */
       async function expectTruthOf(state: State, more: Readonly<Record<string, string>> = {}): Promise<void> {
         const apart = { ...more, connection: 'close' }
         const outcomes = nodes.flatMap((node, n) =>
@@ -193,7 +195,10 @@ describe('credentials on three nodes under load', () => {
             expect((await node.ask('GET', `/cache/${kind.family}:${name}`)).status, name).equal(404)
       }
 
-      /** Whatever was true before is cached everywhere, and nothing is asked for between the write and the nodes. */
+      /**
+       * Whatever was true before is cached everywhere, and nothing is asked for between the write and the
+       * nodes.
+       */
       async function becomes(next: State, change: () => Promise<unknown>): Promise<void> {
         await truth.change(next, change)
         await expectTruth()

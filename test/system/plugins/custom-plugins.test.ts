@@ -1,4 +1,5 @@
-// A plugin that lies anywhere on the disk, on a real node: it finds Troop, and a reload takes its code anew or not at all.
+// A plugin that lies anywhere on the disk, on a real node: it finds Troop, and a reload takes its code anew
+// or not at all.
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// Plugins of all APIs on real nodes: a change through one of them is honoured by every worker of the others as soon as
-// the write returns, by whichever lists these hold already.
+// Plugins of all APIs on real nodes: a change through one of them is honoured by every worker of the others
+// as soon as the write returns, by whichever lists these hold already.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -38,7 +38,10 @@ describe('global plugins', () => {
     return answered
   }
 
-  /** Statuses of many requests to a node, each over a connection of its own, so that both of its workers have some. */
+  /**
+   * Statuses of many requests to a node, each over a connection of its own, so that both of its workers have
+   * some.
+   */
   const statuses = async (node: NodeProcess, path: string, key?: string) => {
     const port = Number(new URL(node.proxy).port)
     const headers = ['Host', 'x', ...(key === undefined ? [] : ['apikey', key])]

@@ -1,5 +1,5 @@
-// Applications and their tokens on three real nodes: what one node gives out or takes back counts at all of them when it
-// has answered. The applications are those of a client library that others maintain.
+// Applications and their tokens on three real nodes: what one node gives out or takes back counts at all of
+// them when it has answered. The applications are those of a client library that others maintain.
 import { expect } from 'chai'
 import * as oauth from 'oauth4webapi'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -28,8 +28,11 @@ describe('oauth2 on three nodes', () => {
     await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 3)
     await write('POST', '/apis', { name: 'api', request_path: '/api', upstream_url: group.upstream.url })
     const config = {
-      ...{ provision_key: provider.provision_key, scopes: ['email', 'profile'] },
-      ...{ enable_client_credentials: true, enable_password_grant: true, enable_implicit_grant: true },
+      provision_key: provider.provision_key,
+      scopes: ['email', 'profile'],
+      enable_client_credentials: true,
+      enable_password_grant: true,
+      enable_implicit_grant: true,
       accept_http_if_already_terminated: true,
     }
     await write('POST', '/apis/api/plugins', { name: 'oauth2', config })
@@ -125,7 +128,8 @@ describe('oauth2 on three nodes', () => {
         const first = await oauth.processAuthorizationCodeResponse(server(two), client, await exchange())
         expect(first).include({ token_type: 'bearer', expires_in: 7200 })
         expect(await useToken(three, first.access_token)).include({
-          ...{ 'x-authenticated-userid': 'id123', 'x-authenticated-scope': 'email profile' },
+          'x-authenticated-userid': 'id123',
+          'x-authenticated-scope': 'email profile',
           'x-consumer-username': 'bob',
         })
         const again = await oauth
@@ -305,7 +309,8 @@ describe('without its datastore', () => {
     const api = { name: 'api', request_path: '/api', upstream_url: group.upstream.url }
     await node.ask('POST', '/apis', api)
     const config = {
-      ...{ provision_key: provider.provision_key, enable_password_grant: true },
+      provision_key: provider.provision_key,
+      enable_password_grant: true,
       accept_http_if_already_terminated: true,
     }
     await node.ask('POST', '/apis/api/plugins', { name: 'oauth2', config })
@@ -313,7 +318,8 @@ describe('without its datastore', () => {
     await node.ask('POST', '/consumers/bob/oauth2', { name: 'x', redirect_uri: [redirectUri], ...names })
     const token = () =>
       node.call('/api/oauth2/token', {
-        ...{ method: 'POST', body: new URLSearchParams(byUser) },
+        method: 'POST',
+        body: new URLSearchParams(byUser),
         headers: { 'x-forwarded-proto': 'https', connection: 'close' },
       })
     const { access_token } = (await token()).body

@@ -1,4 +1,5 @@
-// The Admin routes and metrics of custom plugins on real nodes, with the example of docs/reference/writing-plugins.md.
+// The Admin routes and metrics of custom plugins on real nodes, with the example of
+// docs/reference/writing-plugins.md.
 import { execFile } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

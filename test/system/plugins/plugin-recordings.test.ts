@@ -1,4 +1,5 @@
-// Puts requests to a node whose responses by a real Kong were recorded. The program that recorded them sends them.
+// Puts requests to a node whose responses by a real Kong were recorded. The program that recorded them sends
+// them.
 import { readFile, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -11,13 +12,38 @@ import { runProgram } from '../../support/programs/run-program.ts'
 
 /** Sections of the program. */
 const sections = [
-  ...['key-auth', 'basic-auth', 'hmac-auth', 'jwt', 'ldap-auth', 'oauth2', 'session', 'acl', 'cors'],
-  ...['rate-limiting', 'response-ratelimiting', 'request-size-limiting', 'ip-restriction', 'bot-detection'],
-  ...['request-transformer', 'response-transformer', 'request-termination', 'redirect', 'correlation-id'],
-  ...['grpc-web', 'proxy-cache', 'standard-webhooks', 'prometheus', 'trace headers', 'logs', 'combined'],
+  'key-auth',
+  'basic-auth',
+  'hmac-auth',
+  'jwt',
+  'ldap-auth',
+  'oauth2',
+  'session',
+  'acl',
+  'cors',
+  'rate-limiting',
+  'response-ratelimiting',
+  'request-size-limiting',
+  'ip-restriction',
+  'bot-detection',
+  'request-transformer',
+  'response-transformer',
+  'request-termination',
+  'redirect',
+  'correlation-id',
+  'grpc-web',
+  'proxy-cache',
+  'standard-webhooks',
+  'prometheus',
+  'trace headers',
+  'logs',
+  'combined',
 ]
 
-/** The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells users of them. */
+/**
+ * The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells
+ * users of them.
+ */
 const differences: Readonly<Record<string, readonly string[]>> = {
   "A client's own identity headers never reach the service": ['key-auth: forged identity'],
   'Quotes in a realm or a message are escaped': [
@@ -141,8 +167,9 @@ function chosenParts(program: string, folder: string): string {
 }
 
 /**
- * Ids are numbered through all sections. What diff.mjs leaves out of responses, headers of the connection and names of
- * products, also stands in log records and in what receivers get. Troop's own metrics are left out, as its own headers are.
+ * Ids are numbered through all sections. What diff.mjs leaves out of responses, headers of the connection and
+ * names of products, also stands in log records and in what receivers get. Troop's own metrics are left out,
+ * as its own headers are.
  */
 function comparable(lines: string): string {
   const connection = ['connection', 'transfer-encoding', 'te']

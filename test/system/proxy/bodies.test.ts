@@ -1,4 +1,5 @@
-// Bodies that no memory holds, through a whole node: what it keeps of them, and what is left when they break off.
+// Bodies that no memory holds, through a whole node: what it keeps of them, and what is left when they break
+// off.
 import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
@@ -73,7 +74,10 @@ describe('body of 512 MB', () => {
     more()
   }
 
-  /** Resolves with the bytes that came after the head. Read into one piece of memory: it is the node that is measured. */
+  /**
+   * Resolves with the bytes that came after the head. Read into one piece of memory: it is the node that is
+   * measured.
+   */
   async function download(size: number): Promise<number> {
     let bytes = 0
     const onread = {

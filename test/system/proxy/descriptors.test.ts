@@ -1,4 +1,5 @@
-// A node that may have few open files: who is turned away, who is not, and that it is over when they are back.
+// A node that may have few open files: who is turned away, who is not, and that it is over when they are
+// back.
 import http from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -54,7 +55,10 @@ describe('node with few file descriptors', () => {
     await until(() => clients.some(({ closed }) => closed))
   }
 
-  /** Adds clients until `path` gets 503: a probe that was open during a flood gives its descriptor back afterwards. */
+  /**
+   * Adds clients until `path` gets 503: a probe that was open during a flood gives its descriptor back
+   * afterwards.
+   */
   function exhaust(path: string): Promise<void> {
     return until(async () => {
       await flood(1)
@@ -94,7 +98,8 @@ describe('node with few file descriptors', () => {
     expect(node.output.match(/a client was refused/g)).to.have.length(1)
     expect((await node.ask('PATCH', '/apis/a', { preserve_host: true })).status).to.equal(200)
     const metrics = await scrape()
-    // The reserve takes five connections. On a busy machine, some of the others have become idle and are evicted.
+    // The reserve takes five connections. On a busy machine, some of the others have become idle and are
+    // evicted.
     const refused = metrics.value('troop_refused_total', { reason: 'connections' }) as number
     expect(refused + (metrics.value('troop_connections_evicted_total') as number)).to.be.within(
       80 - 39 - 5,

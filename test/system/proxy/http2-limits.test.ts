@@ -1,5 +1,6 @@
-// The guards against each class of the public advisories about HTTP/2 servers. In each test the node closes the connection
-// for the right reason, stays small, and serves another client meanwhile. It has one worker, which both clients share.
+// The guards against each class of the public advisories about HTTP/2 servers. In each test the node closes
+// the connection for the right reason, stays small, and serves another client meanwhile. It has one worker,
+// which both clients share.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -235,7 +236,10 @@ describe('limits of HTTP/2 on a node @slow', () => {
     await client.until(({ type, stream }) => type === types.headers && stream === 39)
   }
 
-  /** A socket that does not read learns of the close by a write. A frame takes many of these, so they are no flood. */
+  /**
+   * A socket that does not read learns of the close by a write. A frame takes many of these, so they are no
+   * flood.
+   */
   function closedUnread(): Promise<void> {
     let sent = 0
     return until(() => {

@@ -1,4 +1,5 @@
-// Puts requests to nodes whose responses by a real Kong were recorded. The program that recorded them sends them.
+// Puts requests to nodes whose responses by a real Kong were recorded. The program that recorded them sends
+// them.
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -8,7 +9,10 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 
-/** The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells users of them. */
+/**
+ * The records to which Troop responds differently, by the reason. docs/reference/kong-differences.md tells
+ * users of them.
+ */
 const differences: Readonly<Record<string, readonly string[]>> = {
   'The spelling of a host does not choose the route': [
     'match: host in upper case',

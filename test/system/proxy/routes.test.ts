@@ -52,7 +52,8 @@ describe('routes of a node', () => {
     await database.query(`update gateway_services set path = '/deep' where id = $1`, [service])
     expect((await get('/x/1')).body.url).equal('/deep/1')
     const plugin = await insert('plugins', {
-      ...{ name: 'correlation-id', service },
+      name: 'correlation-id',
+      service,
       config: { header_name: 'X-Mine', generator: 'uuid', echo_downstream: true },
     })
     expect((await get('/x')).headers.has('x-mine')).equal(true)

@@ -19,7 +19,9 @@ import { connectTls } from '../../support/proxy/raw-http.ts'
 /** The system chooses the worker. So many connections all miss one of two workers once in 65,000 times. */
 const connections = 16
 
-/** Without a server name, with a name that gets the listener's certificate, and with a name that has its own. */
+/**
+ * Without a server name, with a name that gets the listener's certificate, and with a name that has its own.
+ */
 const clients = ['', 'localhost', 'shop.example'].flatMap((servername) =>
   (['TLSv1.2', 'TLSv1.3'] as const).map((maxVersion) => ({
     servername,

@@ -1,4 +1,5 @@
-// The released version 0.3.0 beside this one: it refuses to change a plugin whose row has a field that it does not know.
+// The released version 0.3.0 beside this one: it refuses to change a plugin whose row has a field that it
+// does not know.
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'

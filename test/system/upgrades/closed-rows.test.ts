@@ -1,4 +1,5 @@
-// A datastore of version 0.2.0 with rows that this version can't run: they close what they concern, and are named.
+// A datastore of version 0.2.0 with rows that this version can't run: they close what they concern, and are
+// named.
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

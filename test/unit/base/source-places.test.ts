@@ -5,7 +5,10 @@ import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { SourcePlaces } from '../../../src/base/source-places.ts'
 
-/** The first line of the bundled file comes from line 3 of the source, from its column 5 on. The second has no source. */
+/**
+ * The first line of the bundled file comes from line 3 of the source, from its column 5 on. The second has no
+ * source.
+ */
 const map = { version: 3, sources: ['../src/a.ts'], names: [], mappings: 'AAEI;' }
 
 describe('places in a bundle', () => {

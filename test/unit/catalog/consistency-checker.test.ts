@@ -169,7 +169,9 @@ describe('ConsistencyChecker', () => {
       return undefined
     }
     expect(await catalog.verify(limitMs)).to.deep.include({
-      ...{ wrong: [{ where: 'node', family: 'keyauth_credentials', count: 1 }], repaired: 0, unsettled: 1 },
+      wrong: [{ where: 'node', family: 'keyauth_credentials', count: 1 }],
+      repaired: 0,
+      unsettled: 1,
     })
   })
 
@@ -333,7 +335,9 @@ describe('ConsistencyChecker', () => {
     datastore.answers = () => undefined
     expect(await report).to.deep.include({
       ...datastore.head,
-      ...{ wrong: [], digests: {}, checked: { entries: 0, workerEntries: 0, rows: 0 } },
+      wrong: [],
+      digests: {},
+      checked: { entries: 0, workerEntries: 0, rows: 0 },
     })
     expect(errors).to.deep.equal([])
   })

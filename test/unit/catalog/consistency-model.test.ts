@@ -134,7 +134,9 @@ const plants: Readonly<Record<string, Plant>> = {
     const key = keyOf(listOf(90))
     const row = plug(90, 'other')
     run.post(1, {
-      ...{ kind: 'changes', position, patches: [] },
+      kind: 'changes',
+      position,
+      patches: [],
       operations: [{ kind: 'include', key, position, row }],
     })
     return wrong('plugins', 'worker 2')
@@ -191,7 +193,9 @@ function together(findings: readonly Mismatch[]): Mismatch[] {
 
 const sha = (text: string) => hash('sha256', text)
 
-/** From the description of `digests`, those of all that may have been checked: of some of the keys, or of all. */
+/**
+ * From the description of `digests`, those of all that may have been checked: of some of the keys, or of all.
+ */
 function digestsOf(values: ReadonlyMap<string, unknown>): string[] {
   let sums = [0n]
   for (const [key, value] of values) {

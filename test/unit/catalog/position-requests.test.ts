@@ -1,5 +1,5 @@
-// What those who wait for a position cost: the agent of a node, its real follower and several workers, with a log in
-// memory and a clock that a test moves.
+// What those who wait for a position cost: the agent of a node, its real follower and several workers, with a
+// log in memory and a clock that a test moves.
 import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'

@@ -84,7 +84,9 @@ interface RunningWorker {
 /** Every thread has all APIs, and all plugins without a consumer. */
 export const projected: readonly Table[] = [api, { ...plugin, whole: { unset: 'consumer_id' } }]
 
-/** Runs one program against the real agent, links and two workers, checking every lookup as it is answered. */
+/**
+ * Runs one program against the real agent, links and two workers, checking every lookup as it is answered.
+ */
 export class Run {
   readonly world: World
   readonly workers: RunningWorker[] = []
@@ -237,7 +239,9 @@ export class Run {
     }
   }
 
-  /** No lookup that starts after n was applied may answer with less than n, nor with what is not applied yet. */
+  /**
+   * No lookup that starts after n was applied may answer with less than n, nor with what is not applied yet.
+   */
   #look(index: number, target: Target) {
     const { catalog } = this.world
     const worker = this.workers[index]?.worker as WorkerCatalog
@@ -285,7 +289,9 @@ export class Run {
         plugin,
         // Now of one API, now of all.
         rowOf(id + 10, {
-          ...{ name: `p${id}`, consumer_id: revision % 5 === 0 ? uuid(key) : null, revision },
+          name: `p${id}`,
+          consumer_id: revision % 5 === 0 ? uuid(key) : null,
+          revision,
           api_id: this.#everywhere && revision % 4 === 0 ? null : uuid(key),
         }),
       )

@@ -1,5 +1,5 @@
-// A datastore, its log and whoever follows it, as far as the catalog can tell, for tests that decide themselves
-// when an answer arrives and how old it is.
+// A datastore, its log and whoever follows it, as far as the catalog can tell, for tests that decide
+// themselves when an answer arrives and how old it is.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
@@ -228,7 +228,10 @@ export class Follower implements LogFollower {
     this.#datastore = datastore
   }
 
-  /** One load after the other. Fails when another history is found meanwhile: then the next load is wanted already. */
+  /**
+   * One load after the other. Fails when another history is found meanwhile: then the next load is wanted
+   * already.
+   */
   load(reason: string): Promise<void> {
     const load = this.#loads.then(async () => this.#advance(await this.catalog.load(reason)))
     this.#loads = load.catch(() => undefined)

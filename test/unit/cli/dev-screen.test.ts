@@ -3,8 +3,14 @@ import { expect } from 'chai'
 import { devScreen, type NodeView } from '../../../src/cli/dev-screen.ts'
 
 const view = (number: number, given: Partial<NodeView> = {}): NodeView => ({
-  ...{ number, proxy: `http://127.0.0.1:80${number}0`, admin: `http://127.0.0.1:80${number}1`, pid: 100 },
-  ...{ status: 'alive', applied: 7, lag: 0, change: undefined },
+  number,
+  proxy: `http://127.0.0.1:80${number}0`,
+  admin: `http://127.0.0.1:80${number}1`,
+  pid: 100,
+  status: 'alive',
+  applied: 7,
+  lag: 0,
+  change: undefined,
   ...given,
 })
 const gone = { pid: undefined, status: undefined, applied: null, lag: null }

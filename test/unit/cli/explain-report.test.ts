@@ -9,15 +9,26 @@ import type { ExplainedPlugin, RequestExplanation } from '../../../src/reports/r
 const named = (name: string) => ({ id: `id of ${name}`, name })
 const plugin = (name: string, outcome: string, reason: string | null = null): ExplainedPlugin => ({
   ...named(name),
-  ...{ on: 'route', outcome, reason, config: {} },
+  on: 'route',
+  outcome,
+  reason,
+  config: {},
 })
 const close = (name: string, reason: string) => ({ route: named(name), api: null, lacks: 'x', reason })
 
 const served: RequestExplanation = {
-  ...{ outcome: 'served', status: null, message: null, position: 10431, errors: [] },
+  outcome: 'served',
+  status: null,
+  message: null,
+  position: 10431,
+  errors: [],
   reason: 'host api.example.com, path /v1/orders, GET',
-  ...{ route: named('orders-read'), api: null, service: named('orders'), consumer: named('acme-mobile') },
-  ...{ target: '192.0.2.141:8080', url: 'http://192.0.2.141:8080/orders/7' },
+  route: named('orders-read'),
+  api: null,
+  service: named('orders'),
+  consumer: named('acme-mobile'),
+  target: '192.0.2.141:8080',
+  url: 'http://192.0.2.141:8080/orders/7',
   targets: [],
   plugins: [
     plugin('key-auth', 'passes', 'the key belongs to acme-mobile'),
@@ -64,14 +75,14 @@ Came close
 
   it('names the plugin that refuses the request, and what is not reached', () => {
     const refused = {
-      ...{
-        ...served,
-        ...nothing,
-        outcome: 'refused',
-        status: 403,
-        message: 'You cannot consume this service',
-      },
-      ...{ route: named('orders-write'), close: [], reason: 'host api.example.com, path /v1/orders, POST' },
+      ...served,
+      ...nothing,
+      outcome: 'refused',
+      status: 403,
+      message: 'You cannot consume this service',
+      route: named('orders-write'),
+      close: [],
+      reason: 'host api.example.com, path /v1/orders, POST',
       plugins: [
         plugin('key-auth', 'passes', 'as acme-mobile, given by --consumer'),
         {
@@ -96,14 +107,15 @@ Came close
 
   it('lists what came close to a request that no route takes', () => {
     const unmatched = {
-      ...{
-        ...served,
-        ...nothing,
-        outcome: 'unmatched',
-        status: 404,
-        message: 'no Route matched with those values',
-      },
-      ...{ route: null, service: null, reason: null, plugins: [] },
+      ...served,
+      ...nothing,
+      outcome: 'unmatched',
+      status: 404,
+      message: 'no Route matched with those values',
+      route: null,
+      service: null,
+      reason: null,
+      plugins: [],
       close: [
         close('orders-read', 'takes the path /v1/orders'),
         close('legacy-shop', 'takes the host shop.example.com'),

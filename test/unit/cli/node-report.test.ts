@@ -3,17 +3,32 @@ import { startedLines, statusReport } from '../../../src/cli/node-report.ts'
 
 const name = 'gw-ams-1_192.0.2.11:7946_0a1b'
 const member = {
-  ...{ name, address: '192.0.2.11:7946', status: 'alive', applied: 10431, lag: 0 },
-  ...{ freshnessMs: 3, silentMs: 20, propagationMs: {} },
+  name,
+  address: '192.0.2.11:7946',
+  status: 'alive',
+  applied: 10431,
+  lag: 0,
+  freshnessMs: 3,
+  silentMs: 20,
+  propagationMs: {},
 }
 const view = {
   cluster: { head: 10431, digest: 'ab', members: [member] },
   status: {
-    ...{ name, pid: 15057, version: '0.1.0', uptimeMs: 12 * 86_400_000, ready: true, position: 10431 },
-    ...{ workers: { running: 2, wanted: 2 }, datastore: 'db.internal:5432', datastoreAnswers: true },
+    name,
+    pid: 15057,
+    version: '0.1.0',
+    uptimeMs: 12 * 86_400_000,
+    ready: true,
+    position: 10431,
+    workers: { running: 2, wanted: 2 },
+    datastore: 'db.internal:5432',
+    datastoreAnswers: true,
     listeners: {
-      ...{ proxy_listen: '0.0.0.0:8000', proxy_listen_ssl: '0.0.0.0:8443' },
-      ...{ admin_listen: '127.0.0.1:8002', admin_api_listen: '127.0.0.1:8001' },
+      proxy_listen: '0.0.0.0:8000',
+      proxy_listen_ssl: '0.0.0.0:8443',
+      admin_listen: '127.0.0.1:8002',
+      admin_api_listen: '127.0.0.1:8001',
     },
   },
 }

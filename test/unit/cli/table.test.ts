@@ -37,14 +37,29 @@ describe('a cell', () => {
       0, 0.44, 9.94, 9.96, 99.4, 999.4, 999.6, 9949, 9951, 119_999, 120_000, 7_199_999, 7_200_000,
     ]
     expect(shown.map(tookCell)).to.deep.equal([
-      ...['0.0 ms', '0.4 ms', '9.9 ms', '10 ms', '99 ms', '999 ms', '1.0 s', '9.9 s', '9 s'],
-      ...['119 s', '2 min', '119 min', '2 h'],
+      '0.0 ms',
+      '0.4 ms',
+      '9.9 ms',
+      '10 ms',
+      '99 ms',
+      '999 ms',
+      '1.0 s',
+      '9.9 s',
+      '9 s',
+      '119 s',
+      '2 min',
+      '119 min',
+      '2 h',
     ])
   })
 
   it('shows how long ago something was', () => {
     expect([999, 1000, 3999, 120_000, 7_200_000].map(agoCell)).to.deep.equal([
-      ...['now', '1 s ago', '3 s ago', '2 min ago', '2 h ago'],
+      'now',
+      '1 s ago',
+      '3 s ago',
+      '2 min ago',
+      '2 h ago',
     ])
   })
 

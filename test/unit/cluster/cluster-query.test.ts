@@ -9,11 +9,23 @@ import type { Peer } from '../../../src/cluster/transport/transport.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const member = (name: string, status: Member['status']): Member => ({
-  ...{ name, address: `${name}:7946`, status, life: 1, incarnation: 0, sinceMs: 0 },
+  name,
+  address: `${name}:7946`,
+  status,
+  life: 1,
+  incarnation: 0,
+  sinceMs: 0,
 })
 const row = (name: string, given: Partial<RegisteredNode> = {}): RegisteredNode => ({
-  ...{ name, address: `${name}:7946`, status: 'alive', life: 1, applied: 1, silentMs: 0, expired: false },
-  ...{ refusesAfterMs: null, forced: false },
+  name,
+  address: `${name}:7946`,
+  status: 'alive',
+  life: 1,
+  applied: 1,
+  silentMs: 0,
+  expired: false,
+  refusesAfterMs: null,
+  forced: false,
   ...given,
 })
 

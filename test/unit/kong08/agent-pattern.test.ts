@@ -4,8 +4,17 @@ import { compileAgentPattern } from '../../../src/kong08/plugins/agent-pattern.t
 describe('compileAgentPattern', () => {
   it('finds what a JavaScript regular expression finds, for the syntax of 0.1.0', () => {
     const sources = [
-      ...['^(a{40}){30}$', '^(?:a{40}|b){26,30}?$', '^(a{40}){30,}$', '^((a{20}){6}){10}$'],
-      ...['a\\sb', 'a\\Sb', 'a[\\s-]b', 'a[^\\s]b', 'a[^\\S]b', 'a[\\s\\S]b', 'a\\\\sb'],
+      '^(a{40}){30}$',
+      '^(?:a{40}|b){26,30}?$',
+      '^(a{40}){30,}$',
+      '^((a{20}){6}){10}$',
+      'a\\sb',
+      'a\\Sb',
+      'a[\\s-]b',
+      'a[^\\s]b',
+      'a[^\\S]b',
+      'a[\\s\\S]b',
+      'a\\\\sb',
     ]
     const texts = [
       ...[26, 1199, 1200, 1240].flatMap((length) => ['a'.repeat(length), 'b'.repeat(length)]),

@@ -46,7 +46,10 @@ describe('parseListing', () => {
     const id = '4d924084-1adb-40a5-c042-63b19db421d1'
     expect(parse({ enabled: 'True', name: 'key-auth', api_id: id, created_at: '1000' }).filter).to.deep.equal(
       {
-        ...{ enabled: true, name: 'key-auth', api_id: id, created_at: 1000 },
+        enabled: true,
+        name: 'key-auth',
+        api_id: id,
+        created_at: 1000,
       },
     )
     expect(parse({ name: '' }).filter).to.deep.equal({ name: '' })

@@ -8,19 +8,22 @@ import { itHolds } from '../../support/property.ts'
 describe('parseUpstreamUrl', () => {
   it('returns the parts as written, without credentials and fragment', () => {
     expect(parseUpstreamUrl('HTTP://me:p@w@Example.com:08080/x/?a=1?#f')).deep.equal({
-      ...{ isGrpc: false, encrypted: false, host: 'Example.com', port: 8080, authority: 'Example.com:08080' },
-      ...{ path: '/x', query: 'a=1?' },
+      isGrpc: false,
+      encrypted: false,
+      host: 'Example.com',
+      port: 8080,
+      authority: 'Example.com:08080',
+      path: '/x',
+      query: 'a=1?',
     })
     expect(parseUpstreamUrl('https://[::1]')).deep.equal({
-      ...{
-        isGrpc: false,
-        encrypted: true,
-        host: '::1',
-        port: 443,
-        authority: '[::1]',
-        path: '',
-        query: undefined,
-      },
+      isGrpc: false,
+      encrypted: true,
+      host: '::1',
+      port: 443,
+      authority: '[::1]',
+      path: '',
+      query: undefined,
     })
   })
 
@@ -40,18 +43,30 @@ describe('parseUpstreamUrl', () => {
   })
 
   const unusable = [
-    ...['http://host:', 'http:///x', 'http://', 'http://:80', 'http:host', 'http:\\\\host', 'http://\\host'],
-    ...['http://a:b:c', 'http://a:99999', 'http://a:0', 'http://[::1', 'http://[x]', 'http://[::1%25eth0]'],
-    ...[
-      'http://ü.com',
-      'http://a%41',
-      'http://a"b',
-      'http://a b',
-      'http://a/b c',
-      'http://a/\n',
-      'http://a/\0',
-    ],
-    ...['ftp://x', 'x', '', 'null'],
+    'http://host:',
+    'http:///x',
+    'http://',
+    'http://:80',
+    'http:host',
+    'http:\\\\host',
+    'http://\\host',
+    'http://a:b:c',
+    'http://a:99999',
+    'http://a:0',
+    'http://[::1',
+    'http://[x]',
+    'http://[::1%25eth0]',
+    'http://ü.com',
+    'http://a%41',
+    'http://a"b',
+    'http://a b',
+    'http://a/b c',
+    'http://a/\n',
+    'http://a/\0',
+    'ftp://x',
+    'x',
+    '',
+    'null',
   ]
   for (const url of unusable) {
     it(`rejects ${JSON.stringify(url)}`, () => {
@@ -69,8 +84,13 @@ describe('parseUpstreamUrl', () => {
       expect(coerce('url', text), text).equal(text)
       const path = `${url.path}/?${url.query}`
       const request = http.request({
-        ...{ host: url.host, port: url.port, path, headers: ['Host', url.authority], setHost: false },
-        ...{ agent: silent, method: 'GET' },
+        host: url.host,
+        port: url.port,
+        path,
+        headers: ['Host', url.authority],
+        setHost: false,
+        agent: silent,
+        method: 'GET',
       })
       request.on('error', () => {}).destroy()
     })

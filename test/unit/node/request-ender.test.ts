@@ -22,8 +22,13 @@ describe('ending requests on all nodes', () => {
     }
     expect(await endRequests({ cluster, isAway: () => false }, new ManualClock(), owner, 1000)).to.deep.equal(
       {
-        ...{ ...owner, requests: 2, websockets: 4, connections: 6 },
-        ...{ applied: 1, nodes: 4, lagging: ['hanging', 'old', 'silent'] },
+        ...owner,
+        requests: 2,
+        websockets: 4,
+        connections: 6,
+        applied: 1,
+        nodes: 4,
+        lagging: ['hanging', 'old', 'silent'],
       },
     )
   })

@@ -17,8 +17,11 @@ describe('a worker thread', () => {
   it('loads no modules that only the agent needs', async () => {
     const worker = join(root, 'src', 'node', 'workers', 'worker.ts')
     const { stdout } = await promisify(execFile)(process.execPath, [
-      ...['--import', `data:text/javascript,${encodeURIComponent(watch)}`],
-      ...['--input-type=module', '--eval', `await import('${worker}').catch(() => {})`],
+      '--import',
+      `data:text/javascript,${encodeURIComponent(watch)}`,
+      '--input-type=module',
+      '--eval',
+      `await import('${worker}').catch(() => {})`,
     ])
     expect(stdout).to.contain('quick-lru by')
     const needless = stdout.split('\n').filter((line) => /^(kysely|pg|koa|zod|@koa|@oclif)/.test(line))

@@ -4,7 +4,9 @@ import { DataRateMonitor, type MinDataRate } from '../../../src/proxy/inbound/da
 const pacing: MinDataRate = { graceMs: 1000, bytesPerSecond: 100 }
 
 describe('DataRateMonitor', () => {
-  /** When it is found too slow, looked at each 100 ms, with so many bytes in each; undefined: not in 100 s. */
+  /**
+   * When it is found too slow, looked at each 100 ms, with so many bytes in each; undefined: not in 100 s.
+   */
   function slowAt(bytesPerLook: (at: number) => number, how = pacing): number | undefined {
     const pace = new DataRateMonitor()
     pace.restart(0, 0)

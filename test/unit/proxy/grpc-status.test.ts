@@ -27,8 +27,11 @@ describe('response to a gRPC client in place of a plain HTTP error', () => {
   it('keeps all headers except those about the body', () => {
     const raw = ['content-type', 'text/html', 'content-length', '5', 'content-encoding', 'gzip', 'x', '1']
     expect(told(401, raw)).deep.equal({
-      ...{ ':status': '200', 'content-type': 'application/grpc', x: '1' },
-      ...{ 'grpc-status': '16', 'grpc-message': 'Unauthorized' },
+      ':status': '200',
+      'content-type': 'application/grpc',
+      x: '1',
+      'grpc-status': '16',
+      'grpc-message': 'Unauthorized',
     })
   })
 

@@ -12,7 +12,11 @@ const body = Readable.from([])
 
 function headOf({ headers = ['Host', 'a'], ...parts }: Parts) {
   return requestHead({
-    ...{ method: 'GET', target: '/', body: null, upgrade: null, ...parts },
+    method: 'GET',
+    target: '/',
+    body: null,
+    upgrade: null,
+    ...parts,
     headers: Headers.from(headers),
   })
 }
@@ -56,7 +60,10 @@ describe('request head for an upstream', () => {
     const headers = ['Connection', 'close', 'Upgrade', 'h2c', 'Keep-Alive', 'x', 'A', 'b']
     expect(linesOf({ headers })).deep.equal(['GET / HTTP/1.1', 'A: b', '', ''])
     expect(linesOf({ headers, upgrade: 'websocket' }).slice(2)).deep.equal([
-      ...['Connection: Upgrade', 'Upgrade: websocket', '', ''],
+      'Connection: Upgrade',
+      'Upgrade: websocket',
+      '',
+      '',
     ])
   })
 

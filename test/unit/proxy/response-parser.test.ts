@@ -18,7 +18,10 @@ interface Outcome {
   readonly canGoOn: boolean
 }
 
-/** Reads `text`, each character a byte, in pieces that end at `cuts`. @param closes  whether the connection ends then */
+/**
+ * Reads `text`, each character a byte, in pieces that end at `cuts`.
+ * @param closes  whether the connection ends then
+ */
 function read(text: string, { cuts = [] as number[], method = 'GET', closes = false } = {}): Outcome {
   const outcome = { end: 'open' as Outcome['end'], informed: [] as number[], body: '', canGoOn: false }
   const rest = {
@@ -161,7 +164,9 @@ describe('ResponseParser', () => {
   it('removes white space before a colon', () => {
     const text = `${ok}X-Odd : a\r\nB\t :c\r\nContent-Length : 1\r\n\r\nx`
     expect(read(text)).deep.include({
-      ...{ end: 'whole', body: 'x', canGoOn: true },
+      end: 'whole',
+      body: 'x',
+      canGoOn: true,
       headers: ['X-Odd', 'a', 'B', 'c', 'Content-Length', '1'],
     })
   })
@@ -184,7 +189,10 @@ describe('ResponseParser', () => {
     const parser = new ResponseParser()
     const none = () => expect.fail('another call')
     parser.begin('GET', {
-      ...{ onInformational: none, onHead: none, onData: none, onEnd: none },
+      onInformational: none,
+      onHead: none,
+      onData: none,
+      onEnd: none,
       onUpgrade: (protocol, headers, rest) => {
         told = [protocol, headers.raw(), rest.toString()]
       },
@@ -255,35 +263,36 @@ describe('ResponseParser', () => {
   describe('with any input', () => {
     const oneOf = (...texts: string[]) => fc.constantFrom(...texts)
     const line = oneOf(
-      ...[
-        'Content-Length: 5',
-        'Content-Length: 0',
-        'content-length:3',
-        'Content-Length: x',
-        'X: y',
-        'x:',
-        'A: b,c',
-      ],
-      ...['Transfer-Encoding: chunked', 'transfer-encoding:\tCHUNKED ', 'Transfer-Encoding: gzip, chunked'],
-      ...[
-        'Connection: close',
-        'Connection: keep-alive',
-        'Keep-Alive: timeout=5',
-        ' folded',
-        'X : y',
-        'Set-Cookie: \xe9',
-      ],
+      'Content-Length: 5',
+      'Content-Length: 0',
+      'content-length:3',
+      'Content-Length: x',
+      'X: y',
+      'x:',
+      'A: b,c',
+      'Transfer-Encoding: chunked',
+      'transfer-encoding:\tCHUNKED ',
+      'Transfer-Encoding: gzip, chunked',
+      'Connection: close',
+      'Connection: keep-alive',
+      'Keep-Alive: timeout=5',
+      ' folded',
+      'X : y',
+      'Set-Cookie: \xe9',
     )
     const status = oneOf(
-      ...[
-        'HTTP/1.1 200 OK',
-        'HTTP/1.1 200 OK',
-        'HTTP/1.1 404 Not Found',
-        'HTTP/1.0 200 OK',
-        'HTTP/1.1 204 ',
-        'HTTP/1.1 304 x',
-      ],
-      ...['HTTP/1.1 200', 'HTTP/1.1 999 ?', 'HTTP/2.0 200 OK', 'HTTP/1.1 20 OK', '', 'http/1.1 200 OK'],
+      'HTTP/1.1 200 OK',
+      'HTTP/1.1 200 OK',
+      'HTTP/1.1 404 Not Found',
+      'HTTP/1.0 200 OK',
+      'HTTP/1.1 204 ',
+      'HTTP/1.1 304 x',
+      'HTTP/1.1 200',
+      'HTTP/1.1 999 ?',
+      'HTTP/2.0 200 OK',
+      'HTTP/1.1 20 OK',
+      '',
+      'http/1.1 200 OK',
     )
     const end = oneOf('\r\n', '\r\n', '\r\n', '\r\n', '\r\n', '\r\n', '\r\n', '\n', '\r', '')
     const lineOf = (text: fc.Arbitrary<string>) => fc.tuple(text, end).map((parts) => parts.join(''))

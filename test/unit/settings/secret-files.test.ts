@@ -47,7 +47,9 @@ describe('secrets in the settings', () => {
     expect(config).to.deep.include({
       'postgres.password': ' hush ',
       admin_api_tokens: ['ann:hush1', 'bob:hush2'],
-      ...{ database: 'postgres', 'postgres.host': 'one', 'postgres.user': 'me' },
+      database: 'postgres',
+      'postgres.host': 'one',
+      'postgres.user': 'me',
     })
     expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include('hush')
   })

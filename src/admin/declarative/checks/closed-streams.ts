@@ -1,5 +1,5 @@
-// Warns of plugins that apply to a stream route but cannot run on connections. The route then closes its connections,
-// or runs without the plugin if that is `fault_tolerant`.
+// Warns of plugins that apply to a stream route but cannot run on connections. The route then closes its
+// connections, or runs without the plugin if that is `fault_tolerant`.
 import type { Row } from '../../../base/json.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { findStreamFault, isStreamRoute } from '../../../model/stream-plugins.ts'
@@ -23,7 +23,10 @@ export function checkClosedStreams(entries: readonly Entry[], model: GatewayMode
   }
 }
 
-/** Returns a function that turns an entry into a row. Entries may have no id yet, so their index serves as one. */
+/**
+ * Returns a function that turns an entry into a row. Entries may have no id yet, so their index serves as
+ * one.
+ */
 function rowMaker(entries: readonly Entry[]): (entry: Entry) => Row {
   const positions = new Map(entries.map((entry, position) => [entry, position]))
   const idOf = (other: Entry | Outside) =>

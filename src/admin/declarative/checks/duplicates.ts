@@ -1,4 +1,5 @@
-// Reports entries that share an id or a unique value. The datastore would refuse them too, but could not name the line.
+// Reports entries that share an id or a unique value. The datastore would refuse them too, but could not name
+// the line.
 import type { Json } from '../../../base/json.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { FileInvalid } from '../errors.ts'

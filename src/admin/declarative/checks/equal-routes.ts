@@ -1,4 +1,5 @@
-// Warns of routes with identical conditions. One of them takes all requests, so the plugins of the others never run.
+// Warns of routes with identical conditions. One of them takes all requests, so the plugins of the others
+// never run.
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { ValueDoubtful } from '../errors.ts'
@@ -26,7 +27,10 @@ function isServedRoute({ entity, references }: Entry): boolean {
   return entity.name === 'routes' && !(service && 'entity' in service && service.fields.enabled === false)
 }
 
-/** Serializes a condition for comparison. The order of values does not affect matching, and an empty list equals null. */
+/**
+ * Serializes a condition for comparison. The order of values does not affect matching, and an empty list
+ * equals null.
+ */
 function comparable(value: Json): string {
   if (value === null) return ''
   if (Array.isArray(value)) return value.map(comparable).sort().join()

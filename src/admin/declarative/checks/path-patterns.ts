@@ -1,5 +1,5 @@
-// Since Kong 3, a regular expression in a path needs the prefix `~`. Many users forget it, and the route matches
-// nothing.
+// Since Kong 3, a regular expression in a path needs the prefix `~`. Many users forget it, and the route
+// matches nothing.
 import { type Entry, labelOf } from '../entry.ts'
 import { PathLiteral } from '../errors.ts'
 import type { Report } from '../reading/report.ts'

@@ -1,5 +1,5 @@
-// Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or disable a
-// guard. In other fields, values.ts only warns of it.
+// Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or
+// disable a guard. In other fields, values.ts only warns of it.
 
 import { printPath } from '../../../model/checks/warnings.ts'
 import { RecordFaults } from '../../../model/fault.ts'
@@ -22,13 +22,22 @@ interface Value {
 
 /** A word after a dollar sign may be a real password with `$` for S, as in `$ECRET1` or `$uper_secret`. */
 const dollarWord = /^\$\w+$/
-/** Such a word counts as a variable if it has capitals joined by underscores, or a suffix such as KEY or TOKEN. */
+/**
+ * Such a word counts as a variable if it has capitals joined by underscores, or a suffix such as KEY or
+ * TOKEN.
+ */
 const variableName = /^\$[A-Z\d]*_[A-Z\d_]+$|(?:KEY|TOKEN|SECRET|PASS|PASSWORD|_key|_token|_password)$/
 
-/** A wrong value in these plugin fields admits callers that should be refused, or shares a cached response between them. */
+/**
+ * A wrong value in these plugin fields admits callers that should be refused, or shares a cached response
+ * between them.
+ */
 const guardingFields: readonly unknown[] = ['deny', 'trigger', 'vary_headers', 'vary_query_params']
 
-/** A wrong value in these fields keeps a route from matching, so a route without its plugins may take the requests. */
+/**
+ * A wrong value in these fields keeps a route from matching, so a route without its plugins may take the
+ * requests.
+ */
 const conditions: readonly unknown[] = ['hosts', 'paths', 'methods', 'headers', 'snis', 'expression']
 
 const fillIt = 'write $NAME and fill it from the environment with --env or the setting apply_env'

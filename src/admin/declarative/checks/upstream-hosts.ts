@@ -1,4 +1,5 @@
-// A service refers to its upstream only by host name, so a typo would otherwise first show as a failed DNS lookup.
+// A service refers to its upstream only by host name, so a typo would otherwise first show as a failed DNS
+// lookup.
 import { nearest } from '../../../base/text.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { HostSuspicious } from '../errors.ts'

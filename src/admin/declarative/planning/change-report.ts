@@ -31,8 +31,8 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
 }
 
 /**
- * Like `reportChange`, but also masks values that may hold a secret, such as header values. The real rows decide which
- * fields differ, because two masked values would always look equal.
+ * Like `reportChange`, but also masks values that may hold a secret, such as header values. The real rows
+ * decide which fields differ, because two masked values would always look equal.
  * @param isReader  true if the token can only read; see `maskRow`
  */
 export function reportMaskedChange(
@@ -56,7 +56,10 @@ export function reportMaskedChange(
   return { ...shown, fields: Object.fromEntries(fields) }
 }
 
-/** Cuts a path where it enters a map with masked keys, and ends it with the mask. The full path would reveal a key. */
+/**
+ * Cuts a path where it enters a map with masked keys, and ends it with the mask. The full path would reveal a
+ * key.
+ */
 function pathIn(masked: Row | undefined, path: string): string {
   const names = path.split('.')
   let value: Json | undefined = masked

@@ -36,7 +36,9 @@ export function fieldsOf({ fields, variants }: Entity, row: Row): Fields {
   return shape === undefined || shape instanceof Fault ? fields : shape.fields
 }
 
-/** Serializes a value so that equal values give equal strings, regardless of the order in sets and objects. */
+/**
+ * Serializes a value so that equal values give equal strings, regardless of the order in sets and objects.
+ */
 export function canonicalText(field: Field | undefined, value: Json | undefined): string {
   if (Array.isArray(value)) {
     const texts = value.map((element) => canonicalText(field?.elements, element))
@@ -55,7 +57,9 @@ export function canonicalText(field: Field | undefined, value: Json | undefined)
 
 const usualValues = new WeakMap<Field, Json>()
 
-/** Returns the default of a field. The result is cached, because an import asks for it many thousand times. */
+/**
+ * Returns the default of a field. The result is cached, because an import asks for it many thousand times.
+ */
 function usualValue(field: Field): Json | undefined {
   if (!usualValues.has(field)) usualValues.set(field, fillRow({ field }, {}, () => null).field ?? null)
   return usualValues.get(field)
@@ -70,7 +74,9 @@ export function withoutDefaults(fields: Fields, row: JsonObject): JsonObject {
   })
 }
 
-/** Descends into records, including records in lists: decK refuses a route whose `sources` have `port: null`. */
+/**
+ * Descends into records, including records in lists: decK refuses a route whose `sources` have `port: null`.
+ */
 function withoutInnerDefaults(field: Field | undefined, value: Json): Json {
   if (Array.isArray(value)) return value.map((element) => withoutInnerDefaults(field?.elements, element))
   const isRecord = field?.type === 'record' && field.fields && isObject(value)

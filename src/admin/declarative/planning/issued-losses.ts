@@ -1,12 +1,14 @@
-// Warns when a plan would delete rows that plugins have issued, such as tokens. Files and plans do not list these rows,
-// but Postgres deletes them with the row that they refer to.
+// Warns when a plan would delete rows that plugins have issued, such as tokens. Files and plans do not list
+// these rows, but Postgres deletes them with the row that they refer to.
 
 import type { RowReader } from '../../../datastore/rows/store.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { type Change, referencesOf } from './plan.ts'
 
-/** The most deletions that are examined per reference. Each costs a query, and can add a line to the report. */
+/**
+ * The most deletions that are examined per reference. Each costs a query, and can add a line to the report.
+ */
 const examinedMax = 50
 
 /** Returns a sentence for each deletion that takes issued rows with it. */

@@ -1,5 +1,5 @@
-// Masks secrets in plans and exports for a token that can only read. Both the files and the stored rows are masked
-// before they are compared. Otherwise a plan would reveal whether a guessed secret is right.
+// Masks secrets in plans and exports for a token that can only read. Both the files and the stored rows are
+// masked before they are compared. Otherwise a plan would reveal whether a guessed secret is right.
 import { isDeepStrictEqual } from 'node:util'
 import type { Entity } from '../../../model/schema.ts'
 import { maskRow } from '../../../model/secrets/masked-row.ts'

@@ -1,5 +1,5 @@
-// Matches each entry of a file with its stored row, and chooses the id that the entry will have. Parent kinds go first,
-// because a child is recognised by its parent's stored id. An entry is matched:
+// Matches each entry of a file with its stored row, and chooses the id that the entry will have. Parent kinds
+// go first, because a child is recognised by its parent's stored id. An entry is matched:
 //
 // 1. by the id in the file, which lets two entries swap their names;
 // 2. by a unique key: for a plugin, its name and scope, then its instance name;
@@ -25,7 +25,10 @@ export interface Match {
   readonly id: string
 }
 
-/** The fields from which an unnamed entry's id is derived. Credentials use their consumer. Equal entries are numbered. */
+/**
+ * The fields from which an unnamed entry's id is derived. Credentials use their consumer. Equal entries are
+ * numbered.
+ */
 const describingFields: Readonly<Record<string, readonly string[]>> = {
   routes: [
     'service',
@@ -110,7 +113,10 @@ export class Matching {
     this.#chooseIds(kind, entries, derived, free, found)
   }
 
-  /** A masked key cannot identify a row, so such a credential matches any unmatched credential of its consumer. */
+  /**
+   * A masked key cannot identify a row, so such a credential matches any unmatched credential of its
+   * consumer.
+   */
   #matchMaskedKeys(
     kind: string,
     entries: readonly Entry[],
@@ -132,7 +138,10 @@ export class Matching {
     }
   }
 
-  /** Matches certificates by their PEM text. A renewed certificate has a new text, so its SNIs identify the row. */
+  /**
+   * Matches certificates by their PEM text. A renewed certificate has a new text, so its SNIs identify the
+   * row.
+   */
   #matchCertificates(
     entries: readonly Entry[],
     snis: readonly Entry[],
@@ -149,7 +158,8 @@ export class Matching {
       return row && certificate && 'entity' in certificate ? [[certificate, row] as const] : []
     })
     const isSame = (entry: Entry, row: Row | undefined) => row?.cert === entry.fields.cert
-    // The same certificate may be stored several times, so a row that also has the SNI or the derived id goes first.
+    // The same certificate may be stored several times, so a row that also has the SNI or the derived id goes
+    // first.
     for (const [entry, row] of named) if (isSame(entry, row)) take(entry, row)
     for (const entry of entries) {
       const row = free.get(derived.get(entry) ?? '')
@@ -165,8 +175,8 @@ export class Matching {
   }
 
   /**
-   * Derives ids for entries that have none in the file, except named entries that are already matched. A derived id may
-   * be in use, which `#chooseIds` resolves.
+   * Derives ids for entries that have none in the file, except named entries that are already matched. A
+   * derived id may be in use, which `#chooseIds` resolves.
    */
   #deriveIds(entries: readonly Entry[], found: ReadonlyMap<Entry, Row>): ReadonlyMap<Entry, string> {
     const counts = new Map<string, number>()
@@ -212,7 +222,9 @@ export class Matching {
     if (stored && stored.id !== id) this.#movedIds.set(`${entry.entity.name} ${stored.id}`, id)
   }
 
-  /** Returns the string from which Kong derives the entry's id, or undefined if Kong would choose a random id. */
+  /**
+   * Returns the string from which Kong derives the entry's id, or undefined if Kong would choose a random id.
+   */
   #nameOf(entry: Entry): string | undefined {
     const { entity, fields, source } = entry
     const kind = entity.name
@@ -234,7 +246,8 @@ export class Matching {
     const values = describing.map((field) =>
       canonicalText(entity.fields[field], this.referenceOf(entry, field) ?? fields[field]),
     )
-    // The prefix keeps a credential with a generated key from taking the row of a credential whose key was given.
+    // The prefix keeps a credential with a generated key from taking the row of a credential whose key was
+    // given.
     return `${fields[entity.key ?? 'key'] ? 'given:' : ''}${values.join()}`
   }
 
@@ -272,8 +285,8 @@ export class Matching {
 }
 
 /**
- * Returns the fields from which a credential's id is derived. Returns undefined if one is generated or secret: a
- * generated value can change, and an id must not reveal a secret.
+ * Returns the fields from which a credential's id is derived. Returns undefined if one is generated or
+ * secret: a generated value can change, and an id must not reveal a secret.
  */
 function namingFieldsOf({ key, uniqueTogether, fields, secrets }: Entity): readonly string[] | undefined {
   const names = key === undefined ? uniqueTogether?.[0] : [key]
@@ -287,8 +300,9 @@ export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (r
 }
 
 /**
- * Serializes the values of a unique key. Returns undefined if a value is masked or the only value is unset, since rows
- * may share these. Within a group, an unset value counts: a plugin without a route or service is still unique.
+ * Serializes the values of a unique key. Returns undefined if a value is masked or the only value is unset,
+ * since rows may share these. Within a group, an unset value counts: a plugin without a route or service is
+ * still unique.
  */
 export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
   if (values.includes(mask)) return undefined

@@ -1,5 +1,5 @@
-// Reports the plugins, vaults and lists that the files use and this gateway lacks. If `--skip-unknown` omits them, the
-// warning also names the affected routes, because an omitted plugin may be their only guard.
+// Reports the plugins, vaults and lists that the files use and this gateway lacks. If `--skip-unknown` omits
+// them, the warning also names the affected routes, because an omitted plugin may be their only guard.
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import { joinWithAnd } from '../../../base/list.ts'
 import type { Entry, Omission } from '../entry.ts'
@@ -29,8 +29,8 @@ function listTimes(names: ReadonlyMap<string, readonly unknown[]>): string {
 }
 
 /**
- * Returns one warning per name and file. The routes come from the plan, so they include stored routes outside the
- * files.
+ * Returns one warning per name and file. The routes come from the plan, so they include stored routes outside
+ * the files.
  */
 export function describeOmissions(omissions: readonly Omission[], plan: Plan): FileFault[] {
   if (omissions.length === 0) return []
@@ -58,7 +58,10 @@ function routesRun(routes: readonly FinalRow[]): string {
   return routes.length === 1 ? `route ${names} runs` : `routes ${names} run`
 }
 
-/** Names a route in a message. An unnamed route is identified by its line, or by its id if no file declares it. */
+/**
+ * Names a route in a message. An unnamed route is identified by its line, or by its id if no file declares
+ * it.
+ */
 function nameOf({ row, entry }: FinalRow): string {
   if (typeof row.name === 'string') return row.name
   if (!entry) return String(row.id)
@@ -102,7 +105,9 @@ class RouteFinder {
     }
   }
 
-  /** Returns a plugin's `enabled`, `route` and `service`, or undefined if its route or service does not exist. */
+  /**
+   * Returns a plugin's `enabled`, `route` and `service`, or undefined if its route or service does not exist.
+   */
   #scopeOf({ value }: Member, parent: Entry | undefined): JsonObject | undefined {
     const members = membersOf(value)
     const scope: Record<string, Json> = { enabled: members.get('enabled')?.value ?? true }

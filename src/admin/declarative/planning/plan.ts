@@ -1,5 +1,5 @@
-// Compares the entries of files with the stored rows. The result lists the writes that make the datastore match the
-// files, and the conflicts that prevent them. Planning writes nothing.
+// Compares the entries of files with the stored rows. The result lists the writes that make the datastore
+// match the files, and the conflicts that prevent them. Planning writes nothing.
 import { blankObject, isObject, type Json, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
@@ -19,15 +19,17 @@ import { findUnservedPlugins } from './protocols.ts'
 import { RowLabels } from './row-labels.ts'
 
 /**
- * Selects the rows that the files manage. A managed row is deleted if the files lack it; an empty scope deletes
- * nothing.
+ * Selects the rows that the files manage. A managed row is deleted if the files lack it; an empty scope
+ * deletes nothing.
  */
 export interface Scope {
   /** Manages all rows, except rows that a plugin has issued. */
   readonly prune?: boolean | undefined
   /** Manages the rows that have all these tags, and adds the tags to every entry. Overrides `prune`. */
   readonly tags?: readonly string[] | undefined
-  /** Manages only the rows that the files created earlier, as in `Plan.created`. Overrides `prune` and `tags`. */
+  /**
+   * Manages only the rows that the files created earlier, as in `Plan.created`. Overrides `prune` and `tags`.
+   */
   readonly created?: readonly string[] | undefined
 }
 
@@ -175,7 +177,8 @@ class Planner {
       return
     }
     this.#checkOwner(entry, before)
-    // References are first moved to their new ids, so a parent's new id is not reported as a change of this row.
+    // References are first moved to their new ids, so a parent's new id is not reported as a change of this
+    // row.
     const followed = this.#follow(kind, before)
     const fields = differingFields(this.#entity(kind), followed, after)
     if (fields.length > 0) this.#changes.push({ ...this.#update(kind, before, after, fields), entry })
@@ -238,7 +241,10 @@ class Planner {
     return id ?? null
   }
 
-  /** Points a row's references at the new ids of their targets. Returns `row` itself if no target's id changes. */
+  /**
+   * Points a row's references at the new ids of their targets. Returns `row` itself if no target's id
+   * changes.
+   */
   #follow(kind: string, row: Row): Row {
     if (!this.#matching.hasMovedIds) return row
     const moved = referencesOf(this.#entity(kind)).flatMap(([name, other]) => {
@@ -259,8 +265,8 @@ class Planner {
   }
 
   /**
-   * Returns the stored ids of the consumers that have a `groups` list in a tagged file. decK and Kong's paths cannot tag a membership, so
-   * by tags alone a consumer would keep its former group.
+   * Returns the stored ids of the consumers that have a `groups` list in a tagged file. decK and Kong's paths
+   * cannot tag a membership, so by tags alone a consumer would keep its former group.
    */
   #consumersThatList(kind: string): ReadonlySet<Json | undefined> {
     const { entries, scope } = this.#options
@@ -276,7 +282,10 @@ class Planner {
     return expires_at !== null && Number(expires_at) <= this.#options.nowMs
   }
 
-  /** Refuses to overwrite a row with other tags, since it may belong to another team. An untagged row may be adopted. */
+  /**
+   * Refuses to overwrite a row with other tags, since it may belong to another team. An untagged row may be
+   * adopted.
+   */
   #checkOwner(entry: Entry, row: Row): void {
     const { tags } = this.#options.scope
     const own = (row.tags ?? []) as readonly string[]
@@ -309,7 +318,10 @@ class Planner {
     return { ...(entry && { entry }), ...(field && { field }), message }
   }
 
-  /** Reports remaining rows that refer to a deleted row. Postgres would either delete them too or refuse the deletion. */
+  /**
+   * Reports remaining rows that refer to a deleted row. Postgres would either delete them too or refuse the
+   * deletion.
+   */
   #findLostReferences(): void {
     const deleted = new Map(this.#deletions.map((change) => [`${change.kind} ${change.before?.id}`, change]))
     if (deleted.size === 0) return
@@ -336,7 +348,10 @@ class Planner {
   }
 }
 
-/** Returns the fields that refer to other entities. A field with a list of ids has the name of the entity it refers to. */
+/**
+ * Returns the fields that refer to other entities. A field with a list of ids has the name of the entity it
+ * refers to.
+ */
 export function referencesOf({ fields }: Entity): readonly (readonly [field: string, other: string])[] {
   return Object.entries(fields).flatMap(([name, { reference, elements }]) => {
     const other = reference ?? (elements?.uuid ? name : undefined)
@@ -349,13 +364,14 @@ export function idsIn(value: Json | undefined): readonly string[] {
 }
 
 /**
- * Returns the expiry in milliseconds. A `ttl` counts from the row's creation, so applying a file again does not extend
- * it.
+ * Returns the expiry in milliseconds. A `ttl` counts from the row's creation, so applying a file again does
+ * not extend it.
  */
 function expiryOf(createdAt: number, ttl: Json | undefined, stored: Json | undefined): number | null {
   if (!ttl) return null
   const expiry = (createdAt + Number(ttl)) * 1000
-  // The Admin API stores expiries to the millisecond, and files have seconds. A smaller difference is not a change.
+  // The Admin API stores expiries to the millisecond, and files have seconds. A smaller difference is not a
+  // change.
   return stored && Math.abs(Number(stored) - expiry) < 1000 ? Number(stored) : expiry
 }
 
@@ -375,8 +391,8 @@ const generatingRecords = memoize((fields: Fields): readonly (readonly [name: st
 )
 
 /**
- * Fills in generated values inside a record, such as a plugin's secret. Stored values are kept, or each apply would
- * change them.
+ * Fills in generated values inside a record, such as a plugin's secret. Stored values are kept, or each apply
+ * would change them.
  */
 function withGenerated(fields: Fields, record: Json, stored: Json, generate: () => string): Json {
   if (!isObject(record)) return record

@@ -6,7 +6,10 @@ import type { Entry } from '../entry.ts'
 
 type Final = Iterable<{ readonly row: Row; readonly entry?: Entry }>
 
-/** Finds plugins that could never run. As in the Admin API, a plugin is checked only if it sets `protocols` explicitly. */
+/**
+ * Finds plugins that could never run. As in the Admin API, a plugin is checked only if it sets `protocols`
+ * explicitly.
+ */
 export function* findUnservedPlugins(
   plugins: Final,
   routes: Final,

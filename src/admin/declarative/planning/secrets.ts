@@ -1,5 +1,5 @@
-// Replaces the secrets of a file with their hashes. Hashing gives a different result each time, so an unchanged secret
-// keeps its stored hash. Otherwise every plan would show a change.
+// Replaces the secrets of a file with their hashes. Hashing gives a different result each time, so an
+// unchanged secret keeps its stored hash. Otherwise every plan would show a change.
 import type { Row } from '../../../base/json.ts'
 import type { SecretHasher } from '../../../model/secrets/secret-hasher.ts'
 import type { Entry } from '../entry.ts'
@@ -28,7 +28,10 @@ export async function hashSecrets(
   return (await Promise.all(hashed)).filter(Boolean).length
 }
 
-/** Returns a function that finds an entry's stored row by id, or else by name, in the same order as `Matching`. */
+/**
+ * Returns a function that finds an entry's stored row by id, or else by name, in the same order as
+ * `Matching`.
+ */
 function rowFinder(stored: StoredRows): (entry: Entry) => Row | undefined {
   const rows = new Map<string, Row>()
   return ({ entity: { name, key = 'id', hashed }, fields }) => {

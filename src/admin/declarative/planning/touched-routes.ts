@@ -25,7 +25,10 @@ export function touchedRoutes(plan: Changes): TouchedRoute[] {
   return [...byId.values()]
 }
 
-/** Returns the ids of the routes and services with a change to their canary plugin or to the canary's upstream. */
+/**
+ * Returns the ids of the routes and services with a change to their canary plugin or to the canary's
+ * upstream.
+ */
 function canaryScopes(plan: Changes): ReadonlySet<unknown> {
   const upstreamIds = new Set(
     plan.changes.flatMap(({ kind, before, after }) =>
@@ -46,7 +49,10 @@ function canaryScopes(plan: Changes): ReadonlySet<unknown> {
   return new Set(plugins.map(scopeOf))
 }
 
-/** A change that ends, moves or shrinks a canary is judged like any other: its undo must not give a bad canary more callers. */
+/**
+ * A change that ends, moves or shrinks a canary is judged like any other: its undo must not give a bad canary
+ * more callers.
+ */
 function advancesCanary({ kind, before, after }: Change): boolean {
   if (kind !== 'plugins' || !after || !isCanary(after)) return false
   if (!before || !isCanary(before)) return true
@@ -68,7 +74,10 @@ function addsGroup(from: Row, to: Row): boolean {
   return groupsOf(to).some((group) => !groupsOf(from).includes(group))
 }
 
-/** Estimates the percentage of callers. Groups are taken to be small, and a share that grows with time ends at 100. */
+/**
+ * Estimates the percentage of callers. Groups are taken to be small, and a share that grows with time ends at
+ * 100.
+ */
 function reachOf({ hash, percentage }: Row): number {
   if (hash === 'allow') return Number.MIN_VALUE
   return hash === 'deny' ? 100 : Number(percentage ?? 100)
@@ -91,7 +100,8 @@ function changedRoutes(plan: Changes): TouchedRoute[] {
   const own = plan.changes.filter(({ kind }) => kind === 'routes').flatMap(ownChanges)
   const ownIds = new Set(own.map(({ id }) => id))
   const reached = reachedIds(plan)
-  // A disabled service's routes take no requests, so enabling or disabling it counts as an update of each route.
+  // A disabled service's routes take no requests, so enabling or disabling it counts as an update of each
+  // route.
   const switched = new Set(plan.changes.filter(switchesService).map(({ after }) => after?.id))
   const others = rowsOf(plan, 'routes')
     .filter(({ id }) => !ownIds.has(id as string))

@@ -1,5 +1,5 @@
-// The types of an undo plan. src/admin/history builds the plan from the log, and configuration.ts writes it like a file's
-// plan.
+// The types of an undo plan. src/admin/history builds the plan from the log, and configuration.ts writes it
+// like a file's plan.
 import type { Position } from '../../../base/stamp.ts'
 import type { ReportedError } from '../../../reports/configuration-change.ts'
 import type { UndoRange, UndoReport } from '../../../reports/undo.ts'

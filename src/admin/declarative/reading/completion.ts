@@ -1,5 +1,5 @@
-// Validates entries and completes their fields by the rules of src/model: renames old fields, fills in defaults,
-// converts types and resolves references.
+// Validates entries and completes their fields by the rules of src/model: renames old fields, fills in
+// defaults, converts types and resolves references.
 import { isObject, type Json, type JsonObject, mapObject } from '../../../base/json.ts'
 import { nearest } from '../../../base/text.ts'
 import { checkRecord } from '../../../model/checks/check.ts'
@@ -26,7 +26,10 @@ export class Completion {
   readonly #report: Report
   /** The entries by id and by name, for resolving references. `nameOf` builds the keys. */
   readonly #known = new Map<string, Entry>()
-  /** Completed plugin fields by their input. Large files repeat a plugin on many routes, and it is validated once. */
+  /**
+   * Completed plugin fields by their input. Large files repeat a plugin on many routes, and it is validated
+   * once.
+   */
   readonly #plugins = new Map<string, JsonObject>()
 
   constructor(model: GatewayModel, report: Report, entries: readonly Entry[]) {
@@ -82,7 +85,10 @@ export class Completion {
     return names.filter((kind) => configuredKinds(this.#model.entities).includes(kind))
   }
 
-  /** Records the target of each reference in `entry.references`, and returns the fields with `someId` in its place. */
+  /**
+   * Records the target of each reference in `entry.references`, and returns the fields with `someId` in its
+   * place.
+   */
   #resolve(entry: Entry): JsonObject {
     const { entity, fields, references, source } = entry
     const resolved: Record<string, Json> = { ...fields }
@@ -156,7 +162,10 @@ function checkHash({ isHashed }: Header, { hashed }: Entity, row: JsonObject): R
   return RecordFaults.of({ [hashed.name]: new Fault('plugin', 'must be a hash, as _transform is false') })
 }
 
-/** Omits references, and values that validation generated. Such values would differ from the stored ones in every plan. */
+/**
+ * Omits references, and values that validation generated. Such values would differ from the stored ones in
+ * every plan.
+ */
 function withoutGenerated(fields: Fields, row: JsonObject, given: JsonObject): JsonObject {
   return mapObject(row, (value, name) => {
     const field = fields[name] as Field

@@ -1,4 +1,5 @@
-// Flattens the top-level and nested lists of files into one list of entries, which has the same form for every dialect.
+// Flattens the top-level and nested lists of files into one list of entries, which has the same form for
+// every dialect.
 
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { misspelt } from '../../../base/text.ts'
@@ -12,7 +13,10 @@ import { type LinkList, linkListsOf } from './links.ts'
 import type { Report } from './report.ts'
 import { type FileLimits, importHint } from './values.ts'
 
-/** Lists of Kong and decK that a file cannot declare here: the model lacks the entity, or only plugins create its rows. */
+/**
+ * Lists of Kong and decK that a file cannot declare here: the model lacks the entity, or only plugins create
+ * its rows.
+ */
 export const otherKinds: readonly string[] = [
   'oauth2_tokens',
   'oauth2_authorization_codes',
@@ -27,8 +31,8 @@ export const otherKinds: readonly string[] = [
 ]
 
 /**
- * Keys that are not fields: `_comment` and `_ignore` are notes, `#withDefaults` reads `_config`, and `run_on` is Kong
- * 1's.
+ * Keys that are not fields: `_comment` and `_ignore` are notes, `#withDefaults` reads `_config`, and `run_on`
+ * is Kong 1's.
  */
 const remarks = ['_comment', '_ignore', '_config', 'run_on']
 
@@ -68,7 +72,8 @@ export class EntryCollector {
     header: Header,
     parent?: readonly [field: string, parent: Entry],
   ): void {
-    // The first entity over the limit reports the error. Later entities are skipped, so the error appears only once.
+    // The first entity over the limit reports the error. Later entities are skipped, so the error appears
+    // only once.
     if (this.entries.length > this.#entitiesMax) return
     if (this.entries.length === this.#entitiesMax)
       this.#report.add(item, `more than ${this.#entitiesMax} entities`, importHint)
@@ -99,7 +104,10 @@ export class EntryCollector {
     entry.fields = Object.fromEntries(fields)
   }
 
-  /** An item only names the other end. decK repeats that entity's fields there, so these are allowed and not read. */
+  /**
+   * An item only names the other end. decK repeats that entity's fields there, so these are allowed and not
+   * read.
+   */
   #addLinks({ entity, own, other }: LinkList, list: Member, parent: Entry): void {
     const {
       name: kind,
@@ -129,7 +137,9 @@ export class EntryCollector {
     }
   }
 
-  /** Merges in decK's shared fields: `_plugin_configs` by name, then `_info.defaults` by kind. Own fields win. */
+  /**
+   * Merges in decK's shared fields: `_plugin_configs` by name, then `_info.defaults` by kind. Own fields win.
+   */
   #withDefaults(kind: string, own: JsonObject, { defaults, pluginConfigs }: Header): JsonObject {
     const name = membersOf(own).get('_config')
     const config = name && membersOf(pluginConfigs).get(name.value as string)

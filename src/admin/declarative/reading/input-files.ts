@@ -41,8 +41,8 @@ export function nameAll(files: readonly NamedFile[]): string {
 }
 
 /**
- * Returns the texts of the files and the environment variables that they use. Other variables are not sent to the
- * gateway.
+ * Returns the texts of the files and the environment variables that they use. Other variables are not sent to
+ * the gateway.
  * @param env  whether `$X` also counts as a variable
  * @throws {FileInvalid} if a file is neither UTF-8 nor UTF-16
  */
@@ -65,7 +65,9 @@ function textOf(name: string, bytes: Uint8Array): string {
   return text
 }
 
-/** Expands a folder to the YAML and JSON files below it, sorted by name. Hidden files and folders are skipped. */
+/**
+ * Expands a folder to the YAML and JSON files below it, sorted by name. Hidden files and folders are skipped.
+ */
 async function findFiles(name: string, dir: string): Promise<string[]> {
   if (name === '-') return [name]
   const path = resolve(dir, name)

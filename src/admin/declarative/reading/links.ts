@@ -1,4 +1,5 @@
-// Reads the short form of rows that only link two others (`Entity.links`): `groups: [{name: gold}]` in a consumer.
+// Reads the short form of rows that only link two others (`Entity.links`): `groups: [{name: gold}]` in a
+// consumer.
 import type { Entity } from '../../../model/schema.ts'
 import type { Entry, Outside } from '../entry.ts'
 

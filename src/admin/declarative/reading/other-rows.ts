@@ -1,6 +1,6 @@
-// Reads and writes `_rows`, the section of a backup with the rows that files cannot otherwise express: Kong 0.8's APIs
-// with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres stored it. Nothing
-// validates these rows, so only an import writes them, and never the Admin API.
+// Reads and writes `_rows`, the section of a backup with the rows that files cannot otherwise express: Kong
+// 0.8's APIs with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres
+// stored it. Nothing validates these rows, so only an import writes them, and never the Admin API.
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import type { StoreTransaction } from '../../../datastore/rows/store.ts'
 import type { Table, TableField } from '../../../model/tables/define.ts'
@@ -96,8 +96,8 @@ async function readIds(transaction: StoreTransaction, table: Table): Promise<Rea
 }
 
 /**
- * Adds the columns that the rows have and the entity does not declare. Postgres converts the values, so any type will
- * do.
+ * Adds the columns that the rows have and the entity does not declare. Postgres converts the values, so any
+ * type will do.
  */
 function withColumnsOf(table: Table, rows: readonly Row[]): Table {
   const undeclared: TableField = { type: 'string' }

@@ -1,13 +1,15 @@
-// Fills placeholders from the environment: `${{ env "DECK_X" }}`, and on request `$X` and `${X}`. Values are inserted
-// after parsing, so their quotes and newlines cannot break the YAML. Until then, a mark of the same length replaces
-// each placeholder, which keeps the columns of errors right.
+// Fills placeholders from the environment: `${{ env "DECK_X" }}`, and on request `$X` and `${X}`. Values are
+// inserted after parsing, so their quotes and newlines cannot break the YAML. Until then, a mark of the same
+// length replaces each placeholder, which keeps the columns of errors right.
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 const ofDeck = /\$\{\{([^}\n]*)\}\}/
 const ofShell = /\$\{[A-Za-z_]\w*\}|\$[A-Za-z_]\w*/
 
-/** Marks begin with a private-use code point. It takes two UTF-16 units, like the shortest placeholder, `$X`. */
+/**
+ * Marks begin with a private-use code point. It takes two UTF-16 units, like the shortest placeholder, `$X`.
+ */
 const firstMark = 0x10_0000
 const marks = /[\u{100000}-\u{10fffd}]\ue000*/gu
 
@@ -42,7 +44,8 @@ export class Placeholders {
 
   /**
    * Replaces the marks with their values.
-   * @param refuse  called for a malformed placeholder or an unset variable; the placeholder then stays in the text
+   * @param refuse  called for a malformed placeholder or an unset variable; the placeholder then stays in the
+   *   text
    */
   fill(text: string, refuse: (reason: string, hint?: string) => void): string {
     if (this.#found.length === 0) return text
@@ -60,8 +63,8 @@ export class Placeholders {
 }
 
 /**
- * Returns the variable that a placeholder names. Its quotes may be escaped, as in a JSON file. Filters after `|` are
- * ignored: they only tell decK how to put the value into YAML.
+ * Returns the variable that a placeholder names. Its quotes may be escaped, as in a JSON file. Filters after
+ * `|` are ignored: they only tell decK how to put the value into YAML.
  */
 function nameIn(placeholder: string): string | undefined {
   const inner = ofDeck.exec(placeholder)?.[1]

@@ -12,7 +12,10 @@ import { parsePlain } from './texts.ts'
 
 type Path = readonly (string | number)[]
 
-/** The messages of these rules omit the value, so the report appends it. Secrets are strings without such a rule. */
+/**
+ * The messages of these rules omit the value, so the report appends it. Secrets are strings without such a
+ * rule.
+ */
 const rulesWithoutValue: readonly FaultRule[] = [
   ...(['type', 'one-of', 'between', 'greater-than', 'starts-with', 'route-path-start'] as const),
 ]
@@ -20,15 +23,18 @@ const rulesWithoutValue: readonly FaultRule[] = [
 /** Messages are truncated, because they quote values and an alias can expand to megabytes. */
 const messageCharactersMax = 500
 
-/** The fields that `url` is split into. Their faults are reported at `url`, which is the key that the file has. */
+/**
+ * The fields that `url` is split into. Their faults are reported at `url`, which is the key that the file
+ * has.
+ */
 const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 'port', 'path']
 
 export class Report {
   readonly #faults: FileFault[] = []
 
   /**
-   * The faults, sorted by file and line. Repeated faults, as from an anchor with many aliases, appear once. If a file
-   * is refused as a whole, its other faults are dropped.
+   * The faults, sorted by file and line. Repeated faults, as from an anchor with many aliases, appear once.
+   * If a file is refused as a whole, its other faults are dropped.
    */
   get faults(): readonly FileFault[] {
     const found = this.#faults
@@ -113,7 +119,9 @@ function shorten(text: string): string {
   return text.length > messageCharactersMax ? `${text.slice(0, messageCharactersMax).toWellFormed()}…` : text
 }
 
-/** Returns a hint for two common type errors: a list written as one value, and a number or boolean in quotes. */
+/**
+ * Returns a hint for two common type errors: a list written as one value, and a number or boolean in quotes.
+ */
 function typeHint(fault: Fault, text: string): string | undefined {
   const [expected] = fault.values
   if (expected === 'array' || expected === 'set')

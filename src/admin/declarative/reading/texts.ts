@@ -1,10 +1,12 @@
-// Decides the type of unquoted YAML scalars. String fields keep the spelling: `username: 0123`, `tags: [1.10, on]`.
+// Decides the type of unquoted YAML scalars. String fields keep the spelling: `username: 0123`,
+// `tags: [1.10, on]`.
 import { isObject, type Json, type JsonObject, mapObject } from '../../../base/json.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
 import { type Member, membersOf } from '../yaml/source-locations.ts'
 
 /**
- * Converts scalars to the types of their fields: string fields get the source text, and number fields get rare numbers.
+ * Converts scalars to the types of their fields: string fields get the source text, and number fields get
+ * rare numbers.
  * @param source  the map that the values of `given` were read from
  */
 export function keepTexts(fields: Fields, given: JsonObject, source: JsonObject = given): JsonObject {
@@ -32,7 +34,10 @@ function keepText(field: Field | undefined, value: Json, member: Member | undefi
   return keepMembers(value, value, (name) => values ?? fields?.[name] ?? shorthand_fields?.[name])
 }
 
-/** Parses YAML 1.1 numbers such as `.5`, `60_000` and `0x10`. Only number fields do so: elsewhere these are mostly ids. */
+/**
+ * Parses YAML 1.1 numbers such as `.5`, `60_000` and `0x10`. Only number fields do so: elsewhere these are
+ * mostly ids.
+ */
 function parseRareNumber(text: string): number | undefined {
   if (!/^[-+]?(?:0x[\da-f_]+|0b[01_]+|[1-9][\d_]*(?:\.[\d_]*)?|\.\d+(?:e[-+]?\d+)?)$/i.test(text))
     return undefined

@@ -1,5 +1,5 @@
-// Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it loses the
-// places, and refuses harmless files that use a key or an anchor many times.
+// Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it
+// loses the places, and refuses harmless files that use a key or an anchor many times.
 
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
@@ -59,7 +59,9 @@ export const importLimits: FileLimits = {
   valuesMax: 64_000_000,
 }
 
-/** Bounds the text that aliases expand to. A plan holds all of it in one string, which V8 limits to 512 MB. */
+/**
+ * Bounds the text that aliases expand to. A plan holds all of it in one string, which V8 limits to 512 MB.
+ */
 const charactersMax = 256 * 2 ** 20
 
 /**
@@ -89,7 +91,8 @@ export function readValues(
 
 /** Returns the root of each document that is not empty. */
 function parse(text: string, file: TextFile, { entitiesMax }: FileLimits): SyntaxNode[] {
-  // This estimate refuses a huge file before the costly parse. Not every map in a list is an entity, hence the factor.
+  // This estimate refuses a huge file before the costly parse. Not every map in a list is an entity, hence
+  // the factor.
   const maps = text.match(/^ *- [^:\n]+:(?: |$)|[[,]\s*\{/gm) ?? []
   if (maps.length > 3 * entitiesMax)
     throw new FileInvalid(

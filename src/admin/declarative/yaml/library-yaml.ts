@@ -5,14 +5,16 @@ import { FileInvalid } from '../errors.ts'
 import { placeOf, type TextFile } from './source-locations.ts'
 import { type Pair, type SyntaxNode, scalarAt, typeTags } from './syntax.ts'
 
-/** No entity is nested this deeply. At a few thousand levels, the library computes for seconds and then fails. */
+/**
+ * No entity is nested this deeply. At a few thousand levels, the library computes for seconds and then fails.
+ */
 const levelsMax = 100
 
 export const quoteStars = 'put a text that begins with * in quotes'
 
 /**
- * Hints for common mistakes that the library's message does not explain. Patterns see that message, then the file's
- * text.
+ * Hints for common mistakes that the library's message does not explain. Patterns see that message, then the
+ * file's text.
  */
 const causes: readonly (readonly [RegExp, string])[] = [
   [/^Tabs are/, 'indent with blanks, not with tabs'],
@@ -75,8 +77,8 @@ function innerTokens(token: CST.Token): CST.Token[] {
 }
 
 /**
- * Converts a node of the library to a `SyntaxNode`. A missing node, such as the value of `? key`, becomes an empty
- * scalar.
+ * Converts a node of the library to a `SyntaxNode`. A missing node, such as the value of `? key`, becomes an
+ * empty scalar.
  */
 function convert(node: unknown, text: string): SyntaxNode {
   const { isAlias, isMap, isScalar, isSeq } = loadYaml()
@@ -102,7 +104,8 @@ function contentOf(
 ): string {
   if (tag === '!!binary') return String(value)
   const isBlock = type === 'BLOCK_LITERAL' || type === 'BLOCK_FOLDED'
-  // If a block scalar ends a file that has no final newline, the library adds one, which would change the value.
+  // If a block scalar ends a file that has no final newline, the library adds one, which would change the
+  // value.
   const lacksLineEnd =
     isBlock && range?.[1] === text.length && text.slice(text.lastIndexOf('\n')).trim() !== ''
   return lacksLineEnd ? source.replace(/\n$/, '') : source

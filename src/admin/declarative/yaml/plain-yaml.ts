@@ -1,6 +1,6 @@
-// A fast parser for the subset of YAML that programs and most people write, including JSON. For a file of 16 MB, the
-// library takes up to ten times as long (34 s) and four times the memory (1.4 GB). Files with other syntax or with
-// errors fall back to library-yaml.ts.
+// A fast parser for the subset of YAML that programs and most people write, including JSON. For a file of 16
+// MB, the library takes up to ten times as long (34 s) and four times the memory (1.4 GB). Files with other
+// syntax or with errors fall back to library-yaml.ts.
 import { type Pair, type ScalarNode, type SyntaxNode, scalarAt } from './syntax.ts'
 
 /** Thrown at any syntax that is left to the library, such as tags, anchors, multi-line scalars and errors. */
@@ -43,7 +43,9 @@ export function parsePlainYaml(text: string): SyntaxNode | undefined {
 class PlainParser {
   readonly #text: string
   #at = 0
-  /** The indentation of the current line, or the column after its last `- `. It is -1 at the end of the text. */
+  /**
+   * The indentation of the current line, or the column after its last `- `. It is -1 at the end of the text.
+   */
   #column = 0
   #levels = 0
 
@@ -90,7 +92,8 @@ class PlainParser {
       const start = this.#at
       const key = this.#isItem() ? undefined : this.#scalar(plain)
       if (!key || !this.#skip(keyEnd)) {
-        // No key begins here. On the first line, the block may be a single value; on a later line, it is an error.
+        // No key begins here. On the first line, the block may be a single value; on a later line, it is an
+        // error.
         this.#at = start
         if (pairs.length === 0) return undefined
         throw new OtherSyntax()
@@ -127,7 +130,10 @@ class PlainParser {
     return isStripped && text.endsWith('\n') ? text.slice(0, -1) : text
   }
 
-  /** Takes a line of a literal block with its line end. An empty line belongs to the block without being indented. */
+  /**
+   * Takes a line of a literal block with its line end. An empty line belongs to the block without being
+   * indented.
+   */
   #lineIn(indent: string): string | undefined {
     if (!this.#text.startsWith(indent, this.#at)) return this.#skip(blankLine) ? '\n' : undefined
     this.#at += indent.length

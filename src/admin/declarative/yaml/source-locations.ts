@@ -1,4 +1,5 @@
-// Records where each member of a map or list was written, so errors can name a line after the syntax tree is freed.
+// Records where each member of a map or list was written, so errors can name a line after the syntax tree is
+// freed.
 import { isObject, type Json, type JsonObject, setMember } from '../../../base/json.ts'
 import type { LineIndex } from './line-index.ts'
 
@@ -18,9 +19,15 @@ export interface Member {
   readonly value: Json
   readonly file: TextFile
   readonly offset: number
-  /** The source text of a scalar that was not read as a string, such as `1.10` or `on`. String fields use this text. */
+  /**
+   * The source text of a scalar that was not read as a string, such as `1.10` or `on`. String fields use this
+   * text.
+   */
   readonly written?: string | undefined
-  /** Whether part of the value comes from the environment. It may then be a secret, which messages must not quote. */
+  /**
+   * Whether part of the value comes from the environment. It may then be a secret, which messages must not
+   * quote.
+   */
   readonly isFilled?: boolean
   /** See `ScalarNode.isPlain`. */
   readonly isPlain?: boolean
@@ -78,8 +85,8 @@ export function textOf(member: Member | undefined): string | undefined {
 }
 
 /**
- * Whether two members have the same value and spelling. `1.10` and `1.1` differ, since a string field keeps the
- * spelling.
+ * Whether two members have the same value and spelling. `1.10` and `1.1` differ, since a string field keeps
+ * the spelling.
  */
 export function isSame(one: Member, other: Member | undefined): boolean {
   if (!other || one.tag !== other.tag || one.written !== other.written) return false

@@ -1,5 +1,5 @@
-// The syntax tree of a YAML document. The library's node classes are not used, because creating them takes as long as
-// the whole parse in plain-yaml.ts.
+// The syntax tree of a YAML document. The library's node classes are not used, because creating them takes as
+// long as the whole parse in plain-yaml.ts.
 
 interface Placed {
   readonly offset: number
@@ -11,7 +11,10 @@ interface Placed {
 export interface ScalarNode extends Placed {
   readonly kind: 'scalar'
   readonly text: string
-  /** Whether the scalar can be a number, a boolean or null: it has neither quotes nor a tag, or has one of `typeTags`. */
+  /**
+   * Whether the scalar can be a number, a boolean or null: it has neither quotes nor a tag, or has one of
+   * `typeTags`.
+   */
   readonly isPlain: boolean
 }
 

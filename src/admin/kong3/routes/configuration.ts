@@ -1,4 +1,5 @@
-// The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any dialect.
+// The whole configuration at once: /config in Kong's form, /config/plan and /config/apply for files of any
+// dialect.
 
 import type { RouterContext } from '@koa/router'
 import { isObject, type Json } from '../../../base/json.ts'

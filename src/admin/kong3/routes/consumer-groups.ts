@@ -1,5 +1,6 @@
-// Kong's paths for memberships, which show the row at the other end: the consumers of a group, and the groups of a consumer.
-// The membership itself is an entity like any other, with the paths that follow from its declaration.
+// Kong's paths for memberships, which show the row at the other end: the consumers of a group, and the groups
+// of a consumer. The membership itself is an entity like any other, with the paths that follow from its
+// declaration.
 import type { RouterContext } from '@koa/router'
 import type { Json, Row } from '../../../base/json.ts'
 import { consumerGroups, memberships } from '../../../model/entities/consumer-groups.ts'
@@ -75,7 +76,11 @@ class MembershipApi {
       summary: string,
       handle: AdminOperation['handle'],
     ): AdminOperation => ({
-      ...{ method, path, summary, handle, parameters: parentParameters(path) },
+      method,
+      path,
+      summary,
+      handle,
+      parameters: parentParameters(path),
       ...(method === 'get' && { isForReaders: true }),
       ...(method === 'post' && { body: { json: object, form: object } }),
       responses: {
@@ -96,7 +101,10 @@ class MembershipApi {
     ]
   }
 
-  /** Kong wraps the row, and decK reads the members from here. The plain fields serve clients that treat all entities alike. */
+  /**
+   * Kong wraps the row, and decK reads the members from here. The plain fields serve clients that treat all
+   * entities alike.
+   */
   async showOwner(ctx: RouterContext): Promise<void> {
     const reader = this.#api.readerFor(ctx)
     const owner = await findIn(ctx, reader, this.#own)

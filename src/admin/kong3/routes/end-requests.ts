@@ -1,4 +1,5 @@
-// POST /end-requests: ends the open requests, WebSockets and connections of a consumer or a route on all nodes.
+// POST /end-requests: ends the open requests, WebSockets and connections of a consumer or a route on all
+// nodes.
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
 import type { Logger } from '../../../base/logs/logger.ts'
@@ -111,7 +112,8 @@ async function answer(ctx: RouterContext, options: EndRequestsOptions, call: Cal
     nameNodes(ctx, { ...ended, of: ended.nodes })
     return ended
   }
-  // An id works without the datastore and its log. An open request with that id shows that it is no typing error.
+  // An id works without the datastore and its log. An open request with that id shows that it is no typing
+  // error.
   const id = name.toLowerCase()
   const byId = isUuid(id) ? await end([id]) : undefined
   if (byId && hasEnded(byId)) return byId

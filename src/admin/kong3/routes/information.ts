@@ -1,4 +1,5 @@
-// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints, /plugins/enabled and its log level.
+// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints, /plugins/enabled and its
+// log level.
 
 import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'

@@ -79,7 +79,8 @@ function adminErrorOf({ answer }: Refusal): AdminError {
 
 /**
  * @param routes  all routes of the API, those of custom plugins after those of shipped ones
- * @throws {TroopError} `plugin-broken` if a request for a plugin's route could also be meant for another route
+ * @throws {TroopError} `plugin-broken` if a request for a plugin's route could also be meant for another
+ *   route
  */
 export function requireFreePaths(routes: readonly AdminOperation[]): void {
   for (const route of routes.filter(({ plugin }) => plugin !== undefined).toReversed()) {
@@ -93,14 +94,20 @@ export function requireFreePaths(routes: readonly AdminOperation[]): void {
   }
 }
 
-/** Adds a route whose path was free in a released version. A plugin that has the path keeps it, so that its node still starts. */
+/**
+ * Adds a route whose path was free in a released version. A plugin that has the path keeps it, so that its
+ * node still starts.
+ */
 export function addUnlessTaken(routes: AdminOperation[], route: AdminOperation, logger: Logger): void {
   if (routes.some(({ path }) => overlap(path, route.path)))
     logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
   else routes.push(route)
 }
 
-/** The first pattern that matches a path decides on all of its methods, so another method does not end a collision. */
+/**
+ * The first pattern that matches a path decides on all of its methods, so another method does not end a
+ * collision.
+ */
 function collide(one: AdminOperation, other: AdminOperation): boolean {
   if (one.plugin !== other.plugin) return overlap(one.path, other.path)
   if (one.path === other.path) return one.method === other.method

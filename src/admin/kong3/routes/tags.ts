@@ -19,7 +19,10 @@ import { send } from '../../server/reply.ts'
 import { pageBody, parseOffset, parseSize } from '../listing.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 
-/** The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further ones. */
+/**
+ * The tags before a place in the list: all of earlier entities, of rows up to `after`, and `skipped` further
+ * ones.
+ */
 type TagCursor = readonly [entity: string, after: string | null, skipped: number]
 
 interface Tagged {

@@ -1,4 +1,5 @@
-// What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and targets.
+// What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and
+// targets.
 
 import type { RouterContext } from '@koa/router'
 import type { Json, JsonObject } from '../../../base/json.ts'

@@ -40,7 +40,10 @@ export interface Health {
   readonly ready: boolean
   /** Reason if not ready. */
   readonly reason?: string
-  /** Stored rows that the node can't run; absent if there are none. The node stays ready, or one row would take all nodes out. */
+  /**
+   * Stored rows that the node can't run; absent if there are none. The node stays ready, or one row would
+   * take all nodes out.
+   */
   readonly closed_rows?: number
   readonly missing_plugins?: readonly string[]
   /** `hanging` counts threads that could not be terminated; they keep their connections. */
@@ -49,7 +52,9 @@ export interface Health {
   readonly datastore: { readonly reachable: boolean; readonly condition?: string }
   /** Applied position; null before the first load. */
   readonly position: number | null
-  /** Time in ms since the node last confirmed that it misses no change; null if it has not since it loaded. */
+  /**
+   * Time in ms since the node last confirmed that it misses no change; null if it has not since it loaded.
+   */
   readonly freshness?: number | null
   readonly copy?: CopyState['state']
   /** Present while the node runs from its local copy. It stays ready. */

@@ -1,5 +1,5 @@
-// A row while it is edited. It keeps what was typed apart from what is stored, so a write sends only the changed fields, and
-// the changes can be put on top of someone else's.
+// A row while it is edited. It keeps what was typed apart from what is stored, so a write sends only the
+// changed fields, and the changes can be put on top of someone else's.
 import { batch, computed, signal } from '@preact/signals'
 import type { Json, Row } from '../../../base/json.ts'
 import type { FormHint } from '../../../reports/form-hints.ts'
@@ -22,7 +22,10 @@ import { type FormField, rowOf, ttlField, valueAt } from './form-field.ts'
 import { describeReferences, formatReference, parseReference } from './reference-text.ts'
 import { readFields, readHint } from './schema.ts'
 
-/** The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored value changes. */
+/**
+ * The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored
+ * value changes.
+ */
 export type Entry =
   | { readonly text: string; readonly notation?: Notation }
   | { readonly boxes: readonly Box[] }
@@ -220,7 +223,10 @@ export class Draft {
     this.stored.value = version
   }
 
-  /** Resolves to true, and sets `conflict`, if someone else has changed the row. @throws {RequestFailed} */
+  /**
+   * Resolves to true, and sets `conflict`, if someone else has changed the row.
+   * @throws {RequestFailed}
+   */
   async isOutdated(): Promise<boolean> {
     const before = this.stored.peek()
     const version = before && (await readVersion(this.kind, this.path))
@@ -228,12 +234,18 @@ export class Draft {
     return version?.tag !== before?.tag
   }
 
-  /** Sets `conflict` to the stored row with this id. @throws {RequestFailed} */
+  /**
+   * Sets `conflict` to the stored row with this id.
+   * @throws {RequestFailed}
+   */
   async readConflict(id: string): Promise<void> {
     this.conflict.value = await readVersion(this.kind, `${this.#list}/${id}`)
   }
 
-  /** Lets the Admin API check the row. Resolves to false if it has errors. @throws {RequestFailed} */
+  /**
+   * Lets the Admin API check the row. Resolves to false if it has errors.
+   * @throws {RequestFailed}
+   */
   async check(isSubmitted = false): Promise<boolean> {
     this.#cancelCheck?.()
     const entries = this.entries.peek()
@@ -286,7 +298,10 @@ export class Draft {
     }
   }
 
-  /** Resolves with the headers of the response. @throws {RequestFailed} also if someone else has changed the row */
+  /**
+   * Resolves with the headers of the response.
+   * @throws {RequestFailed} also if someone else has changed the row
+   */
   async remove(): Promise<Headers> {
     return (await request('DELETE', this.path, { headers: { 'If-Match': this.stored.peek()?.tag ?? '' } }))
       .headers
@@ -298,7 +313,9 @@ export class Draft {
     return name ? { name } : {}
   }
 
-  /** False in a new row, and within a record that is unset. The Admin API gives such fields their defaults. */
+  /**
+   * False in a new row, and within a record that is unset. The Admin API gives such fields their defaults.
+   */
   #isStored({ path }: FormField): boolean {
     const row = this.stored.peek()?.row
     const end = path.lastIndexOf('.')

@@ -106,7 +106,10 @@ export class Editor {
     this.#writes.value = new Map()
   }
 
-  /** Checks all drafts before it writes one. Resolves to undefined if one has errors or a conflict. @throws {RequestFailed} */
+  /**
+   * Checks all drafts before it writes one. Resolves to undefined if one has errors or a conflict.
+   * @throws {RequestFailed}
+   */
   async save(): Promise<Saved | undefined> {
     await this.addChosenPlugin()
     if (!(await this.#check())) return undefined
@@ -134,7 +137,9 @@ export class Editor {
     return !(await Promise.all(drafts.map(hasConflict))).includes(true)
   }
 
-  /** Sets the conflict of a new plugin that someone else has stored meanwhile, or a write that got no answer. */
+  /**
+   * Sets the conflict of a new plugin that someone else has stored meanwhile, or a write that got no answer.
+   */
   async #isStoredAlready(draft: Draft): Promise<boolean> {
     const owner = this.main.stored.peek()?.row
     const own = owner ? await readOwnPlugins(this.main.kind, owner) : []
@@ -143,7 +148,10 @@ export class Editor {
     return stored !== undefined
   }
 
-  /** A save can end after any write. So guards come before the row takes more requests, and go only after all else is stored. */
+  /**
+   * A save can end after any write. So guards come before the row takes more requests, and go only after all
+   * else is stored.
+   */
   #inSafeOrder(drafts: readonly Draft[]): readonly Draft[] {
     const plugins = drafts.filter((draft) => draft !== this.main)
     const enabled = plugins.filter((draft) => !draft.isDisabled)
@@ -156,8 +164,9 @@ export class Editor {
   }
 
   /**
-   * Stores a new row, so that its plugins can refer to it. A route would be open until they are stored too, so it begins with a
-   * condition that no client meets, and its own hosts, expression or sources remain to be saved.
+   * Stores a new row, so that its plugins can refer to it. A route would be open until they are stored too,
+   * so it begins with a condition that no client meets, and its own hosts, expression or sources remain to be
+   * saved.
    * No request reaches a new service or consumer.
    */
   async #createOwner(): Promise<boolean> {
@@ -221,7 +230,10 @@ function unmetCondition(route: Draft): readonly [field: string, value: Json] {
   return hasExpression ? ['expression', `http.host == "${host}"`] : ['hosts', [host]]
 }
 
-/** A logger sees connections only if it lists their protocols, and the form of a route has no control for that list. */
+/**
+ * A logger sees connections only if it lists their protocols, and the form of a route has no control for that
+ * list.
+ */
 function streamProtocolsFor(plugin: Draft, owner: Draft): Row {
   const accepted = plugin.fields.find(({ path }) => path === 'protocols')?.elements?.one_of
   const missing = owner.protocols.filter((one) => accepted?.includes(one) && !plugin.protocols.includes(one))

@@ -30,7 +30,9 @@ export function hasEffect(subject: FormSubject, { path }: FormField): boolean {
   return !['sources', 'destinations'].includes(path)
 }
 
-/** Returns the fields that most people set and the required fields, in the order in which a form shows them. */
+/**
+ * Returns the fields that most people set and the required fields, in the order in which a form shows them.
+ */
 export function usualFieldsOf(subject: FormSubject, fields: readonly FormField[]): readonly FormField[] {
   const named = (name: string) => fields.filter(({ path }) => isWithin(path, name))
   const settings = subject.hint?.usual_fields?.flatMap(named)

@@ -1,6 +1,8 @@
-// Values as people type them: a list has a member on each line, a map a `name: value`. Other structures are JSON.
+// Values as people type them: a list has a member on each line, a map a `name: value`. Other structures are
+// JSON.
 //
-// A form stores what it shows. So a value is shown in a notation only if reading it back gives the same value.
+// A form stores what it shows. So a value is shown in a notation only if reading it back gives the same
+// value.
 import { isObject, type Json } from '../../../base/json.ts'
 import type { FieldSchema, FormField } from './form-field.ts'
 
@@ -18,7 +20,9 @@ export class TextInvalid extends Error {}
 /** No member of these lists can have a comma, so commas separate them, too. */
 const commaLists = /(^|\.)(hosts|snis|tags|methods|ca_certificates|scopes|\w*_names)$/
 
-/** These lists have the names of headers, but in a custom plugin they can have lines such as `Accept: a, b`. */
+/**
+ * These lists have the names of headers, but in a custom plugin they can have lines such as `Accept: a, b`.
+ */
 const headerLists = /_headers$/
 
 /** Returns the simplest notation that keeps the value. JSON keeps every value. */
@@ -94,7 +98,10 @@ export function boxesOf(value: Json): readonly Box[] {
   return Object.entries(isObject(value) ? value : {}).map(([name, text]) => ({ name, text: String(text) }))
 }
 
-/** Leaves it to the Admin API to refuse values of a wrong type. @throws {TextInvalid} */
+/**
+ * Leaves it to the Admin API to refuse values of a wrong type.
+ * @throws {TextInvalid}
+ */
 export function parseText(field: FormField, text: string, notation: Notation): Json {
   if (text.trim() === '') return emptyValueOf(field)
   switch (notation) {
@@ -117,7 +124,10 @@ export function parseText(field: FormField, text: string, notation: Notation): J
   }
 }
 
-/** Leaves out empty boxes. @throws {TextInvalid} */
+/**
+ * Leaves out empty boxes.
+ * @throws {TextInvalid}
+ */
 export function parseBoxes(field: FormField, boxes: readonly Box[]): Json {
   const filled = boxes.filter(({ name, text }) => name !== '' || text.trim() !== '')
   if (filled.length === 0) return emptyValueOf(field)
@@ -142,7 +152,10 @@ function parseScalar(field: FieldSchema | undefined, text: string): Json {
   return field?.type !== 'string' && Number.isFinite(Number(text)) ? parseNumber(text) : text
 }
 
-/** Refuses a whole number that would be stored with other digits. @throws {TextInvalid} */
+/**
+ * Refuses a whole number that would be stored with other digits.
+ * @throws {TextInvalid}
+ */
 function parseNumber(text: string): number {
   const number = Number(text)
   const isRounded = /^[+-]?\d+$/.test(text) && !Number.isSafeInteger(number) && String(number) !== text

@@ -70,7 +70,10 @@ function hasCode({ path }: FormField, plugin = ''): boolean {
   return hasSnippets || path === 'config.custom_fields_by_lua'
 }
 
-/** An API key is called `key`, too. It gets one line, since no client could send a line end that was pasted with it. */
+/**
+ * An API key is called `key`, too. It gets one line, since no client could send a line end that was pasted
+ * with it.
+ */
 function hasLines({ path }: FormField, isOfCertificate: boolean): boolean {
   const paths = ['cert', 'cert_alt', 'key_alt', 'rsa_public_key', 'jwk', 'config.body', 'expression']
   return path === 'key' ? isOfCertificate : paths.includes(path) || path.startsWith('pem.')
@@ -100,7 +103,10 @@ function flatten(path: string, field: FieldSchema, help?: string): FormField[] {
   return members.map((member) => ({ ...member, optionalRecords: [path, ...(member.optionalRecords ?? [])] }))
 }
 
-/** Kong's only mark on a map of headers, which often has `Authorization`, is that its values can come from a vault. */
+/**
+ * Kong's only mark on a map of headers, which often has `Authorization`, is that its values can come from a
+ * vault.
+ */
 function holdsSecret(field: FieldSchema | undefined): boolean {
   if (!field) return false
   if (field.encrypted || field.values?.referenceable) return true
@@ -116,7 +122,9 @@ export function isRequired({ required, auto, default: usual, optionalRecords }: 
   return required === true && !auto && usual === undefined && !optionalRecords
 }
 
-/** A deprecated field overrides its successor while it has a value of its own, so a form must show it then. */
+/**
+ * A deprecated field overrides its successor while it has a value of its own, so a form must show it then.
+ */
 export function isObsolete({ path, deprecation }: FormField, row: Row | null): boolean {
   return deprecation !== undefined && [null, deprecation.old_default].includes(valueAt(row, path))
 }

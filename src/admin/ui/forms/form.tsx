@@ -134,7 +134,9 @@ interface ConflictProps {
   readonly children: ComponentChildren
 }
 
-/** Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others. */
+/**
+ * Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others.
+ */
 function Conflict({ editor, draft, onSave, children }: ConflictProps) {
   const [before, theirs] = [draft.stored.value?.row ?? null, draft.conflict.value?.row ?? {}]
   const change = useLoad(() => readLastChange(draft.kind, theirs), [theirs]).data

@@ -22,7 +22,10 @@ import { inRunOrder, readFields, readOfferedPlugins } from './schema.ts'
 export interface PluginChoices {
   /** In the order in which they run. */
   readonly own: readonly { readonly row: Row; readonly summary: string }[]
-  /** Those that also need another route, service or consumer, and those of the route's service or of all requests. */
+  /**
+   * Those that also need another route, service or consumer, and those of the route's service or of all
+   * requests.
+   */
   readonly others: readonly Row[]
   readonly offered: readonly OfferedPlugin[]
 }

@@ -41,7 +41,10 @@ export function untimedNodes(change: Change): readonly MemberDetails[] {
   return nodes.value.filter((node) => hasChange(node, change) && !(node.name in change.nodes))
 }
 
-/** True if the node started after a change that others got at once. Nodes that join together miss each other's joining. */
+/**
+ * True if the node started after a change that others got at once. Nodes that join together miss each other's
+ * joining.
+ */
 export function gotAtStart({ name, uptime_ms: uptime }: MemberDetails, { event, nodes }: Change): boolean {
   const isMissed = !(name in nodes) && Object.keys(nodes).length > 0 && event.entity !== 'nodes'
   return isMissed && uptime !== null && now.peek() - uptime > event.at

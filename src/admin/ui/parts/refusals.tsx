@@ -19,7 +19,10 @@ export function readRefusals(): Promise<RefusalList> {
   return read<RefusalList>('/cluster/refusals', { service_errors: true })
 }
 
-/** Prefers one with a reason, which nodes of 0.2.0 do not report. @param refusals  newest first */
+/**
+ * Prefers one with a reason, which nodes of 0.2.0 do not report.
+ * @param refusals  newest first
+ */
 export function lastFailureOf(
   route: string,
   refusals: readonly RefusedRequest[],

@@ -1,7 +1,10 @@
-// Finds the rows of a long table that are on the screen, so that only these need to be in the document. All have one height.
+// Finds the rows of a long table that are on the screen, so that only these need to be in the document. All
+// have one height.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
-/** Rows beyond each edge, for the keyboard and for quick scrolling. The range changes in steps of `stepRows`. */
+/**
+ * Rows beyond each edge, for the keyboard and for quick scrolling. The range changes in steps of `stepRows`.
+ */
 const marginRows = 20
 const stepRows = 10
 

@@ -81,7 +81,10 @@ export async function request<Body>(
   return { body: (await bodyOf(response)) as Body, headers: response.headers }
 }
 
-/** Resolves once the head of a successful response has arrived. @throws {RequestFailed} */
+/**
+ * Resolves once the head of a successful response has arrived.
+ * @throws {RequestFailed}
+ */
 export async function open(method: string, path: string, options: RequestOptions): Promise<Response> {
   // Paths come from links. With `..`, the token would go to another program behind the same reverse proxy.
   if (!new URL(adminUrl + path).href.startsWith(`${adminUrl}/`))

@@ -1,4 +1,5 @@
-// The state of the cluster, which all views share. One event stream reports changes and failures at once; polls bring the numbers.
+// The state of the cluster, which all views share. One event stream reports changes and failures at once;
+// polls bring the numbers.
 import { batch, computed, effect, signal } from '@preact/signals'
 import type { MemberDetails, MemberList, MemberState, ShownEvent } from '../../../reports/cluster-activity.ts'
 import { asFailure, copyPosition, denial, read, request, token } from './admin-client.ts'
@@ -48,7 +49,10 @@ function isLate({ status, answers, applied }: MemberDetails): boolean {
 /** The newest position that the stream has brought. */
 const streamed = signal(0)
 
-/** The states that the stream has brought since the last poll began, by name. The poll's response may be older. */
+/**
+ * The states that the stream has brought since the last poll began, by name. The poll's response may be
+ * older.
+ */
 const streamedStates = new Map<string, MemberState>()
 
 const members = new Repeater(async () => {

@@ -49,8 +49,8 @@ export function useLoad<Data>(
 export const live = (): number => pollMs
 
 /**
- * Keeps rows from moving under the pointer or the focus: returns the old `value` while either is within the element that
- * gets `events`.
+ * Keeps rows from moving under the pointer or the focus: returns the old `value` while either is within the
+ * element that gets `events`.
  * @param key  another one shows the new value at once
  */
 export function useHeld<Value>(value: Value, key: unknown) {

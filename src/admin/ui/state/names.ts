@@ -1,4 +1,5 @@
-// The names of rows that others refer to by id. Views ask while they render; missing names are read together afterwards.
+// The names of rows that others refer to by id. Views ask while they render; missing names are read together
+// afterwards.
 import { signal } from '@preact/signals'
 import type { Json } from '../../../base/json.ts'
 import type { ShownEvent } from '../../../reports/cluster-activity.ts'
@@ -15,7 +16,10 @@ const names = signal<ReadonlyMap<string, string>>(new Map())
 const asked = new Set<string>()
 const wanted = new Map<Kind, string[]>()
 
-/** Returns an empty text without a reference or while the name is read, and a part of the id for a deleted row. */
+/**
+ * Returns an empty text without a reference or while the name is read, and a part of the id for a deleted
+ * row.
+ */
 export function nameOf(kind: Kind, reference: Json | undefined): string {
   const id = idOf(reference)
   if (id === undefined) return ''

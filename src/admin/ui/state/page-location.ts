@@ -1,4 +1,5 @@
-// The view that the URL names, in its fragment: `#/routes/<id>?…`. Paths of entities are those of the Admin API.
+// The view that the URL names, in its fragment: `#/routes/<id>?…`. Paths of entities are those of the Admin
+// API.
 import { signal } from '@preact/signals'
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>

@@ -4,10 +4,16 @@ import { type RowList, read } from './admin-client.ts'
 import { revision } from './cluster.ts'
 import { idsAtOnce } from './names.ts'
 
-/** Says by id whether a route exists. Views ask every few seconds, so the answers are kept until the next change. */
+/**
+ * Says by id whether a route exists. Views ask every few seconds, so the answers are kept until the next
+ * change.
+ */
 const known = { revision: -1, exists: new Map<string, boolean>() }
 
-/** Nodes keep the samples of a deleted route. This leaves such a route out if it has errors, since they need no action. */
+/**
+ * Nodes keep the samples of a deleted route. This leaves such a route out if it has errors, since they need
+ * no action.
+ */
 export async function readRouteTraffic(): Promise<RouteTrafficList> {
   const list = await read<RouteTrafficList>('/cluster/traffic/routes')
   if (known.revision !== revision.peek())

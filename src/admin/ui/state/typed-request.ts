@@ -1,4 +1,5 @@
-// The headers and the query of a request to explain. They hold credentials, so they stay out of the page's URL.
+// The headers and the query of a request to explain. They hold credentials, so they stay out of the page's
+// URL.
 import { signal } from '@preact/signals'
 import { type PastedRequest, withoutSecrets } from '../words/curl.ts'
 
@@ -12,7 +13,10 @@ export function rememberRequest({ url, headers }: Typed): string {
   return withoutSecrets(url)
 }
 
-/** Headers and query count for the request that they were typed for. @param url  of a link */
+/**
+ * Headers and query count for the request that they were typed for.
+ * @param url  of a link
+ */
 export function recallRequest(url: string): Typed {
   return withoutSecrets(typed.value.url) === url ? typed.value : { url, headers: '' }
 }

@@ -206,7 +206,10 @@ export function explainLinkOf(route: Row): string {
   return href('/explain', { method: first(methods) ?? 'GET', url: `${scheme}://${host}${path}` })
 }
 
-/** Takes the first plain text that an expression asks of each field. The link only fills a form, so a guess is enough. */
+/**
+ * Takes the first plain text that an expression asks of each field. The link only fills a form, so a guess is
+ * enough.
+ */
 function guessConditions(expression: string): Row {
   const compared = (field: string) => {
     const text = new RegExp(`http\\.${field}\\s*[=^]=\\s*(?:r#)?"([^"]*)"`).exec(expression)?.[1]

@@ -122,7 +122,10 @@ export function HistoryView() {
   )
 }
 
-/** Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for all. */
+/**
+ * Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for
+ * all.
+ */
 function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
   const isReset = (change: Change | undefined) => change?.event.operation === 'reset'
   return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
@@ -231,7 +234,10 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
   )
 }
 
-/** Nodes, migrations, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be taken back. */
+/**
+ * Nodes, migrations, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be taken
+ * back.
+ */
 function isConfiguration({ entity, actor }: ShownEvent): boolean {
   if (kindOfTable(entity)) return true
   return entity.startsWith('gateway_') && !automaticActors.includes(actor ?? '')
@@ -272,7 +278,10 @@ function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasH
   )
 }
 
-/** Returns the labels of the fields in which a new row has its default. They would bury what its author has set. */
+/**
+ * Returns the labels of the fields in which a new row has its default. They would bury what its author has
+ * set.
+ */
 async function readDefaultLabels({ entity, old, new: row }: ShownEvent): Promise<readonly string[]> {
   const kind = kindOfTable(entity)
   if (old || !row || !kind) return []

@@ -1,5 +1,5 @@
-// A request that was really made, as the link of a refusal describes it. What became of it counts for more than a simulation,
-// which lacks its headers and knows nothing of connections and limits.
+// A request that was really made, as the link of a refusal describes it. What became of it counts for more
+// than a simulation, which lacks its headers and knows nothing of connections and limits.
 import { shed } from '../../../reports/cluster-activity.ts'
 import type { ExplainedPlugin, RequestExplanation } from '../../../reports/request-explanation.ts'
 import type { RequestFailure } from '../../../reports/request-failure.ts'
@@ -39,7 +39,10 @@ export function tookSameWay({ route, plugins }: RequestExplanation, real: RealRe
   return hasPlugin && (route?.id ?? null) === real.route
 }
 
-/** Returns the simulation, corrected so that it ends where the real request did. They must have taken the same way. */
+/**
+ * Returns the simulation, corrected so that it ends where the real request did. They must have taken the same
+ * way.
+ */
 export function endAsReal(told: RequestExplanation, real: RealRequest): RequestExplanation {
   const stopsAt = told.plugins.findIndex(({ name }) => name === real.plugin)
   const plugins = told.plugins.map((plugin, i): ExplainedPlugin => {

@@ -1,4 +1,5 @@
-// How the real requests of a route have failed lately. An explanation sends nothing, so it cannot see that a service is down.
+// How the real requests of a route have failed lately. An explanation sends nothing, so it cannot see that a
+// service is down.
 import type { RecentTraffic, RefusedRequest, Traffic } from '../../../reports/cluster-activity.ts'
 import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
 import { lastFailureOf, readRefusals } from '../parts/refusals.tsx'

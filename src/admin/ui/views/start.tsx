@@ -120,7 +120,8 @@ function FirstRequest({ route }: { readonly route: Row | undefined }) {
     () => 500,
   )
   const url = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
-  // The policy of this page forbids requests to other ports, and the browser would hide their responses from it.
+  // The policy of this page forbids requests to other ports, and the browser would hide their responses from
+  // it.
   const send = route && (
     <a class="button first" href={url} target="_blank" rel="noreferrer">
       Send it in a new tab

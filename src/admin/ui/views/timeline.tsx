@@ -85,7 +85,10 @@ function useColumnCount(): number {
   return columns
 }
 
-/** Returns the ms at the right edge of a column, so that three in four marks are on the scale. It changes in steps. */
+/**
+ * Returns the ms at the right edge of a column, so that three in four marks are on the scale. It changes in
+ * steps.
+ */
 function usualMostMs(changes: readonly Change[]): number {
   const times = changes.flatMap(({ nodes }) => Object.values(nodes)).sort((a, b) => a - b)
   const most = times[Math.floor(times.length * 0.75)] ?? 0

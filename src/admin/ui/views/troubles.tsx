@@ -47,7 +47,10 @@ export async function readTroubles(): Promise<Troubles> {
   }
 }
 
-/** Resolves to undefined for what has no view, such as a setting. The path of a credential has its consumer in it. */
+/**
+ * Resolves to undefined for what has no view, such as a setting. The path of a credential has its consumer in
+ * it.
+ */
 async function findLink({ entity, id }: Problem): Promise<string | undefined> {
   const kind = kindOfEntity(entity)
   if (!kind?.owner) return kind && href(pathOf(kind, { id }))

@@ -1,5 +1,5 @@
-// Selects the account for the embedded server. Postgres refuses to run as root, so root needs an unprivileged account
-// that can access the server's files.
+// Selects the account for the embedded server. Postgres refuses to run as root, so root needs an unprivileged
+// account that can access the server's files.
 import { existsSync } from 'node:fs'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
@@ -43,8 +43,8 @@ export async function serverAccount(): Promise<Account | undefined> {
 }
 
 /**
- * Returns the variables that initdb needs to find a name for the current user. If /etc/passwd lacks the user, as is
- * common in containers, they make nss_wrapper(1) supply an entry from files that are written to `dir`.
+ * Returns the variables that initdb needs to find a name for the current user. If /etc/passwd lacks the user,
+ * as is common in containers, they make nss_wrapper(1) supply an entry from files that are written to `dir`.
  * @throws {NoEmbeddedPostgres} if the user has no name and the library is not installed
  */
 export async function userNameVariables(dir: string, libraries = nssWrappers): Promise<NodeJS.ProcessEnv> {
@@ -90,8 +90,8 @@ export function mayEnter({ uid, gid, mode }: Permissions, account: Account): boo
 }
 
 /**
- * Returns the outermost directory in `path` that `account` may not enter. Missing directories are ignored, since they
- * will be created with the right permissions.
+ * Returns the outermost directory in `path` that `account` may not enter. Missing directories are ignored,
+ * since they will be created with the right permissions.
  */
 export async function findBlockedDir(path: string, account: Account): Promise<string | undefined> {
   for (const part of pathsTo(await realpathOfExisting(path)))

@@ -133,9 +133,10 @@ export class EmbeddedServer {
   }
 
   /**
-   * Creates the data directory if it is missing. It is renamed when complete, so leftovers of interrupted attempts
-   * can be deleted.
-   * @throws {EmbeddedPostgresFailed} if it has another major version of Postgres, or another container is creating it
+   * Creates the data directory if it is missing. It is renamed when complete, so leftovers of interrupted
+   * attempts can be deleted.
+   * @throws {EmbeddedPostgresFailed} if it has another major version of Postgres, or another container is
+   *   creating it
    * @throws {WaitInterrupted} if the signal aborts; nothing is left then
    */
   async initialise(signal?: AbortSignal): Promise<void> {
@@ -237,8 +238,8 @@ export class EmbeddedServer {
   }
 
   /**
-   * Returns undefined after a pause if a process of this container has the lock: a server that has no pid file yet, or
-   * the remains of a killed one.
+   * Returns undefined after a pause if a process of this container has the lock: a server that has no pid
+   * file yet, or the remains of a killed one.
    */
   async #lockOrWait(deadline: number, signal: AbortSignal | undefined): Promise<ContainerLock | undefined> {
     const { clock, logger } = this.#options
@@ -329,8 +330,8 @@ export class EmbeddedServer {
   }
 
   /**
-   * Stops the server if the signal aborts before it is ready. No client uses it yet, and WAL replay can start over.
-   * pg_ctl is not killed, since it could leave a server behind that has no pid file yet.
+   * Stops the server if the signal aborts before it is ready. No client uses it yet, and WAL replay can start
+   * over. pg_ctl is not killed, since it could leave a server behind that has no pid file yet.
    */
   async #killIfAborted(started: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
     const ended = new AbortController()
@@ -486,7 +487,8 @@ export class EmbeddedServer {
 }
 
 /**
- * Creates `dir` and missing parents. They are private, or accessible to the server's account whatever the umask is.
+ * Creates `dir` and missing parents. They are private, or accessible to the server's account whatever the
+ * umask is.
  * @returns the real path
  */
 async function makeDirectory(dir: string, account: Account | undefined): Promise<string> {

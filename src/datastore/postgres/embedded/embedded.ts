@@ -1,5 +1,5 @@
-// The embedded Postgres server. All nodes on a machine that use the same directory share it: the first one starts it,
-// the last one stops it. Nodes in another container are refused (server-lock.ts).
+// The embedded Postgres server. All nodes on a machine that use the same directory share it: the first one
+// starts it, the last one stops it. Nodes in another container are refused (server-lock.ts).
 import { join } from 'node:path'
 import { backoffMs } from '../../../base/backoff.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -23,8 +23,9 @@ const acquirePollMs = 100
 const recovery = { initialMs: 100, maxMs: 10_000 }
 
 /**
- * Returns `~/.troop/postgres`. Root uses `/var/lib/troop/postgres` if the server's account cannot access root's home,
- * and keeps using it once it contains data. Otherwise the datastore would seem empty after a change of permissions.
+ * Returns `~/.troop/postgres`. Root uses `/var/lib/troop/postgres` if the server's account cannot access
+ * root's home, and keeps using it once it contains data. Otherwise the datastore would seem empty after a
+ * change of permissions.
  */
 export async function defaultEmbeddedDir(
   home = homeDir(),
@@ -52,8 +53,8 @@ export class EmbeddedPostgres {
   }
 
   /**
-   * Creates and starts the server if necessary, and uses it until `stop`. After a crash, it is started again on the
-   * same port, so that pooled connections recover.
+   * Creates and starts the server if necessary, and uses it until `stop`. After a crash, it is started again
+   * on the same port, so that pooled connections recover.
    *
    * @throws {NoEmbeddedPostgres} if it cannot run on this platform or in this directory
    * @throws {EmbeddedPostgresFailed} if it did not start, with its last error message
@@ -70,7 +71,8 @@ export class EmbeddedPostgres {
   }
 
   /**
-   * Stops the server unless other nodes use it. Cancels a start or recovery. Does not throw if the server has exited.
+   * Stops the server unless other nodes use it. Cancels a start or recovery. Does not throw if the server has
+   * exited.
    */
   async stop(): Promise<void> {
     this.#stopping.abort()
@@ -111,8 +113,8 @@ export class EmbeddedPostgres {
           return server.start(port, signal)
         }))
       const address = await server.address(running)
-      // A server that this node may have started needs a lease even after an abort, since only lease holders can stop
-      // it.
+      // A server that this node may have started needs a lease even after an abort, since only lease holders
+      // can stop it.
       if (await this.#tryLease(server, address, deadline, found === undefined ? undefined : signal)) {
         if (!signal.aborted) return address
         await this.#leave()

@@ -1,5 +1,5 @@
-// Tracks the users of the embedded server by a shared advisory lock. It belongs to a connection, so it ends with the
-// process. A node that can lock it exclusively when it leaves was the last user.
+// Tracks the users of the embedded server by a shared advisory lock. It belongs to a connection, so it ends
+// with the process. A node that can lock it exclusively when it leaves was the last user.
 import pg from 'pg'
 import { codeOf } from '../../../base/errors.ts'
 import { PostgresSession } from '../session.ts'
@@ -62,8 +62,8 @@ export class Lease {
   }
 
   /**
-   * Releases the lease. Returns true if this was the last one. Then the caller must stop the server, and new users
-   * wait until `end`.
+   * Releases the lease. Returns true if this was the last one. Then the caller must stop the server, and new
+   * users wait until `end`.
    */
   async leave(): Promise<boolean> {
     this.#client.off('end', this.#onLost)

@@ -1,5 +1,5 @@
-// Reads `postmaster.pid`, by which a Postgres server marks its data directory as used. Its process id is valid in the
-// server's own container only, so callers look at server-lock.ts first.
+// Reads `postmaster.pid`, by which a Postgres server marks its data directory as used. Its process id is
+// valid in the server's own container only, so callers look at server-lock.ts first.
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifExists } from '../../../base/os/if-exists.ts'
@@ -13,8 +13,8 @@ export interface Postmaster {
 }
 
 /**
- * Returns the server that runs in `data`, or undefined. Ignores the file of an exited server, even if another program
- * has its process id now.
+ * Returns the server that runs in `data`, or undefined. Ignores the file of an exited server, even if another
+ * program has its process id now.
  */
 export async function readPostmaster(data: string): Promise<Postmaster | undefined> {
   const postmaster = parsePostmaster(await read(pidFileIn(data)))
@@ -27,10 +27,10 @@ export function pidFileIn(data: string): string {
 }
 
 /**
- * Removes the file of an exited server. Postgres does so itself unless the process id exists. That can be another
- * program, or a zombie that process 1 of a container does not reap, and then Postgres refuses to start. A running
- * server exits if its file is removed, so any possible server keeps it. Postgres detects remains of an old server by
- * its shared memory.
+ * Removes the file of an exited server. Postgres does so itself unless the process id exists. That can be
+ * another program, or a zombie that process 1 of a container does not reap, and then Postgres refuses to
+ * start. A running server exits if its file is removed, so any possible server keeps it. Postgres detects
+ * remains of an old server by its shared memory.
  */
 export async function removeStalePid(data: string): Promise<void> {
   if (await hasStalePid(data)) await rm(pidFileIn(data), { force: true })
@@ -44,8 +44,9 @@ export async function hasStalePid(data: string): Promise<boolean> {
 }
 
 /**
- * Parses the lines of `postmaster.pid`: process id, data directory, start time, port, socket directory, listen
- * address, shared memory key and state (src/include/utils/pidfile.h). The last ones are written during the start.
+ * Parses the lines of `postmaster.pid`: process id, data directory, start time, port, socket directory,
+ * listen address, shared memory key and state (src/include/utils/pidfile.h). The last ones are written during
+ * the start.
  */
 export function parsePostmaster(text: string): Postmaster | undefined {
   const lines = text.split('\n').map((line) => line.trim())
@@ -56,9 +57,9 @@ export function parsePostmaster(text: string): Postmaster | undefined {
 }
 
 /**
- * Returns true if the process is certainly not the server in `data`: another program, or a Postgres with another
- * working directory. Directories are compared by inode, since several paths can lead to one. If the working
- * directory is hidden, the user decides: Postgres runs only as the owner of its data.
+ * Returns true if the process is certainly not the server in `data`: another program, or a Postgres with
+ * another working directory. Directories are compared by inode, since several paths can lead to one. If the
+ * working directory is hidden, the user decides: Postgres runs only as the owner of its data.
  */
 async function isForeign(pid: number, data: string): Promise<boolean> {
   const program = await processName(pid)

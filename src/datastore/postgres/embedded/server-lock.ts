@@ -1,6 +1,6 @@
-// Keeps the files of the embedded server to one container. Every process of the server inherits the lock, so it lasts
-// as long as any of them can write. Postgres's own guards, its pid file and its shared memory, do not reach other
-// containers.
+// Keeps the files of the embedded server to one container. Every process of the server inherits the lock, so
+// it lasts as long as any of them can write. Postgres's own guards, its pid file and its shared memory, do
+// not reach other containers.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../base/clock.ts'
@@ -9,7 +9,10 @@ import { ifExists } from '../../../base/os/if-exists.ts'
 import { EmbeddedPostgresFailed } from '../errors.ts'
 import { hasStalePid } from './postmaster.ts'
 
-/** A setting without effect. Postgres records it in `postmaster.opts`, which thus shows that the server got the lock. */
+/**
+ * A setting without effect. Postgres records it in `postmaster.opts`, which thus shows that the server got
+ * the lock.
+ */
 export const lockMark = 'troop.has_lock'
 
 /** An idle node of 0.3.0 writes a heartbeat, and so to the WAL, every 10 to 11 s. */
@@ -20,7 +23,10 @@ export function serverLockIn(dir: string): string {
   return join(dir, 'server.lock')
 }
 
-/** Returns the holder if its server cannot be stopped or reached from here. Its port may be another server's here. */
+/**
+ * Returns the holder if its server cannot be stopped or reached from here. Its port may be another server's
+ * here.
+ */
 export async function foreignHolder(dir: string): Promise<LockHolder | undefined> {
   const holder = await lockHolder(serverLockIn(dir))
   return holder?.sharesPids && holder.sharesNetwork ? undefined : holder
@@ -33,8 +39,9 @@ export async function refuseForeignHolder(dir: string): Promise<void> {
 }
 
 /**
- * Versions up to 0.3.0 start the server without the lock, and people delete lock files that are in their way. If such a
- * server has left a pid file and is not visible, it was killed or it runs in another container. Only its writes can tell which.
+ * Versions up to 0.3.0 start the server without the lock, and people delete lock files that are in their way.
+ * If such a server has left a pid file and is not visible, it was killed or it runs in another container.
+ * Only its writes can tell which.
  * @throws {EmbeddedPostgresFailed} if it writes
  */
 export async function refuseUnlockedServer(dir: string, clock: Clock, signal?: AbortSignal): Promise<void> {

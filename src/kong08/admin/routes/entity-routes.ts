@@ -232,7 +232,10 @@ function replaceRule({ fields }: Table, required: readonly string[] | undefined)
   }
 }
 
-/** Finds the owner in the path by id or alias. @throws {AdminError} 404 */
+/**
+ * Finds the owner in the path by id or alias.
+ * @throws {AdminError} 404
+ */
 async function ownerId(store: Store, entity: Table, name: string | undefined): Promise<string> {
   const row = await store.read(entity, await whereNamed(store, entity, name ?? ''))
   if (!row) throw notFound()

@@ -1,5 +1,5 @@
-// What the authentication plugins of routes share: whom a request is from, and what happens if none of its credentials is
-// right.
+// What the authentication plugins of routes share: whom a request is from, and what happens if none of its
+// credentials is right.
 
 import type { Clock } from '../../../base/clock.ts'
 import { withErrorText } from '../../../base/http/error-templates.ts'
@@ -33,7 +33,9 @@ export const runOnPreflight = described(
   'Demands credentials for `OPTIONS` requests, too. Otherwise these pass unchecked.',
 )
 
-/** An earlier plugin can give a request another method, with which it must not reach the service unchecked. */
+/**
+ * An earlier plugin can give a request another method, with which it must not reach the service unchecked.
+ */
 export function staysPreflight({ incoming, method }: PluginRequest): boolean {
   return incoming.method === 'OPTIONS' && method === 'OPTIONS'
 }
@@ -67,7 +69,10 @@ export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger
   readonly scheme: string
   /** Attribute of credentials that the upstream gets. */
   readonly identifier: string
-  /** Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find theirs. */
+  /**
+   * Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find
+   * theirs.
+   */
   readonly table?: Table
 }
 
@@ -91,8 +96,8 @@ export class Authenticator {
   }
 
   /**
-   * Identifies the request by the credential that `find` returns. With `anonymous`, one that another plugin has found is
-   * enough; without, each plugin demands its own.
+   * Identifies the request by the credential that `find` returns. With `anonymous`, one that another plugin
+   * has found is enough; without, each plugin demands its own.
    * @throws {Refusal} 401 with a challenge
    */
   authenticate(
@@ -153,7 +158,10 @@ export const unauthorized = 'Unauthorized'
 
 const accepted = new PerRequest<{ readonly credential: Row; readonly table: Table | undefined }>()
 
-/** Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has set that. */
+/**
+ * Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has
+ * set that.
+ */
 export function credentialTableOf(request: PluginRequest): Table | undefined {
   const found = accepted.get(request)
   return found?.credential.id === request.credential?.id ? found?.table : undefined

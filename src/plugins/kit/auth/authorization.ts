@@ -10,8 +10,8 @@ const names = ['proxy-authorization', 'authorization']
 type Verified = Row | null | false
 
 /**
- * Returns the credential of the first header that proves one; null if none does, undefined without such a header.
- * A repeated header proves none, as the upstream might read another of its values.
+ * Returns the credential of the first header that proves one; null if none does, undefined without such a
+ * header. A repeated header proves none, as the upstream might read another of its values.
  *
  * @param isHidden  removes each header before it is checked, so that no upstream and no log sees it
  * @param verify    returns the credential that a value proves, or null
@@ -40,8 +40,8 @@ export function findCredential(
 const withheld = new PerRequest<ReadonlyMap<string, readonly string[]>>()
 
 /**
- * Removes the values of one scheme from the request. `findCredential` still finds them, also for later plugins: basic-auth
- * may accept a password that a directory has refused.
+ * Removes the values of one scheme from the request. `findCredential` still finds them, also for later
+ * plugins: basic-auth may accept a password that a directory has refused.
  */
 export function withholdScheme(request: PluginRequest, scheme: string): void {
   const hasScheme = (value: string) => value.trim().split(/\s/, 1)[0]?.toLowerCase() === scheme.toLowerCase()

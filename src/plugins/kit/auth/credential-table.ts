@@ -1,9 +1,13 @@
-// Creates the table of an entity that has `credentialFields`, with the constraints and triggers that Troop relies on.
+// Creates the table of an entity that has `credentialFields`, with the constraints and triggers that Troop
+// relies on.
 import type { Migration } from 'kysely/migration'
 import { sqlMigration } from '../sql-migration.ts'
 
 export interface CredentialColumns {
-  /** Types in SQL by column, besides those of `credentialFields`, e.g. `{ code: 'text not null' }`. Lists and tables are `jsonb`. */
+  /**
+   * Types in SQL by column, besides those of `credentialFields`, e.g. `{ code: 'text not null' }`. Lists and
+   * tables are `jsonb`.
+   */
   readonly columns: Readonly<Record<string, string>>
   /** The columns whose fields are `unique`. */
   readonly unique?: readonly string[]
@@ -12,8 +16,8 @@ export interface CredentialColumns {
 }
 
 /**
- * Returns a migration for the plugin's `migrations`. It does not read the entity, since a migration runs once and must stay
- * as it is when the entity gains a field.
+ * Returns a migration for the plugin's `migrations`. It does not read the entity, since a migration runs once
+ * and must stay as it is when the entity gains a field.
  *
  * @param name  of the entity
  */

@@ -14,8 +14,8 @@ const { consumers: routeConsumers } = gatewayTables
 const routeConsumerById = lookupBy(routeConsumers, 'id')
 
 /**
- * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has `credentialFields`, or
- * the consumer of APIs in its `consumer_id`.
+ * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has
+ * `credentialFields`, or the consumer of APIs in its `consumer_id`.
  *
  * @param gone  makes the refusal for a consumer that was deleted between the two lookups
  */
@@ -72,7 +72,10 @@ export function setIdentityHeader(headers: PluginHeaders, name: string, value: u
   put(headers, name, spelled(value))
 }
 
-/** Removes a client's headers of names that a plugin sets. To CGI and its heirs, `Remote_User` is `Remote-User`. */
+/**
+ * Removes a client's headers of names that a plugin sets. To CGI and its heirs, `Remote_User` is
+ * `Remote-User`.
+ */
 export function removeOwnCopies(headers: PluginHeaders, names: readonly string[]): void {
   const plain = (name: string) => name.toLowerCase().replaceAll('_', '-')
   const removed = names.map(plain)
@@ -89,8 +92,8 @@ function spelled(value: unknown): string | undefined {
 }
 
 /**
- * Encodes text as a header value: UTF-8, one character per byte. Control characters are percent-encoded, since dropping
- * them could turn one name into another.
+ * Encodes text as a header value: UTF-8, one character per byte. Control characters are percent-encoded,
+ * since dropping them could turn one name into another.
  */
 export function headerValue(text: string): string {
   if (/^[\x20-\x7e]*$/.test(text)) return text

@@ -14,7 +14,10 @@ interface Known extends Token {
   readonly verifiedBy?: Verify
 }
 
-/** Caches verified tokens, so that they are parsed and verified once. Each request checks the time claims itself. */
+/**
+ * Caches verified tokens, so that they are parsed and verified once. Each request checks the time claims
+ * itself.
+ */
 export class TokenCache {
   readonly #known = new QuickLRU<string, Known>({ maxSize: tokensMax })
   readonly #rules: TokenRules

@@ -1,5 +1,5 @@
-// Parses JSON Web Tokens (RFC 7519, compact form of RFC 7515) strictly, so that a later reader can't interpret them
-// differently.
+// Parses JSON Web Tokens (RFC 7519, compact form of RFC 7515) strictly, so that a later reader can't
+// interpret them differently.
 import { isUtf8 } from 'node:buffer'
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import { type Algorithm, isAlgorithm, type Verify } from './token-algorithms.ts'
@@ -17,7 +17,10 @@ export interface TokenRules {
   readonly isAnyType: boolean
 }
 
-/** Plain tokens, access tokens (RFC 9068, 2.1) and any compact signature; `application/` is optional (RFC 7515, 4.1.9). */
+/**
+ * Plain tokens, access tokens (RFC 9068, 2.1) and any compact signature; `application/` is optional (RFC
+ * 7515, 4.1.9).
+ */
 const usualTypes = /^(?:application\/)?(?:jwt|at\+jwt|jose)$/i
 
 /** The token is malformed, or its algorithm is not supported. */

@@ -1,4 +1,5 @@
-// Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add, append.
+// Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add,
+// append.
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import { isFieldName, isFieldValue } from '../header-field.ts'
@@ -53,7 +54,9 @@ export function editsOf(config: JsonObject, kind: string): Edits {
   }
 }
 
-/** Returns the edits of headers for a route. A value can follow the name of one to remove, and does not count. */
+/**
+ * Returns the edits of headers for a route. A value can follow the name of one to remove, and does not count.
+ */
 export function headerEditsOf(config: JsonObject): Edits {
   const edits = editsOf(config, 'headers')
   const effective = (pairs: readonly Pair[]) => pairs.filter(([name]) => !isIgnored(name))

@@ -1,5 +1,5 @@
-// Edits the members of a JSON object in its text. Unchanged members keep their bytes, so numbers keep their digits and
-// nesting can be of any depth.
+// Edits the members of a JSON object in its text. Unchanged members keep their bytes, so numbers keep their
+// digits and nesting can be of any depth.
 import { isObject, type Json } from '../../../base/json.ts'
 import type { Editable } from './edits.ts'
 

@@ -1,6 +1,9 @@
 // Tells by `Content-Type` whether a body is one JSON text.
 
-/** The suffix `+json` is that of RFC 6839, 3.1. As in Kong, `application/json` also counts among the parameters. */
+/**
+ * The suffix `+json` is that of RFC 6839, 3.1. As in Kong, `application/json` also counts among the
+ * parameters.
+ */
 const json = /(?:^|[;,])\s*application\/json|^[^;]*\+json\s*(?:[;,]|$)/i
 
 /** These types are sequences of texts. They may never end, so they must not be buffered. */

@@ -45,7 +45,10 @@ export class CallOutcome implements ResponseObserver {
       this.#trailers.set('grpc-status', '2').set('grpc-message', 'the service sent no status')
   }
 
-  /** True once, for a response of gRPC. If that breaks off before its head is sent, the next one is the gateway's. */
+  /**
+   * True once, for a response of gRPC. If that breaks off before its head is sent, the next one is the
+   * gateway's.
+   */
   takeResponse(): boolean {
     const hasResponse = this.#hasResponse
     this.#hasResponse = false
@@ -69,8 +72,8 @@ export class CallOutcome implements ResponseObserver {
   }
 
   /**
-   * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded before the end
-   * of the call, or before the first message of a stream.
+   * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded
+   * before the end of the call, or before the first message of a stream.
    *
    * @returns  the `grpc-status` of a call that has failed in time, which is then in `headers` and has no body
    */

@@ -1,4 +1,5 @@
-// Messages of gRPC have a flag and their length in front (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+// Messages of gRPC have a flag and their length in front
+// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 import { createGunzip, createInflate } from 'node:zlib'
 import { appendChunk, type BodyHold, collectChunks, uncountedHold } from '../../api/body-hold.ts'
 
@@ -26,7 +27,8 @@ export function frame(message: Uint8Array, flag = 0): Buffer {
 /**
  * @param coding  the sender's `grpc-encoding`, which applies to the messages that are flagged as compressed
  * @param hold    counts the current message
- * @throws {BodyBudgetSpent}, and {Error} for incomplete and large messages, and for messages that cannot be inflated
+ * @throws {BodyBudgetSpent}, and {Error} for incomplete and large messages, and for messages that cannot be
+ *   inflated
  */
 export async function* readMessages(
   body: AsyncIterable<Buffer> | Iterable<Buffer>,

@@ -61,7 +61,9 @@ export async function readMethods(path: string): Promise<JsonMethods> {
 /** Clients may be newer than the file. */
 const fromJson = { ignoreUnknownFields: true }
 
-/** As Kong's clients know it: fields have the names of the file, and are there with their default value, too. */
+/**
+ * As Kong's clients know it: fields have the names of the file, and are there with their default value, too.
+ */
 const asJson: IConversionOptions = { defaults: true, enums: String, bytes: String, longs: BigInt, json: true }
 
 /** 64-bit numbers become text where a number of JavaScript would be another one. */

@@ -1,4 +1,5 @@
-// Keeps the digits of numbers between JSON and Protocol Buffers, where the numbers of JavaScript would change them.
+// Keeps the digits of numbers between JSON and Protocol Buffers, where the numbers of JavaScript would change
+// them.
 import type { Field, Type } from 'protobufjs'
 
 /**
@@ -33,7 +34,10 @@ function quoted(value: unknown): unknown {
   return typeof value === 'bigint' ? String(value) : value
 }
 
-/** Gives the `float` fields of a decoded message their shortest form: 0.1 would be written as 0.10000000149011612. */
+/**
+ * Gives the `float` fields of a decoded message their shortest form: 0.1 would be written as
+ * 0.10000000149011612.
+ */
 export function shortenFloats<Message extends object>(type: Type, message: Message): Message {
   for (const field of type.fieldsArray)
     if (field.type === 'float') convertMember(message, field.name, field, shortestFloat)

@@ -4,7 +4,10 @@ import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { Fault, RecordFaults } from '../../../model/fault.ts'
 
-/** Reads a .proto file into the plugin's own form. @throws {Error} with the file and the reason */
+/**
+ * Reads a .proto file into the plugin's own form.
+ * @throws {Error} with the file and the reason
+ */
 type Reader<T> = (path: string) => Promise<T>
 
 export const protoNeeded = 'transcoding requests require a .proto file defining the service'
@@ -17,7 +20,9 @@ export function checkProto(read: Reader<unknown>): (config: JsonObject) => Promi
   }
 }
 
-/** Reads the file once for each configuration. A file that cannot be read is read again for the next request. */
+/**
+ * Reads the file once for each configuration. A file that cannot be read is read again for the next request.
+ */
 export function readOnce<T>(read: Reader<T>): (config: { readonly proto: string | null }) => Promise<T> {
   const slotOf = memoize((_config: object): { result?: Promise<T> | undefined } => ({}))
   return (config) => {

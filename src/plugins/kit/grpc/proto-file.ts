@@ -8,8 +8,8 @@ import { codeOf } from '../../../base/errors.ts'
 const { resolve: resolvePackage } = createRequire(import.meta.url)
 
 /**
- * Reads a file and what it imports. Imports are looked for in the folder of the file that has them and in those above
- * it, since their names begin at a folder that only the caller of a compiler knows.
+ * Reads a file and what it imports. Imports are looked for in the folder of the file that has them and in
+ * those above it, since their names begin at a folder that only the caller of a compiler knows.
  *
  * @throws {Error} with the file and the line
  */

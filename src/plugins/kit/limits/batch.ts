@@ -1,5 +1,5 @@
-// Requests from workers to count for all nodes. A request covers several calls of one client, and a batch several
-// requests.
+// Requests from workers to count for all nodes. A request covers several calls of one client, and a batch
+// several requests.
 
 export interface Counter {
   /** See plugins/kit/limits/counter-table.ts. */
@@ -24,7 +24,10 @@ export interface CountRequest extends Counter {
 export interface CountResult {
   /** Number of `wanted` calls that were counted. */
   readonly granted: number
-  /** Count in the current window of each period, including these calls. With `sizes`, the counts of the windows before follow. */
+  /**
+   * Count in the current window of each period, including these calls. With `sizes`, the counts of the
+   * windows before follow.
+   */
   readonly used: readonly number[]
   /** Remaining time of each window. */
   readonly leftMs: readonly number[]

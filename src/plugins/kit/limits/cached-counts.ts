@@ -1,4 +1,5 @@
-// A worker's copy of one cluster counter: the last result from the datastore, plus calls that have passed since.
+// A worker's copy of one cluster counter: the last result from the datastore, plus calls that have passed
+// since.
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import { type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { CountRequest, CountResult } from './batch.ts'
@@ -11,8 +12,8 @@ export class CachedCounts {
   #since: number
 
   /**
-   * @param requestedAtMs  monotonic time of the request. Windows are measured from here instead of the response, so that
-   * they may seem to end too early but never too late.
+   * @param requestedAtMs  monotonic time of the request. Windows are measured from here instead of the
+   *   response, so that they may seem to end too early but never too late.
    * @param since      calls that have passed and are not part of the result
    */
   constructor({ used, leftMs }: CountResult, requestedAtMs: number, since: number) {

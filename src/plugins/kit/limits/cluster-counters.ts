@@ -1,5 +1,5 @@
-// Counts calls for all nodes. It sends one batch at a time to the datastore or to Redis, collects further calls for the
-// next one, and caches results briefly.
+// Counts calls for all nodes. It sends one batch at a time to the datastore or to Redis, collects further
+// calls for the next one, and caches results briefly.
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
@@ -15,8 +15,8 @@ import { CountersAway } from './errors.ts'
 import { windowCounterOf, windowCountsOf } from './window-batch.ts'
 
 /**
- * Lifetime of a result. Longer means fewer requests for clients above their limit, and later notice of calls that
- * passed at other workers.
+ * Lifetime of a result. Longer means fewer requests for clients above their limit, and later notice of calls
+ * that passed at other workers.
  */
 const leastCachedMs = 1000
 
@@ -34,8 +34,8 @@ export interface ClusterCountersOptions {
   readonly logger: Logger
   readonly pluginCounters?: PluginCounters | undefined
   /**
-   * Time to collect calls that passed before they were counted. Longer means fewer batches and later notice at other
-   * workers. Default: 100.
+   * Time to collect calls that passed before they were counted. Longer means fewer batches and later notice
+   * at other workers. Default: 100.
    */
   readonly collectMs?: number
 }

@@ -34,9 +34,9 @@ export function counterTable(name: string): CounterTable {
 }
 
 /**
- * One row holds the windows of all periods, so one lock covers check and count. The fill factor leaves room for updates
- * in place, which touch no index. There is no reference to `apis`: deleting an API must not fail the batch that counts
- * for it.
+ * One row holds the windows of all periods, so one lock covers check and count. The fill factor leaves room
+ * for updates in place, which touch no index. There is no reference to `apis`: deleting an API must not fail
+ * the batch that counts for it.
  */
 function createTable(name: string): string {
   return `
@@ -51,13 +51,13 @@ function createTable(name: string): string {
 }
 
 /**
- * `count_<table>(asks)` counts for many counters at once: `[{api, identifier, limits, wanted, forced}]`, with a limit
- * or null per period, short ones first. It counts `forced` requests regardless of limits, then as many of `wanted` as
- * they allow. Results carry the index of their ask and come in locking order.
+ * `count_<table>(asks)` counts for many counters at once: `[{api, identifier, limits, wanted, forced}]`, with
+ * a limit or null per period, short ones first. It counts `forced` requests regardless of limits, then as
+ * many of `wanted` as they allow. Results carry the index of their ask and come in locking order.
  *
- * A row is locked before the clock is read, so nodes can't move each other's windows back; one locking order prevents
- * deadlocks. The server's clock decides. A crash of the server may lose the latest counts, as commits don't wait for
- * the disk.
+ * A row is locked before the clock is read, so nodes can't move each other's windows back; one locking order
+ * prevents deadlocks. The server's clock decides. A crash of the server may lose the latest counts, as
+ * commits don't wait for the disk.
  */
 function createFunction(name: string): string {
   return `

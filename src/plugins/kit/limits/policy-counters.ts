@@ -29,8 +29,8 @@ export class PolicyCounters {
   }
 
   /**
-   * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all routes, counts
-   * their requests together.
+   * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all
+   * routes, counts their requests together.
    */
   placeOf(plugin: Row, { policy }: PolicyConfig): string {
     return policy === 'redis' ? redisPlace(plugin) : String(plugin.route ?? plugin.service ?? everywhere)

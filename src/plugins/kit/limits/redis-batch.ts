@@ -12,8 +12,9 @@ export type RedisKey = (request: CountRequest, startsAt: number, period: Period)
 const keptSeconds = perPeriod([1, 60, 3600, 86_400, 31 * 86_400, 366 * 86_400])
 
 /**
- * Counts `forced` calls, then as many of the wanted ones as the limits allow, as the SQL function of counter-table.ts.
- * Each key has a limit and a lifetime. Returns the number of wanted calls that were counted, and the count of each key.
+ * Counts `forced` calls, then as many of the wanted ones as the limits allow, as the SQL function of
+ * counter-table.ts. Each key has a limit and a lifetime. Returns the number of wanted calls that were
+ * counted, and the count of each key.
  */
 const script = `
 local granted, forced, used = tonumber(ARGV[1]), tonumber(ARGV[2]), {}
@@ -101,8 +102,8 @@ async function countAtOnce(
 }
 
 /**
- * Uses one key per script. Each counter is asked for the calls that the one before it has granted, and gives back those
- * that a later one refuses. So no limit is ever exceeded, and refused calls do not stay counted.
+ * Uses one key per script. Each counter is asked for the calls that the one before it has granted, and gives
+ * back those that a later one refuses. So no limit is ever exceeded, and refused calls do not stay counted.
  */
 async function countInTurn(
   connection: RedisConnection,

@@ -11,7 +11,8 @@ type Trust = Pick<PluginHost, 'authorities'>
 type Host = Pick<PluginHost, 'authorities' | 'clock'>
 
 /**
- * Resolves once the server has accepted the login and the database. The client does not connect again by itself.
+ * Resolves once the server has accepted the login and the database. The client does not connect again by
+ * itself.
  * @param onError  gets the error that ends the connection
  * @throws {Error} with the reason of the system or of the server
  */
@@ -38,7 +39,10 @@ export async function openClient(
   return ready
 }
 
-/** Ends the connection if the reply is late. The limit of ioredis begins again with each byte, which a dripping server defeats. */
+/**
+ * Ends the connection if the reply is late. The limit of ioredis begins again with each byte, which a
+ * dripping server defeats.
+ */
 export async function replyInTime<T>(
   reply: Promise<T>,
   client: Redis,

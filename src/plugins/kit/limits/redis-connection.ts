@@ -1,4 +1,5 @@
-// Runs scripts on a Redis server. It connects when it is first needed, and again after an outage or a failover.
+// Runs scripts on a Redis server. It connects when it is first needed, and again after an outage or a
+// failover.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
@@ -71,7 +72,8 @@ export class RedisConnection {
     }).then(
       (client) => {
         this.#outage = undefined
-        // A server may close connections that work. The next request then opens another one, and waits for it.
+        // A server may close connections that work. The next request then opens another one, and waits for
+        // it.
         client.once('end', () => this.#forget(opened))
         this.#closeWhenIdle(opened, client)
         return client

@@ -32,10 +32,16 @@ export const jsonList: BodyOf = (records) => Buffer.from(`[${records.join(',')}]
 
 const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
 
-/** Reads the body of a response with the status 2xx. @throws {Rejected} if the body says that records were refused */
+/**
+ * Reads the body of a response with the status 2xx.
+ * @throws {Rejected} if the body says that records were refused
+ */
 export type ResponseCheck = (body: Buffer) => void
 
-/** Limit of the body that is kept for a check. It holds a receiver's reason, and a wrong endpoint cannot fill the memory. */
+/**
+ * Limit of the body that is kept for a check. It holds a receiver's reason, and a wrong endpoint cannot fill
+ * the memory.
+ */
 const checkedBytesMax = 64 * 1024
 
 export class HttpSender implements RecordSender {

@@ -1,4 +1,5 @@
-// Writes the lines of the access logs and of file-log. A node has one writer, in its agent, to which all workers send.
+// Writes the lines of the access logs and of file-log. A node has one writer, in its agent, to which all
+// workers send.
 import type { LogTarget, WriteLines } from '../../../base/logs/line-buffer.ts'
 import { LineSink, type LineSource } from '../../../base/logs/line-sink.ts'
 import type { LogFile } from '../../../base/logs/logger.ts'
@@ -79,7 +80,10 @@ export class LogWriter {
     return output
   }
 
-  /** The node writes its own lines synchronously, so a file is not shared: a slow disk would hold up the agent. */
+  /**
+   * The node writes its own lines synchronously, so a file is not shared: a slow disk would hold up the
+   * agent.
+   */
   #sinkFor(name: string): LineSink {
     const { clock } = this.#services
     const nodeLog = this.#nodeLog

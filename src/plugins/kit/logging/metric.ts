@@ -27,7 +27,9 @@ export interface Measurement {
   readonly value: number
 }
 
-/** Returns undefined for other metrics, and for the latency of an upstream that got no request, which is -1. */
+/**
+ * Returns undefined for other metrics, and for the latency of an upstream that got no request, which is -1.
+ */
 export function measure(metric: string, record: LogRecord): Measurement | undefined {
   if (!Object.hasOwn(measurements, metric)) return undefined
   const { stat, path: requestPath } = measurements[metric as keyof typeof measurements]

@@ -21,10 +21,16 @@ const logIntervalMs = 10_000
 
 const closeWithinMs = 5000
 
-/** Time in which `close` goes on trying a receiver that fails, if the queue retries. It is part of `closeWithinMs`. */
+/**
+ * Time in which `close` goes on trying a receiver that fails, if the queue retries. It is part of
+ * `closeWithinMs`.
+ */
 const retryAtCloseMs = 1000
 
-/** Part of a full queue that makes room at once: removing single records from the beginning would cost too much. */
+/**
+ * Part of a full queue that makes room at once: removing single records from the beginning would cost too
+ * much.
+ */
 const roomPart = 0.01
 
 export const droppedSentence = 'log records dropped: receiver does not accept them'
@@ -46,8 +52,8 @@ export interface RecordSender {
   readonly policy?: QueuePolicy | undefined
   /**
    * Resolves once the records are sent, as far as the protocol tells.
-   * @throws {NotSent} if no record left this machine; {Rejected} if the receiver refused them; any other error if they
-   * may have arrived
+   * @throws {NotSent} if no record left this machine; {Rejected} if the receiver refused them; any other
+   *   error if they may have arrived
    */
   send(records: readonly string[]): Promise<void>
   /** Closes all connections; pending and later sends fail. */
@@ -55,8 +61,8 @@ export interface RecordSender {
 }
 
 /**
- * What users configure for a queue (queue-fields.ts). With it, the oldest records make room when the queue is full, and every
- * failed send is repeated, so the receiver may get records twice.
+ * What users configure for a queue (queue-fields.ts). With it, the oldest records make room when the queue is
+ * full, and every failed send is repeated, so the receiver may get records twice.
  */
 export interface QueuePolicy {
   readonly recordsMax: number

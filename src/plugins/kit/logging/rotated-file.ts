@@ -1,5 +1,5 @@
-// A file for the lines of requests, which is begun again when it was moved away. It is written in the thread pool, so a slow
-// disk holds up one thread of the pool and nothing else.
+// A file for the lines of requests, which is begun again when it was moved away. It is written in the thread
+// pool, so a slow disk holds up one thread of the pool and nothing else.
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'

@@ -9,7 +9,10 @@ export interface GrpcStatuses {
   readonly ofRequest: number | undefined
 }
 
-/** UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and DATA_LOSS, by OpenTelemetry's conventions for gRPC. */
+/**
+ * UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and DATA_LOSS, by OpenTelemetry's
+ * conventions for gRPC.
+ */
 const serverFaults: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 15])
 
 const observers = new PerRequest<StatusObserver>()

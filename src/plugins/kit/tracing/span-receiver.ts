@@ -1,4 +1,5 @@
-// The fields about the server that gets the spans, the options for sending to it, and the limit of texts in spans.
+// The fields about the server that gets the spans, the options for sending to it, and the limit of texts in
+// spans.
 import { described, integer } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { headerValue } from '../auth/identity.ts'
@@ -6,7 +7,10 @@ import type { HttpSenderOptions } from '../logging/http-sender.ts'
 import { type queueFields, queueOptions } from '../logging/queue-fields.ts'
 import { boundedMs, defaultKeepaliveMs } from '../logging/record-queues.ts'
 
-/** A client chooses the length of its path and headers, and a receiver refuses a whole batch that is too large. */
+/**
+ * A client chooses the length of its path and headers, and a receiver refuses a whole batch that is too
+ * large.
+ */
 export const clientCharsMax = 1024
 
 export function shortened(text: string): string {

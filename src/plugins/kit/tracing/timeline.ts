@@ -1,4 +1,5 @@
-// The times of a request or connection that has ended, and of its attempts. All are whole microseconds since 1970.
+// The times of a request or connection that has ended, and of its attempts. All are whole microseconds since
+// 1970.
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
 
 export interface Timeline {

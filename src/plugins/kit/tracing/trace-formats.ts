@@ -1,4 +1,5 @@
-// Reads and writes the headers that carry a trace from one service to the next. All ids are in lower-case hex.
+// Reads and writes the headers that carry a trace from one service to the next. All ids are in lower-case
+// hex.
 import type { PluginHeaders } from '../../api/request.ts'
 
 export const formatNames = ['aws', 'b3', 'b3-single', 'datadog', 'gcp', 'jaeger', 'ot', 'w3c'] as const
@@ -8,7 +9,10 @@ export type FormatName = (typeof formatNames)[number]
 /** The reader of `b3` also reads `b3-single`. */
 export type ReaderName = Exclude<FormatName, 'b3-single'>
 
-/** The caller's part of a trace. B3 can send a decision without ids, and a load balancer of AWS the trace's id alone. */
+/**
+ * The caller's part of a trace. B3 can send a decision without ids, and a load balancer of AWS the trace's id
+ * alone.
+ */
 export interface Caller {
   readonly format: FormatName
   /** 16 or 32 digits. */
@@ -86,7 +90,8 @@ export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace
     headers.set('ot-tracer-sampled', bit(isSampled))
   },
   w3c(headers, { id, upstreamSpanId, isSampled, caller }) {
-    // The flag describes the id, so it stays whatever the decision is. Unknown flags must be cleared (Trace Context 2, 3.2.2.5).
+    // The flag describes the id, so it stays whatever the decision is. Unknown flags must be cleared (Trace
+    // Context 2, 3.2.2.5).
     const randomId = caller?.format === 'w3c' ? (caller.flags ?? 0) & 2 : 0
     headers.set('traceparent', `00-${longId(id)}-${upstreamSpanId}-${hexByte(randomId + Number(isSampled))}`)
   },

@@ -1,4 +1,5 @@
-// Gives each request its place in a trace, and passes the trace on to the service. Spans are made only when a sampled request has ended.
+// Gives each request its place in a trace, and passes the trace on to the service. Spans are made only when a
+// sampled request has ended.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
@@ -65,7 +66,10 @@ export class Trace implements PassedTrace, RequestTrace {
     return Object.fromEntries(formats.map((format) => loggedId(this.#resolve(format), this.id)))
   }
 
-  /** A `tracestate` belongs to the `traceparent` that it came with, and must not join another trace (W3C Trace Context, 4.3). */
+  /**
+   * A `tracestate` belongs to the `traceparent` that it came with, and must not join another trace (W3C Trace
+   * Context, 4.3).
+   */
   #hasForeignState(headers: PluginHeaders): boolean {
     return (
       headers.has('tracestate') &&
@@ -106,7 +110,10 @@ export class Tracer<Config extends object> {
     }
   }
 
-  /** Begins the trace at the first call, which is after `access` if an earlier plugin or the gateway has answered. */
+  /**
+   * Begins the trace at the first call, which is after `access` if an earlier plugin or the gateway has
+   * answered.
+   */
   traceOf(request: PluginRequest, config: Config): Trace {
     return this.#traces.get(request) ?? this.#begin(request, this.#optionsOf(config))
   }
@@ -165,7 +172,10 @@ function findCaller(
   return decided
 }
 
-/** The id decides, so all nodes treat the requests of one trace alike. Its last 7 bytes are random (W3C Trace Context 2, 3.2.2.5.2). */
+/**
+ * The id decides, so all nodes treat the requests of one trace alike. Its last 7 bytes are random (W3C Trace
+ * Context 2, 3.2.2.5.2).
+ */
 function isSampled(id: string, caller: Caller | undefined, options: TracerOptions): boolean {
   return decisionOf(caller, options) ?? Number.parseInt(id.slice(-14, -7), 16) / 16 ** 7 < options.rate
 }

@@ -22,11 +22,24 @@ export interface Surroundings {
 
 /** Kong has these globals, so code that names one expects it. Any other unknown global is nil in Kong too. */
 const globalsOfKong = new Set([
-  ...['io', 'debug', 'package', 'jit', 'ndk', 'module', 'newproxy', 'gcinfo', 'collectgarbage'],
-  ...['dofile', 'loadfile', 'getfenv', 'setfenv'],
+  'io',
+  'debug',
+  'package',
+  'jit',
+  'ndk',
+  'module',
+  'newproxy',
+  'gcinfo',
+  'collectgarbage',
+  'dofile',
+  'loadfile',
+  'getfenv',
+  'setfenv',
 ])
 
-/** Kong has these modules, so code that tries one with `pcall` works there, and does less here without a word. */
+/**
+ * Kong has these modules, so code that tries one with `pcall` works there, and does less here without a word.
+ */
 const modulesOfKong =
   /^(?:kong\.(?!plugins\.|enterprise)|resty\.|ngx\.|pl\.|socket\b|ssl\b|lfs$|lpeg$|lyaml$)/
 

@@ -28,8 +28,8 @@ export class NameTree {
   }
 
   /**
-   * Returns the path up to its first name that does not exist. A value without declared members, such as `ngx.ctx`, may have
-   * any.
+   * Returns the path up to its first name that does not exist. A value without declared members, such as
+   * `ngx.ctx`, may have any.
    */
   findMissing([name, ...rest]: readonly string[]): string[] | undefined {
     if (name === undefined || this.#members.size === 0) return undefined

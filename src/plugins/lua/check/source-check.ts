@@ -4,7 +4,8 @@ import { findLacks, type Surroundings } from './lacks.ts'
 import { findUses } from './uses.ts'
 
 /**
- * Lists the names that the source uses and Troop lacks. They are no reason to refuse it: their lines may never run.
+ * Lists the names that the source uses and Troop lacks. They are no reason to refuse it: their lines may
+ * never run.
  * @param source  compiles
  */
 export function warnOfLua(source: string, around?: Surroundings): string | undefined {

@@ -1,5 +1,5 @@
-// The field `custom_fields_by_lua`: changes of the log record. Most people write constants and getters, which need no
-// runtime. This subset does not grow: migrations/gateway/0011_lua_fields.ts describes it too.
+// The field `custom_fields_by_lua`: changes of the log record. Most people write constants and getters, which
+// need no runtime. This subset does not grow: migrations/gateway/0011_lua_fields.ts describes it too.
 
 import { describeError } from '../../../base/errors.ts'
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'

@@ -30,7 +30,10 @@ const variables: Readonly<Record<string, string>> = {
   shared: 'kong.ctx.shared',
 }
 
-/** @param expression  the text between `$(` and `)` @throws {SyntaxError} */
+/**
+ * @param expression  the text between `$(` and `)`
+ * @throws {SyntaxError}
+ */
 export function compileTemplate(expression: string): LuaTemplate {
   const used = Object.entries(variables).filter(([name]) => expression.includes(name))
   const locals = used.map(([name, value]) => `local ${name} = ${value}; `).join('')

@@ -1,4 +1,5 @@
-// JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their UTF-8.
+// JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their
+// UTF-8.
 import { LuaFault } from '../runtime/errors.ts'
 import {
   checkDecodedValues,

@@ -173,7 +173,10 @@ end
 
 export const kongTools = [...parts, all]
 
-/** Penlight's `stringx.split`. Without a separator, runs of white space separate. The last part takes the rest. */
+/**
+ * Penlight's `stringx.split`. Without a separator, runs of white space separate. The last part takes the
+ * rest.
+ */
 function split(text: string, separator: string | undefined, limit: number): string[] {
   if (separator === '') return text === '' ? [] : [text]
   const pattern = /[ \t-\r]+/g

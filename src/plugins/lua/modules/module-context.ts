@@ -25,7 +25,10 @@ export function checkMayWait({ mayWait }: ModuleContext): void {
   if (!mayWait) throw new LuaFault('API disabled in this phase: it cannot wait for the network')
 }
 
-/** Counts the call towards the bound of the worker. Its refusal ends the whole run of Lua, so `pcall` cannot let the request pass. */
+/**
+ * Counts the call towards the bound of the worker. Its refusal ends the whole run of Lua, so `pcall` cannot
+ * let the request pass.
+ */
 export function withinBound<T>({ calls }: ModuleHost, callee: string, call: () => Promise<T>): Promise<T> {
   return calls ? calls.run(callee, call) : call()
 }

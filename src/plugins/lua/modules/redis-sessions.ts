@@ -1,5 +1,5 @@
-// The connections of resty.redis. All requests with equal settings share one, so Lua never holds a socket that it
-// could forget to close.
+// The connections of resty.redis. All requests with equal settings share one, so Lua never holds a socket
+// that it could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
 import { openClient, replyInTime } from '../../kit/limits/redis-client.ts'
@@ -29,7 +29,10 @@ export class RedisSessions {
     this.#host = host
   }
 
-  /** Sends the commands in one piece, so that the commands of other requests cannot come between them. Never rejects. */
+  /**
+   * Sends the commands in one piece, so that the commands of other requests cannot come between them. Never
+   * rejects.
+   */
   async run(settings: RedisSettings, commands: readonly (readonly string[])[]): Promise<RedisOutcome> {
     try {
       const client = await this.#clientFor(settings)

@@ -23,7 +23,10 @@ const internals = {
   }),
 }
 
-/** An object collects its input, and computes at the end. So it has no part outside Lua that would have to be freed. */
+/**
+ * An object collects its input, and computes at the end. So it has no part outside Lua that would have to be
+ * freed.
+ */
 const digestClass = `
 local M, host = ...
 local digest_mt = { __index = M }

@@ -1,5 +1,5 @@
-// lua-resty-http. Node's client owns the connections, so `connect` only notes the address, and a failure to connect is
-// the result of the request.
+// lua-resty-http. Node's client owns the connections, so `connect` only notes the address, and a failure to
+// connect is the result of the request.
 
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
@@ -234,8 +234,8 @@ async function send(call: HttpCall, context: ModuleContext): Promise<HostResult>
 }
 
 /**
- * Never rejects: Lua gets the response, or nil and the reason of the failure. As in Kong, the call outlasts its client, since the code
- * after it may have to release a lock or fill a cache for other requests.
+ * Never rejects: Lua gets the response, or nil and the reason of the failure. As in Kong, the call outlasts
+ * its client, since the code after it may have to release a lock or fill a cache for other requests.
  */
 async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
   const { port, method, target: path, headers, keepsAlive } = call

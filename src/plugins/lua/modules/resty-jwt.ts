@@ -1,4 +1,5 @@
-// lua-resty-jwt 0.2 for signed tokens. Encrypted tokens are invalid, and certificates in a token are never trusted.
+// lua-resty-jwt 0.2 for signed tokens. Encrypted tokens are invalid, and certificates in a token are never
+// trusted.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { ModuleContext } from './module-context.ts'
 import { tokenFunctions } from './token-functions.ts'
@@ -150,7 +151,10 @@ const validators: LuaLibrary<unknown> = {
   name: 'resty.jwt-validators',
   kind: 'module',
   names: [
-    ...['chain', 'require_one_of', 'required', 'set_system_leeway'],
+    'chain',
+    'require_one_of',
+    'required',
+    'set_system_leeway',
     ...claimValidators.flatMap((name) => [name, `opt_${name}`]),
   ],
   source: `

@@ -1,5 +1,5 @@
-// lua-resty-redis. Connections are shared, so the commands that block one or change its state are left out, and
-// `auth` and `select` choose another connection.
+// lua-resty-redis. Connections are shared, so the commands that block one or change its state are left out,
+// and `auth` and `select` choose another connection.
 import { memoize } from '../../../base/memoize.ts'
 import type { RedisSettings } from '../../kit/limits/redis-fields.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'

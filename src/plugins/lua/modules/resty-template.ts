@@ -1,4 +1,5 @@
-// The module `resty.template`, for templates that are texts. Files, includes, blocks and layouts raise an error.
+// The module `resty.template`, for templates that are texts. Files, includes, blocks and layouts raise an
+// error.
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'

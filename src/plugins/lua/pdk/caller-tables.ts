@@ -1,5 +1,6 @@
-// The caller's consumer, credential and groups as tables of Lua. In Kong they are ordinary tables, which code can change after it
-// has assigned or read them. So a request keeps each table, and `settle` copies the changes to the request for later plugins.
+// The caller's consumer, credential and groups as tables of Lua. In Kong they are ordinary tables, which code
+// can change after it has assigned or read them. So a request keeps each table, and `settle` copies the
+// changes to the request for later plugins.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Row } from '../../../base/json.ts'
 import { loggedRow } from '../../../model/logged-row.ts'
@@ -15,7 +16,10 @@ export type TableRuntime = Pick<LuaRuntime<never>, 'hold' | 'copy' | 'broken' | 
 
 interface Kept {
   readonly table: LuaRef | undefined
-  /** The request's value at the last exchange. If the request has another, a plugin in TypeScript has replaced it. */
+  /**
+   * The request's value at the last exchange. If the request has another, a plugin in TypeScript has replaced
+   * it.
+   */
   value: Row | readonly string[] | null
   /** The content of a row's table at that time. Undefined for a table that Lua has just assigned. */
   content?: unknown

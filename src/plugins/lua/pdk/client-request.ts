@@ -10,7 +10,10 @@ export function schemeOf({ incoming }: PluginRequest): string {
   return incoming.encrypted ? 'https' : 'http'
 }
 
-/** A target in absolute form names the host in place of the header. As in nginx, a `Host` that Lua has set replaces both. */
+/**
+ * A target in absolute form names the host in place of the header. As in nginx, a `Host` that Lua has set
+ * replaces both.
+ */
 export function hostOf(request: PluginRequest): string {
   const { target, headers } = request.incoming
   const { ownHost } = stateOf(request).fields

@@ -1,4 +1,5 @@
-// The situation of one call of Lua: the code's owner, the phase and the request. Each function of the PDK receives it.
+// The situation of one call of Lua: the code's owner, the phase and the request. Each function of the PDK
+// receives it.
 import type { Clock } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import type { SharedDictionary } from '../../../base/threads/shared-dictionary.ts'
@@ -20,7 +21,10 @@ export interface LuaOwner {
   readonly name: string
   /** Default: the logger of the thread. */
   readonly logger?: Logger
-  /** Finds the modules of a plugin in Lua. Code without it is part of a configuration, which `lua.*` restricts. */
+  /**
+   * Finds the modules of a plugin in Lua. Code without it is part of a configuration, which `lua.*`
+   * restricts.
+   */
   readonly modules?: ((name: string) => { source: string; chunk: string } | undefined) | undefined
 }
 

@@ -1,4 +1,5 @@
-// `os.getenv`. The environment has the node's secrets, so only plugins that the operator has installed can read it.
+// `os.getenv`. The environment has the node's secrets, so only plugins that the operator has installed can
+// read it.
 import type { LuaLibrary } from '../runtime/library.ts'
 import { stringArgument, toBytes, toText } from '../runtime/values.ts'
 import type { PdkContext } from './context.ts'

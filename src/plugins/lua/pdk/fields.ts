@@ -20,8 +20,8 @@ export function valuesOf(fields: Fields, name: string): string[] {
 }
 
 /**
- * Reads `-` and `_` as one character, as nginx's variables and servers in the manner of CGI do. The spelling with `-` comes first, so
- * that a client's `x_role` cannot hide `X-Role`.
+ * Reads `-` and `_` as one character, as nginx's variables and servers in the manner of CGI do. The spelling
+ * with `-` comes first, so that a client's `x_role` cannot hide `X-Role`.
  */
 export function inAllSpellings(fields: Fields, name: string): string[] {
   const dashed = name.toLowerCase().replaceAll('_', '-')
@@ -44,7 +44,9 @@ export function tableOfFields(fields: Fields): HostValue {
   return new Map(fields.names().map((name) => [name, oneOrList(fields.all(name))]))
 }
 
-/** Lua that gives a library `get_headers`, from its internal `headers`. The table takes names in any spelling. */
+/**
+ * Lua that gives a library `get_headers`, from its internal `headers`. The table takes names in any spelling.
+ */
 export const getHeadersSource = `local M, host = ...
 local any_spelling = {
   __index = function(headers, name)
@@ -61,7 +63,10 @@ export function nameArgument(name: LuaValue): string {
   return name
 }
 
-/** Checks a field as Kong's PDK does. Like nginx, it escapes control characters, so that no value starts another field. */
+/**
+ * Checks a field as Kong's PDK does. Like nginx, it escapes control characters, so that no value starts
+ * another field.
+ */
 export function fieldArgument(name: LuaValue, value: LuaValue): [name: string, values: string[]] {
   if (typeof name !== 'string' || !isFieldName(name))
     throw new LuaFault(`invalid header name: got ${typeof name === 'string' ? `"${name}"` : typeOf(name)}`)
@@ -103,7 +108,9 @@ export function putHeader(headers: PluginHeaders, name: string, values: readonly
   for (let i = 1; i < values.length; i++) headers.append(name, values[i] as string)
 }
 
-/** The gateway frames messages itself. A wrong length would make the receiver read the next message as a body. */
+/**
+ * The gateway frames messages itself. A wrong length would make the receiver read the next message as a body.
+ */
 export function isFraming(name: string): boolean {
   return /^(?:content-length|transfer-encoding)$/i.test(name)
 }

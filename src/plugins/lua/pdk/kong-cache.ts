@@ -1,12 +1,16 @@
-// `kong.cache`. Each worker keeps its own values, as tables of its Lua. An invalidation leaves a mark in the memory that
-// the node's workers share, and a value counts only as long as the marks have not changed since its load began.
+// `kong.cache`. Each worker keeps its own values, as tables of its Lua. An invalidation leaves a mark in the
+// memory that the node's workers share, and a value counts only as long as the marks have not changed since
+// its load began.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 
 /** The cache has two generations of this size. A value that is not read during one of them is dropped. */
 const generationSize = 5000
 
-/** As in Kong, snippets have keys of their own, and only their entries expire by default. The times are in seconds. */
+/**
+ * As in Kong, snippets have keys of their own, and only their entries expire by default. The times are in
+ * seconds.
+ */
 const snippetCache = { name: 'snippets', ttl: 30, nilTtl: 5 }
 const pluginCache = { name: 'plugins', ttl: 0, nilTtl: 0 }
 const cacheOf = ({ modules }: PdkContext) => (modules ? pluginCache : snippetCache)

@@ -1,4 +1,5 @@
-// `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log record.
+// `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log
+// record.
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import type { LogLevel } from '../../../base/logs/logger.ts'
 import type { LogRecord } from '../../api/request.ts'

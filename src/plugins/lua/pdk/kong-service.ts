@@ -1,4 +1,5 @@
-// `kong.service` changes the destination and the content of the upstream request, and reads the service's own response.
+// `kong.service` changes the destination and the content of the upstream request, and reads the service's own
+// response.
 
 import { withoutParameter } from '../../kit/query.ts'
 import { changeService } from '../../kit/service-change.ts'
@@ -161,8 +162,8 @@ export function serviceHeaderOf(state: RequestState, name: LuaValue): string | u
 }
 
 /**
- * The fields of the service's response without the changes of Lua. A response of the gateway has no such fields. Lua gets a buffered
- * body decompressed, so it gets no `Content-Encoding` with it.
+ * The fields of the service's response without the changes of Lua. A response of the gateway has no such
+ * fields. Lua gets a buffered body decompressed, so it gets no `Content-Encoding` with it.
  */
 export function serviceFieldsOf(state: RequestState): Fields {
   const fields = responseFieldsOf(state)

@@ -12,7 +12,10 @@ import { stateOf } from './request-state.ts'
 
 export type LuaHost = ThreadServices['host']
 
-/** Each replaced runtime holds up to `lua.memory_max` until its last request ends, which a WebSocket can delay for days. */
+/**
+ * Each replaced runtime holds up to `lua.memory_max` until its last request ends, which a WebSocket can delay
+ * for days.
+ */
 const retiredMax = 3
 
 export class LuaThread implements ThreadServices {

@@ -1,4 +1,5 @@
-// Some calls get less from Troop than from nginx. The code can go on with that result, so the log says so in place of an error.
+// Some calls get less from Troop than from nginx. The code can go on with that result, so the log says so in
+// place of an error.
 import { memoize } from '../../../base/memoize.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { beforeUpstream, type PdkContext } from './context.ts'
@@ -17,7 +18,10 @@ export function warnOfDifference(
   logger.warn('Lua gets another result than in Kong', { difference, phase, route: state?.request.route?.id })
 }
 
-/** Returns the request's body if Lua has read it. nginx also has it once it has gone upstream, but Troop streams it. */
+/**
+ * Returns the request's body if Lua has read it. nginx also has it once it has gone upstream, but Troop
+ * streams it.
+ */
 export function knownBodyOf(context: PdkContext, name: string): Buffer | undefined {
   refuseSkippedBody(context)
   const { body, request, response, record } = context.state ?? {}

@@ -1,5 +1,5 @@
-// `ngx.re` on RE2, which matches in linear time. A pattern that RE2 cannot run raises an error. nginx would return
-// nil and a message, which a guard takes for "no match".
+// `ngx.re` on RE2, which matches in linear time. A pattern that RE2 cannot run raises an error. nginx would
+// return nil and a message, which a guard takes for "no match".
 import { isUtf8 } from 'node:buffer'
 import type { RE2JS } from 're2js'
 import { describeError } from '../../../base/errors.ts'
@@ -26,7 +26,10 @@ const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
 const multibyte =
   /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g
 
-/** RE2's `\s` lacks the vertical tab, which a client could send to pass a filter, and its `\v` is only that character. */
+/**
+ * RE2's `\s` lacks the vertical tab, which a client could send to pass a filter, and its `\v` is only that
+ * character.
+ */
 const classesOfPcre: Readonly<Record<string, string>> = {
   '\\s': '[:space:]',
   '\\S': '[:^space:]',
@@ -45,7 +48,8 @@ export const ngxRe: LuaLibrary<PdkContext> = {
   internals: {
     /** Returns the captures, the start and the end of the n-th group, and the position after the match. */
     first(context, subject, pattern, options, position, nth) {
-      // nginx searches a missing header as the text "nil". A match of that text could open a guard, so it is an error.
+      // nginx searches a missing header as the text "nil". A match of that text could open a guard, so it is
+      // an error.
       const text = subject === undefined || typeof subject === 'boolean' ? String(subject ?? 'nil') : subject
       const [match] = search(context, text, pattern, options, 1, Number(position ?? 1) - 1)
       if (!match) return undefined
@@ -183,7 +187,9 @@ function search(
   return matches
 }
 
-/** Replaces each byte that is not UTF-8 by one control character, so that the offsets of a match stay right. */
+/**
+ * Replaces each byte that is not UTF-8 by one control character, so that the offsets of a match stay right.
+ */
 function withoutInvalidBytes(bytes: string): string {
   if (isUtf8(Buffer.from(bytes, 'latin1'))) return bytes
   return bytes.replace(multibyte, (found) => (found.length > 1 ? found : '\x1a'))

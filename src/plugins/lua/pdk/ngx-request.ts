@@ -1,4 +1,5 @@
-// `ngx.req` and `ngx.resp`: nginx's own names for much of `kong.request`, `kong.service.request` and `kong.response`.
+// `ngx.req` and `ngx.resp`: nginx's own names for much of `kong.request`, `kong.service.request` and
+// `kong.response`.
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { LuaTable, stringArgument } from '../runtime/values.ts'

@@ -1,4 +1,5 @@
-// `ngx.shared`: dictionaries that all workers of a node share. Every name exists, so no dictionary has to be declared.
+// `ngx.shared`: dictionaries that all workers of a node share. Every name exists, so no dictionary has to be
+// declared.
 import type { DictionaryEntry } from '../../../base/threads/shared-dictionary.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { formatNumber, type LuaValue, numberArgument } from '../runtime/values.ts'
@@ -114,7 +115,10 @@ function keysOf({ thread }: PdkContext, dictionary: LuaValue): string[] {
   return thread.dictionary.keys().filter((key) => key.startsWith(prefixOf(dictionary)))
 }
 
-/** nginx refuses to store with a negative time, such as the rest of an expired token. Here the entry expires at once. */
+/**
+ * nginx refuses to store with a negative time, such as the rest of an expired token. Here the entry expires
+ * at once.
+ */
 function expiryOf({ clock }: PdkContext, seconds: LuaValue): number {
   const ms = numberArgument(seconds ?? 0, 3, 'exptime') * 1000
   return ms === 0 || Number.isNaN(ms) ? Number.POSITIVE_INFINITY : clock.monotonic() + ms

@@ -110,7 +110,10 @@ interface Serials {
 
 const serialTables = memoize((_thread: object) => ({ count: 0, latest: new WeakMap<object, Serials>() }))
 
-/** Numbers a connection and its requests when Lua first asks, so that other requests pay nothing. No two workers give the same number. */
+/**
+ * Numbers a connection and its requests when Lua first asks, so that other requests pay nothing. No two
+ * workers give the same number.
+ */
 function serialsOf({ request: { incoming } }: RequestState, context: PdkContext): Serials {
   const table = serialTables(context.thread)
   const known = table.latest.get(incoming)

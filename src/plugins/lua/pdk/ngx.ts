@@ -63,7 +63,10 @@ const closeStatus = 444
 
 const declined = -5
 
-/** An error page in place of the service's response keeps these fields, which the gateway sets or a browser needs to read it. */
+/**
+ * An error page in place of the service's response keeps these fields, which the gateway sets or a browser
+ * needs to read it.
+ */
 const keptForErrors = /^(?:x-kong-|x-troop-|access-control-|(?:via|server|date|vary)$)/
 
 /** Waiting takes no instructions, so a loop that sleeps needs a bound of its own. */
@@ -227,7 +230,10 @@ function exit(context: PdkContext, code: LuaValue): typeof endCall {
   return endCall
 }
 
-/** As in nginx, a refused response must not deliver its cookies, nor its permission to be cached. Fields that Lua has set stay. */
+/**
+ * As in nginx, a refused response must not deliver its cookies, nor its permission to be cached. Fields that
+ * Lua has set stay.
+ */
 function dropServiceFields(response: ResponseState): void {
   for (const name of response.names())
     if (!keptForErrors.test(name) && !response.replaced.has(name)) response.head?.headers.remove(name)

@@ -1,4 +1,5 @@
-// The calls of one Lua plugin to other services in one run of `access`. A later run for the same request does not send them again.
+// The calls of one Lua plugin to other services in one run of `access`. A later run for the same request does
+// not send them again.
 import { type AccessTools, Refusal } from '../../api/plugin.ts'
 import type { CallIdentity } from '../modules/module-context.ts'
 
@@ -13,8 +14,8 @@ export class OutgoingCalls {
 
   /**
    * The n-th call with a content gets the result of the n-th such call in an earlier run.
-   * @throws {Refusal} if the call may repeat the effect of an earlier run with another content, such as a new nonce.
-   *   It may also ask another question, so the earlier result could let the wrong request pass.
+   * @throws {Refusal} if the call may repeat the effect of an earlier run with another content, such as a new
+   *   nonce. It may also ask another question, so the earlier result could let the wrong request pass.
    */
   once<T>({ content, effect }: CallIdentity, start: () => Promise<T>): Promise<T> {
     const effectKey = effect === undefined ? undefined : `effect ${numbered(this.#effects, effect)}`

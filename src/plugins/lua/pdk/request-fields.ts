@@ -54,7 +54,10 @@ export class RequestFields implements Fields {
     else addField(this, name, values)
   }
 
-  /** If the fields were copied from the request, as with `get_headers`, a claim of an untrusted client among them stays withheld. */
+  /**
+   * If the fields were copied from the request, as with `get_headers`, a claim of an untrusted client among
+   * them stays withheld.
+   */
   putAll(fields: readonly Field[]): void {
     const repeated = fields.filter(([name, values]) => name === name.toLowerCase() && this.#has(name, values))
     const claims = repeated.filter(([name]) => this.#isWithheldClaim(name))

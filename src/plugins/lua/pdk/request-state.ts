@@ -41,7 +41,10 @@ export class RequestState {
   record: LogRecord | undefined
   /** The request's body, once Lua has read or replaced it. */
   body: Buffer | undefined
-  /** Set by `ngx.req.set_uri`. As in Kong, it changes `ngx.var.uri`, but neither the route nor the upstream's path. */
+  /**
+   * Set by `ngx.req.set_uri`. As in Kong, it changes `ngx.var.uri`, but neither the route nor the upstream's
+   * path.
+   */
   uri: string | undefined
   /** True if `get_body` has left a body unread that is too large to hold. */
   isBodySkipped = false
@@ -87,7 +90,10 @@ export class RequestState {
     this.request.setBody(this.body)
   }
 
-  /** Keeps a copy of a body of up to `bytesMax` for the phase `response`, by which time the body has gone upstream. */
+  /**
+   * Keeps a copy of a body of up to `bytesMax` for the phase `response`, by which time the body has gone
+   * upstream.
+   */
   keepBody(bytesMax: number): Promise<unknown> | undefined {
     const { request } = this
     if (this.body || this.#isKeeping) return undefined
@@ -117,14 +123,18 @@ export class RequestState {
     if (bytes <= bytesMax) this.body ??= Buffer.concat(chunks)
   }
 
-  /** The runtime that has the request's tables. The request ends in it, even if the thread has gone on to a new one. */
+  /**
+   * The runtime that has the request's tables. The request ends in it, even if the thread has gone on to a
+   * new one.
+   */
   get runtime(): TableRuntime | undefined {
     return this.#tables?.runtime.broken ? undefined : this.#tables?.runtime
   }
 
   /**
    * The request's tables in a runtime. They are released when the request has ended.
-   * @throws {Error} if they are in a runtime that has broken, since a guard could take empty ones for permission
+   * @throws {Error} if they are in a runtime that has broken, since a guard could take empty ones for
+   *   permission
    */
   tablesIn(runtime: TableRuntime): Tables {
     if (this.#tables?.runtime === runtime) return this.#tables
@@ -144,7 +154,9 @@ export class RequestState {
     caller.release()
   }
 
-  /** Gives the tables up, so that the memory of their runtime can be freed. The request's further Lua fails. */
+  /**
+   * Gives the tables up, so that the memory of their runtime can be freed. The request's further Lua fails.
+   */
   evict(): void {
     this.#tables?.runtime.tenants.delete(this)
     this.#tables = undefined

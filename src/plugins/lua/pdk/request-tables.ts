@@ -57,7 +57,10 @@ export function tableOfSubject(row: Row | null): HostValue {
   return tableOfRow(row && { ...row, ws_id: workspace.id })
 }
 
-/** Lua that defines the local function `with_sets(subject)`. As in Kong, code can then ask a set by value: `route.protocols.https`. */
+/**
+ * Lua that defines the local function `with_sets(subject)`. As in Kong, code can then ask a set by value:
+ * `route.protocols.https`.
+ */
 export const subjectSource = `
 local by_value = {
   __index = function(set, wanted)

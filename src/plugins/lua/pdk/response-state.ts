@@ -48,7 +48,10 @@ export class ResponseState implements Fields {
   /** True once the head waits for Lua, and `serviceBody` is set. */
   isHeld = false
   serviceBody: Buffer | undefined
-  /** True while Lua works on the decompressed `serviceBody`. Code would inflate it again if it saw the service's coding. */
+  /**
+   * True while Lua works on the decompressed `serviceBody`. Code would inflate it again if it saw the
+   * service's coding.
+   */
   hidesCoding = false
   piece: BodyPiece | undefined
 
@@ -60,7 +63,10 @@ export class ResponseState implements Fields {
     return this.#head
   }
 
-  /** Adds the fields of earlier phases. As in nginx, they join the upstream's fields, but yield to an answer's fields. */
+  /**
+   * Adds the fields of earlier phases. As in nginx, they join the upstream's fields, but yield to an answer's
+   * fields.
+   */
   begin(head: PluginResponse): void {
     // If the body of a buffered response fails, an error page replaces the response.
     if (this.#head === head) return
@@ -102,7 +108,10 @@ export class ResponseState implements Fields {
     else this.#early.delete(name.toLowerCase())
   }
 
-  /** Answers with the fields that are set. @param message  for a client of gRPC, which cannot read the body */
+  /**
+   * Answers with the fields that are set.
+   * @param message  for a client of gRPC, which cannot read the body
+   */
   exit(status: number, body: string, message = body): void {
     const bytes = Buffer.from(this.#speaksGrpc ? this.#toGrpc(status, body, message) : body, 'latin1')
     this.exits++
@@ -115,7 +124,10 @@ export class ResponseState implements Fields {
     this.answer = { status, isSilent: true }
   }
 
-  /** Answers with an error page. @param type  default: the format that the client accepts */
+  /**
+   * Answers with an error page.
+   * @param type  default: the format that the client accepts
+   */
   fail(status: number, message: string, templates: ErrorTemplates | undefined, type?: string): void {
     if (!this.#head && type === undefined) {
       this.exits++
@@ -130,7 +142,10 @@ export class ResponseState implements Fields {
     this.exit(status, toBytes(page.body), '')
   }
 
-  /** Sets the fields of gRPC that Lua has left out, and returns the body. Only a body that Lua has typed as gRPC is sent. */
+  /**
+   * Sets the fields of gRPC that Lua has left out, and returns the body. Only a body that Lua has typed as
+   * gRPC is sent.
+   */
   #toGrpc(status: number, body: string, message: string): string {
     this.#isGrpcMessage ??= this.#own('content-type')?.startsWith('application/grpc') === true
     const isMessage = this.#isGrpcMessage
@@ -143,7 +158,10 @@ export class ResponseState implements Fields {
     return isMessage ? body : ''
   }
 
-  /** Returns the value that Lua has set. @param name  in lower case */
+  /**
+   * Returns the value that Lua has set.
+   * @param name  in lower case
+   */
   #own(name: string): string | undefined {
     return !this.#head || this.replaced.has(name) ? this.all(name)[0] : undefined
   }

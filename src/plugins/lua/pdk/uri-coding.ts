@@ -32,7 +32,10 @@ export function unescapeComponent(bytes: string): string {
 type Argument = string | true
 export type Arguments = Map<string, Argument | Argument[]>
 
-/** Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one from a guard. */
+/**
+ * Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one
+ * from a guard.
+ */
 export function decodeArguments(query = ''): Arguments {
   const parts = query.split('&', decodedValuesMax + 1)
   checkDecodedValues(parts.length)
@@ -44,7 +47,10 @@ export function decodeArguments(query = ''): Arguments {
   return groupArguments(pairs.filter(([name]) => name !== ''))
 }
 
-/** Returns all arguments, and nginx's `truncated` if they are more than the code's own limit, since a guard may refuse them then. */
+/**
+ * Returns all arguments, and nginx's `truncated` if they are more than the code's own limit, since a guard
+ * may refuse them then.
+ */
 export function readArguments(query: string | undefined, most: LuaValue): Results {
   const decoded = decodeArguments(query)
   const isOver = Number(most) > 0 && [...decoded.values()].flat().length > Number(most)

@@ -1,7 +1,10 @@
 // The values of a plugin's schema.lua, and readers that say where one has the wrong type.
 import type { Json } from '../../../base/json.ts'
 
-/** Calls a function of the schema. @throws {LuaError} */
+/**
+ * Calls a function of the schema.
+ * @throws {LuaError}
+ */
 export type DeclaredFunction = (...args: readonly Json[]) => readonly (Json | undefined)[]
 
 /** A value with its place in the schema, such as `config.port.between`. */

@@ -25,7 +25,10 @@ export interface PluginDescription {
 /** The keys that lead from the schema's table to one of its values. */
 type Keys = readonly LuaValue[]
 
-/** The runtime that this needs is garbage afterwards. @throws the reason why the plugin cannot run */
+/**
+ * The runtime that this needs is garbage afterwards.
+ * @throws the reason why the plugin cannot run
+ */
 export function describePlugin(sources: PluginSources): PluginDescription {
   const context = contextsOf(sources)()
   const declared = new Declared(dataOf(runSchema(context, sources), [], schemaFunctions(sources)), '')
@@ -51,7 +54,10 @@ function runSchema(context: PdkContext, sources: PluginSources): LuaValue {
   return context.runtime.callSync(context.runtime.require, [module], context)[0]
 }
 
-/** Only a thread that validates configurations calls these functions, so only such a thread keeps a runtime for them. */
+/**
+ * Only a thread that validates configurations calls these functions, so only such a thread keeps a runtime
+ * for them.
+ */
 function schemaFunctions(sources: PluginSources): (keys: Keys) => DeclaredFunction {
   const makeContext = contextsOf(sources)
   const tableIn = memoize((_runtime: object) => runSchema(makeContext(), sources) as LuaTable)

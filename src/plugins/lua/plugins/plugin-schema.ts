@@ -1,5 +1,5 @@
-// Turns the result of a plugin's schema.lua into a shape of the model, which gives validation, defaults, the schema
-// document and the page's form.
+// Turns the result of a plugin's schema.lua into a shape of the model, which gives validation, defaults, the
+// schema document and the page's form.
 import { isObject, type Json } from '../../../base/json.ts'
 import type { Alias, Field, Fields, FieldType, Shape } from '../../../model/schema.ts'
 import { Declared } from './declared.ts'

@@ -1,5 +1,5 @@
-// Reads the Lua of a plugin. A plugin keeps these texts, so a change of its files has no effect before a reload, and no
-// request reads a file.
+// Reads the Lua of a plugin. A plugin keeps these texts, so a change of its files has no effect before a
+// reload, and no request reads a file.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { isBuiltIn } from '../check/lacks.ts'
@@ -14,7 +14,9 @@ export interface LuaFile {
   readonly source: string
 }
 
-/** Repositories have tests beside the handler, and Kong reads the others for its database and its Admin API. */
+/**
+ * Repositories have tests beside the handler, and Kong reads the others for its database and its Admin API.
+ */
 const notModules = /^(?:\..*|spec|tests?|node_modules|migrations|daos\.lua|api\.lua)$/
 
 /** LuaRocks installs libraries here. */
@@ -22,7 +24,10 @@ const rocksTree = '/usr/local/share/lua/5.1'
 
 export class PluginSources {
   readonly folder: string
-  /** The folder's files, by the name of the module within the plugin, such as `policies` for `policies/init.lua`. */
+  /**
+   * The folder's files, by the name of the module within the plugin, such as `policies` for
+   * `policies/init.lua`.
+   */
   readonly #own = new Map<string, LuaFile>()
   /** The modules from outside of the folder, by their whole name. */
   readonly #libraries = new Map<string, LuaFile>()

@@ -21,7 +21,10 @@ export class RunningPlugin {
   /** For `configure`, by the id of the row. */
   readonly #configs = new Map<Json | undefined, WeakRef<JsonObject>>()
 
-  /** Runs the top level of the plugin's files, and `init_worker`. @param contextOf  makes a context without a request */
+  /**
+   * Runs the top level of the plugin's files, and `init_worker`.
+   * @param contextOf  makes a context without a request
+   */
   constructor(name: string, configField: Field, contextOf: (phase: LuaPhase) => PdkContext) {
     const context = contextOf('init_worker')
     this.#configField = configField
@@ -37,7 +40,10 @@ export class RunningPlugin {
     return context.call(fn, [this.#tables.get(config) ?? this.#add(config, context)])
   }
 
-  /** The table is kept only once `configure` has taken it, so no phase runs with a configuration that has failed there. */
+  /**
+   * The table is kept only once `configure` has taken it, so no phase runs with a configuration that has
+   * failed there.
+   */
   #add(config: JsonObject, context: PdkContext): LuaRef {
     const table = context.runtime.hold(this.#valueOf(this.#configField, config, context))
     const configure = this.#handler.functions.get('configure')

@@ -6,7 +6,10 @@ import type { Constraints, PatternRule } from '../../../model/schema.ts'
 import { LuaError } from '../runtime/errors.ts'
 import type { Declared, DeclaredFunction } from './declared.ts'
 
-/** Returns the attributes of the model that stand for one of Kong's. @param owner  the table that has the attribute */
+/**
+ * Returns the attributes of the model that stand for one of Kong's.
+ * @param owner  the table that has the attribute
+ */
 export type AttributeReader<Attributes> = (value: Declared, owner: Declared) => Partial<Attributes>
 
 export type AttributeReaders<Attributes> = Readonly<Record<string, AttributeReader<Attributes>>>
@@ -16,7 +19,9 @@ export function alike(names: string, read: (value: Declared) => unknown): Attrib
   return Object.fromEntries(names.split(' ').map((name) => [name, (value) => ({ [name]: read(value) })]))
 }
 
-/** @throws {TypeError} for an attribute without a reader: leaving it out might accept values that Kong refuses */
+/**
+ * @throws {TypeError} for an attribute without a reader: leaving it out might accept values that Kong refuses
+ */
 export function readAttributes<Attributes>(
   owner: Declared,
   readers: AttributeReaders<Attributes>,
@@ -47,7 +52,10 @@ export const constraintReaders: AttributeReaders<Constraints> = {
   err: declaredFault,
 }
 
-/** Returns `{ fault }` for a text of the plugin's own. @param detail  takes the place of `%s` */
+/**
+ * Returns `{ fault }` for a text of the plugin's own.
+ * @param detail  takes the place of `%s`
+ */
 export function declaredFault(text: Declared, detail: unknown = '%s'): { fault?: Fault } {
   return text.isSet ? { fault: new Fault('plugin', text.text().replace('%s', String(detail))) } : {}
 }

@@ -4,15 +4,22 @@ import { systemClock } from '../../../base/clock.ts'
 import type { LuaBound } from './errors.ts'
 
 export interface LuaBounds {
-  /** Per call. Work that the host does for Lua, such as matching a pattern, is counted as instructions too. */
+  /**
+   * Per call. Work that the host does for Lua, such as matching a pattern, is counted as instructions too.
+   */
   readonly instructions: number
-  /** Processor time per call. It ends loops that move much data with few instructions. Waiting does not count. */
+  /**
+   * Processor time per call. It ends loops that move much data with few instructions. Waiting does not count.
+   */
   readonly cpuMs: number
   /** Per runtime. An instance starts with 16 MB, so a lower bound acts like that size. */
   readonly memoryBytes: number
 }
 
-/** An endless loop holds its worker for about a tenth of a second. A usual plugin needs a few thousand instructions. */
+/**
+ * An endless loop holds its worker for about a tenth of a second. A usual plugin needs a few thousand
+ * instructions.
+ */
 export const defaultBounds: LuaBounds = { instructions: 10_000_000, cpuMs: 1000, memoryBytes: 64 * 2 ** 20 }
 
 /** The clock is read after this many instructions, which makes Lua about a tenth slower. */

@@ -1,5 +1,6 @@
-// Lua 5.4's C API, from the binary of the package wasmoon and without that package's JavaScript. The binary's imports
-// and exports are no public interface, so package.json pins its version, and only this file knows how it is built.
+// Lua 5.4's C API, from the binary of the package wasmoon and without that package's JavaScript. The binary's
+// imports and exports are no public interface, so package.json pins its version, and only this file knows how
+// it is built.
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -79,7 +80,10 @@ export const typeNames = 'nil boolean userdata number string table function user
 export const Status = { ok: 0, yielded: 1, outOfMemory: 4 } as const
 export const registryIndex = -1_001_000
 
-/** Lua leaves a C function with `longjmp`, which is this exception. Every `catch` on its way must throw it again. */
+/**
+ * Lua leaves a C function with `longjmp`, which is this exception. Every `catch` on its way must throw it
+ * again.
+ */
 export const longJump = Symbol('longjmp')
 /** Thrown when memory runs out while no call of Lua is running that could fail instead. */
 export const panic = Symbol('panic')
@@ -97,7 +101,9 @@ const pageBytes = 65_536
 /** Shorter strings go to Lua without an allocation of their own. */
 const scratchBytes = 16_384
 const countMask = 8
-/** The size of `lua_Debug`, rounded up, and the offsets of its fields `source`, `srclen` and `currentline`. */
+/**
+ * The size of `lua_Debug`, rounded up, and the offsets of its fields `source`, `srclen` and `currentline`.
+ */
 const debugRecord = { bytes: 128, source: 16, sourceLength: 20, line: 24 }
 
 /** One instance of the binary, with one Lua state. */
@@ -163,7 +169,10 @@ export class LuaInstance {
     this.api.lua_pushcclosure(L, this.#pointers.call, 1)
   }
 
-  /** Pushes the compiled function, or else the error. Bytecode is refused. @returns the status */
+  /**
+   * Pushes the compiled function, or else the error. Bytecode is refused.
+   * @returns the status
+   */
   load(L: Thread, source: string, name: string): number {
     this.pushString(L, source)
     this.pushString(L, name)
@@ -173,7 +182,10 @@ export class LuaInstance {
     return status
   }
 
-  /** Calls `Callbacks.hook` after every `count` instructions of the thread, and of the threads that it creates. */
+  /**
+   * Calls `Callbacks.hook` after every `count` instructions of the thread, and of the threads that it
+   * creates.
+   */
   setHook(L: Thread, count: number): void {
     this.api.lua_sethook(L, this.#pointers.hook, countMask, count)
   }
@@ -250,8 +262,9 @@ export class LuaInstance {
   }
 
   /**
-   * Lua 5.4 writes `6 / 2` as `3.0`, and LuaJIT as `3`. Lua adds the `.0` if the text consists of the characters of
-   * one constant (`tostringbuff` in lobject.c). Emptying that constant mends `..`, `tostring`, `%s` and `table.concat`.
+   * Lua 5.4 writes `6 / 2` as `3.0`, and LuaJIT as `3`. Lua adds the `.0` if the text consists of the
+   * characters of one constant (`tostringbuff` in lobject.c). Emptying that constant mends `..`, `tostring`,
+   * `%s` and `table.concat`.
    */
   #writeWholeNumbersPlainly(): void {
     const constant = this.bytes.indexOf('\0-0123456789\0', 0, 'latin1')
@@ -288,7 +301,10 @@ const luaModule = once(() => {
   return new WebAssembly.Module(readFileSync(path))
 })
 
-/** A table of C functions takes only functions of WebAssembly. This module exports its imports, which makes them such. */
+/**
+ * A table of C functions takes only functions of WebAssembly. This module exports its imports, which makes
+ * them such.
+ */
 const adapterModule = once(() => {
   const i32 = 0x7f
   const signatures = [

@@ -25,8 +25,8 @@ export function parseLua(source: string, chunk: string, onCreateNode = (_node: N
 }
 
 /**
- * Makes every number in the source a float. LuaJIT has no integers, so its products never wrap around, and `n % 0` is
- * no error. The lines stay as they are.
+ * Makes every number in the source a float. LuaJIT has no integers, so its products never wrap around, and
+ * `n % 0` is no error. The lines stay as they are.
  * @throws {LuaSyntaxError}
  */
 export function translate(source: string, chunk: string): string {

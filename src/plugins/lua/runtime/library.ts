@@ -1,11 +1,14 @@
-// How functions of the host and Lua of Troop's own are declared. The runtime, the check of a plugin and the manual
-// all read these declarations.
+// How functions of the host and Lua of Troop's own are declared. The runtime, the check of a plugin and the
+// manual all read these declarations.
 import type { HostValue, LuaValue } from './values.ts'
 
 export interface LuaLibrary<Context> {
   /** The path of a global table, such as `kong.request`, or the argument of `require`. */
   readonly name: string
-  /** A global library is set up with the runtime, in the order of the list. A module is set up by its first `require`. */
+  /**
+   * A global library is set up with the runtime, in the order of the list. A module is set up by its first
+   * `require`.
+   */
   readonly kind: 'global' | 'module'
   /** True if the module reaches the network, so that a snippet needs the permission of the settings. */
   readonly network?: boolean
@@ -14,9 +17,10 @@ export interface LuaLibrary<Context> {
   /** Functions that only `source` sees. */
   readonly internals?: Readonly<Record<string, HostFunction<Context>>>
   /**
-   * Lua 5.4 that begins with `local M, host = ...`. `M` is the library's table, with its functions and constants, and
-   * `host` has the internals, `hold`, `null` and `array_mt`. A result of the source takes the place of `M`.
-   * It must not wait. Its `require` is not restricted, and errors name the line of the user's code that called it.
+   * Lua 5.4 that begins with `local M, host = ...`. `M` is the library's table, with its functions and
+   * constants, and `host` has the internals, `hold`, `null` and `array_mt`. A result of the source takes the
+   * place of `M`. It must not wait. Its `require` is not restricted, and errors name the line of the user's
+   * code that called it.
    */
   readonly source?: string
   /** The public names that `source` adds. A method is written with a colon, such as `:request_uri`. */
@@ -24,8 +28,9 @@ export interface LuaLibrary<Context> {
 }
 
 /**
- * Throwing a `LuaFault` raises an error in Lua, which `pcall` can catch. Any other exception ends the whole call, and
- * the caller of `LuaRuntime.call` receives it. A promise suspends the call; its rejection is treated like an exception.
+ * Throwing a `LuaFault` raises an error in Lua, which `pcall` can catch. Any other exception ends the whole
+ * call, and the caller of `LuaRuntime.call` receives it. A promise suspends the call; its rejection is
+ * treated like an exception.
  */
 export type HostFunction<Context> = (
   context: Context,

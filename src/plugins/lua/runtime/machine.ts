@@ -1,5 +1,6 @@
-// Runs calls of Lua, each in a coroutine. A call leaves its coroutine in one of three ways: it returns or fails, it
-// waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot intercept them.
+// Runs calls of Lua, each in a coroutine. A call leaves its coroutine in one of three ways: it returns or
+// fails, it waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot
+// intercept them.
 import { BoundReached, Budget, instructionsPerCheck, type LuaBounds } from './budget.ts'
 import { LuaInstance, longJump, panic, Status, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaError, LuaFault, type LuaPlace, LuaSyntaxError } from './errors.ts'
@@ -130,8 +131,8 @@ export class Machine<Context> {
   }
 
   /**
-   * Lua calls this after each `coroutine.resume`. If the inner coroutine has yielded in order to wait, this one yields
-   * too, and later returns true. The caller then resumes the inner one again.
+   * Lua calls this after each `coroutine.resume`. If the inner coroutine has yielded in order to wait, this
+   * one yields too, and later returns true. The caller then resumes the inner one again.
    */
   relay(L: Thread): number {
     const call = this.#call
@@ -261,7 +262,10 @@ export class Machine<Context> {
     }
   }
 
-  /** Every way from Lua to JavaScript leads through here, so no exception but `longJump` ever unwinds Lua's frames. */
+  /**
+   * Every way from Lua to JavaScript leads through here, so no exception but `longJump` ever unwinds Lua's
+   * frames.
+   */
   #dispatch(L: Thread, fn: NativeFunction): number {
     const call = this.#call
     if (call.ending) return this.#halt(L)
@@ -277,8 +281,8 @@ export class Machine<Context> {
   }
 
   /**
-   * Yields for good. A callback of a C function, such as that of `table.sort`, cannot yield. It gets an error instead,
-   * and the hook tries again at the next instruction.
+   * Yields for good. A callback of a C function, such as that of `table.sort`, cannot yield. It gets an error
+   * instead, and the hook tries again at the next instruction.
    */
   #halt(L: Thread): number {
     if (this.instance.api.lua_isyieldable(L)) return this.instance.api.lua_yieldk(L, 0, 0, 0)

@@ -1,5 +1,5 @@
-// The functions of the string library that search. They read their arguments in Lua's memory, because a loop over the
-// matches of a long text would otherwise copy that text in every turn.
+// The functions of the string library that search. They read their arguments in Lua's memory, because a loop
+// over the matches of a long text would otherwise copy that text in every turn.
 import type { Budget } from './budget.ts'
 import { type LuaInstance, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaFault } from './errors.ts'
@@ -64,7 +64,9 @@ class Search {
     return found === undefined ? this.#pushNil() : this.#pushCaptures(this.#capturesOr(found))
   }
 
-  /** `(subject, pattern, init, may_anchor)`: the range of the next match, followed by the results of `match`. */
+  /**
+   * `(subject, pattern, init, may_anchor)`: the range of the next match, followed by the results of `match`.
+   */
   nextMatch(): number {
     const mayAnchor = this.#instance.api.lua_toboolean(this.#L, 4) !== 0
     const found = this.#search(this.#start(), mayAnchor && this.#isAnchored())

@@ -1,5 +1,6 @@
-// Lua's patterns as LuaJIT matches them (Lua 5.1 manual, 5.4.1). Lua's own matcher is a C function, which no hook can
-// interrupt, and a client can choose a text on which a common pattern takes quadratic time. This one counts its steps.
+// Lua's patterns as LuaJIT matches them (Lua 5.1 manual, 5.4.1). Lua's own matcher is a C function, which no
+// hook can interrupt, and a client can choose a text on which a common pattern takes quadratic time. This one
+// counts its steps.
 import type { Budget } from './budget.ts'
 import { LuaFault } from './errors.ts'
 

@@ -1,6 +1,6 @@
 /**
- * The first Lua of a runtime. It sets up libraries and defines `require`. It receives the runtime's own functions and
- * the tables of Lua's libraries, and returns the functions that the runtime calls.
+ * The first Lua of a runtime. It sets up libraries and defines `require`. It receives the runtime's own
+ * functions and the tables of Lua's libraries, and returns the functions that the runtime calls.
  */
 export const prelude = `
 local core, _, string_library, table_library, math_library, coroutine_library = ...

@@ -21,9 +21,14 @@ export interface LuaRuntimeOptions<Context> {
   readonly bounds?: Partial<LuaBounds>
   /** Asked at every `require` in a user's code. A text refuses the module, and becomes the error. */
   refusalOfModule?(name: string, context: Context): string | undefined
-  /** Finds a module of a user, at every `require`. The runtime runs it once, and keeps its result under the name. */
+  /**
+   * Finds a module of a user, at every `require`. The runtime runs it once, and keeps its result under the
+   * name.
+   */
   findModule?(name: string, context: Context): { source: string; chunk: string } | undefined
-  /** True for code that consists of modules. The texts that it loads then see the global variables of modules. */
+  /**
+   * True for code that consists of modules. The texts that it loads then see the global variables of modules.
+   */
   hasModules?(context: Context): boolean
 }
 
@@ -92,13 +97,16 @@ export class LuaRuntime<Context> {
     return this.#isFull || this.broken
   }
 
-  /** True if no further call may run. A runtime that is only full can still end the work that it has begun. */
+  /**
+   * True if no further call may run. A runtime that is only full can still end the work that it has begun.
+   */
   get broken(): boolean {
     return this.#machine.broken
   }
 
   /**
-   * Returns a function that has global variables of its own. Names that it has not set are read from the shared ones.
+   * Returns a function that has global variables of its own. Names that it has not set are read from the
+   * shared ones.
    * @param source  text, not bytes
    * @param chunk   the name in error messages
    * @throws {LuaSyntaxError}
@@ -130,7 +138,9 @@ export class LuaRuntime<Context> {
     return this.#machine.call(fn, args, context, false) as LuaValue[]
   }
 
-  /** Counts the work of a host function against the bounds of its call. The function must not have waited yet. */
+  /**
+   * Counts the work of a host function against the bounds of its call. The function must not have waited yet.
+   */
   spend(instructions: number): void {
     this.#machine.spend(instructions)
   }
@@ -239,7 +249,10 @@ export class LuaRuntime<Context> {
     return library && results(...this.#partsOf(library))
   }
 
-  /** Modules share their global variables, because some plugins define a function in one file and call it in another. */
+  /**
+   * Modules share their global variables, because some plugins define a function in one file and call it in
+   * another.
+   */
   #userModule(name: string, context: Context): LuaRef {
     const found = this.#sourceOf(name, context)
     try {

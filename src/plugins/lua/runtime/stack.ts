@@ -7,7 +7,9 @@ import { type HostValue, type LuaRef, LuaTable, type LuaValue } from './values.t
 
 /** A table that contains itself ends here. The values of the deepest JSON that cjson reads must fit. */
 const depthMax = 1000
-/** The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound. */
+/**
+ * The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound.
+ */
 const instructionsPerEntry = 10
 const bytesPerInstruction = 16
 

@@ -1,4 +1,5 @@
-// The standard library as LuaJIT has it, built on that of Lua 5.4. A member that is not named here is removed.
+// The standard library as LuaJIT has it, built on that of Lua 5.4. A member that is not named here is
+// removed.
 import type { LuaLibrary } from './library.ts'
 import { osLibrary } from './os-library.ts'
 

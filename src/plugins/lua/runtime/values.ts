@@ -2,8 +2,9 @@
 import { LuaError, LuaFault } from './errors.ts'
 
 /**
- * A value that comes from Lua. `undefined` is nil, and `null` is `cjson.null`. A string has one character per byte,
- * like Troop's headers. A table is a copy. A function, a coroutine and the argument of `hold` are references.
+ * A value that comes from Lua. `undefined` is nil, and `null` is `cjson.null`. A string has one character per
+ * byte, like Troop's headers. A table is a copy. A function, a coroutine and the argument of `hold` are
+ * references.
  */
 export type LuaValue = undefined | null | boolean | number | string | LuaTable | LuaRef
 
@@ -17,7 +18,10 @@ export type HostValue =
 
 /** The copy of a table's own entries. Metamethods are not called. */
 export class LuaTable extends Map<LuaValue, LuaValue> {
-  /** True if the table has cjson's `array_mt` or `empty_array_mt`, so that it is an array even when it is empty. */
+  /**
+   * True if the table has cjson's `array_mt` or `empty_array_mt`, so that it is an array even when it is
+   * empty.
+   */
   markedAsArray = false
 
   /** The values at 1, 2, 3 and so on, up to the first nil. */
@@ -28,7 +32,10 @@ export class LuaTable extends Map<LuaValue, LuaValue> {
   }
 }
 
-/** Keeps a value of one runtime alive. A reference that is not released is freed some time after it is unreachable. */
+/**
+ * Keeps a value of one runtime alive. A reference that is not released is freed some time after it is
+ * unreachable.
+ */
 export interface LuaRef {
   readonly type: string
   release(): void
@@ -42,7 +49,10 @@ export function typeOf(value: LuaValue): string {
   return typeof value === 'object' ? value.type : typeof value
 }
 
-/** Two bytes of a client's body can be a value, which takes some hundred bytes outside of Lua's bound on memory. */
+/**
+ * Two bytes of a client's body can be a value, which takes some hundred bytes outside of Lua's bound on
+ * memory.
+ */
 export const decodedValuesMax = 500_000
 
 /** @throws {LuaError} which `pcall` cannot catch, since a guard may let a body pass that it cannot read */
@@ -63,7 +73,10 @@ export function toText(bytes: string): string {
   return beyondAscii.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
 }
 
-/** Prepares JSON-like data for Lua: texts and keys become UTF-8. @param nullAs  the value in the place of null */
+/**
+ * Prepares JSON-like data for Lua: texts and keys become UTF-8.
+ * @param nullAs  the value in the place of null
+ */
 export function fromData(data: unknown, nullAs: null | undefined): HostValue {
   if (data === null) return nullAs
   if (typeof data === 'string') return toBytes(data)
@@ -72,7 +85,10 @@ export function fromData(data: unknown, nullAs: null | undefined): HostValue {
   return new Map(Object.entries(data).map(([key, item]) => [toBytes(key), fromData(item, nullAs)]))
 }
 
-/** Reads a value as JSON-like data. A table is an array if its keys are 1 to n; an empty one only if it is marked. */
+/**
+ * Reads a value as JSON-like data. A table is an array if its keys are 1 to n; an empty one only if it is
+ * marked.
+ */
 export function toData(value: LuaValue): unknown {
   if (typeof value === 'string') return toText(value)
   if (typeof value !== 'object' || value === null) return value

@@ -1,9 +1,11 @@
-// Signs in at the issuer with the cluster's account, and replaces that account if the issuer has closed it or `eab_kid` changes.
+// Signs in at the issuer with the cluster's account, and replaces that account if the issuer has closed it or
+// `eab_kid` changes.
 //
-// The column `api_uri` names the rows of Troop's own keys. The row with the directory's URL alone has the key that has signed in
-// last, and nodes of 0.3.0 read only that row. Other rows append a digest: of the `eab_kid` that their key belongs to, or of the
-// closed account that their key succeeds. A key is stored before it is registered, and takes the place of another only afterwards,
-// since an external binding may work only once.
+// The column `api_uri` names the rows of Troop's own keys. The row with the directory's URL alone has the key
+// that has signed in last, and nodes of 0.3.0 read only that row. Other rows append a digest: of the
+// `eab_kid` that their key belongs to, or of the closed account that their key succeeds. A key is stored
+// before it is registered, and takes the place of another only afterwards, since an external binding may work
+// only once.
 import { createHash, createPrivateKey, type KeyObject } from 'node:crypto'
 import { describeError } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'

@@ -1,5 +1,6 @@
-// Gets certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers only answer the
-// challenges. The main threads order and renew (keeper.ts), and load that code once the plugin is configured.
+// Gets certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers only
+// answer the challenges. The main threads order and renew (keeper.ts), and load that code once the plugin is
+// configured.
 import { notForConsumers, record, required, to, when } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'

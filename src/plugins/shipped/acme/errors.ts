@@ -36,7 +36,10 @@ export interface Problem {
   readonly instance?: string
 }
 
-/** The reason can stand in the subproblems alone (RFC 8555, 6.7.1), and new terms are accepted on a page (7.3.3). */
+/**
+ * The reason can stand in the subproblems alone (RFC 8555, 6.7.1), and new terms are accepted on a page
+ * (7.3.3).
+ */
 function detailsOf({ detail, subproblems, instance }: Problem, type: string): string[] {
   const inner = Array.isArray(subproblems) ? subproblems.flatMap((one) => one?.detail ?? []) : []
   const remedy = type === 'userActionRequired' && instance ? [`visit ${instance}`] : []

@@ -1,4 +1,5 @@
-// Decides which names get certificates. Only the configuration counts: no client can cause an order by a handshake.
+// Decides which names get certificates. Only the configuration counts: no client can cause an order by a
+// handshake.
 import type { Row } from '../../../base/json.ts'
 
 export interface Domains {

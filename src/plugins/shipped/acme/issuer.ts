@@ -63,7 +63,10 @@ export class Issuer {
     }
   }
 
-  /** Finds the account of a key, or creates it. The methods below need it. @throws {AccountClosed} */
+  /**
+   * Finds the account of a key, or creates it. The methods below need it.
+   * @throws {AccountClosed}
+   */
   async signIn(key: KeyObject): Promise<Account> {
     const { newAccount } = await this.#readDirectory()
     this.#account = { key }
@@ -89,7 +92,10 @@ export class Issuer {
     await this.post(url, { contact: [contact] })
   }
 
-  /** Returns the URL of a new order. @param replaces  the id of a certificate, which exempts the order from limits */
+  /**
+   * Returns the URL of a new order.
+   * @param replaces  the id of a certificate, which exempts the order from limits
+   */
   async order(name: string, replaces?: string): Promise<string> {
     const { newOrder, renewalInfo } = await this.#readDirectory()
     const plain = { identifiers: [{ type: 'dns', value: name }] }
@@ -108,7 +114,10 @@ export class Issuer {
     return `${token}.${thumbprint(this.#account.key)}`
   }
 
-  /** Without a payload it reads the resource. @throws {IssuerRefusal} */
+  /**
+   * Without a payload it reads the resource.
+   * @throws {IssuerRefusal}
+   */
   async post(url: string, payload?: JsonObject): Promise<HttpResult> {
     const { key, url: kid } = this.#account
     const headers = { 'content-type': 'application/jose+json' }

@@ -1,5 +1,5 @@
-// Keeps all wanted names supplied with certificates. Each node runs a keeper, and takes the names that are due, one at a
-// time (turn.ts).
+// Keeps all wanted names supplied with certificates. Each node runs a keeper, and takes the names that are
+// due, one at a time (turn.ts).
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
@@ -40,7 +40,8 @@ export class Keeper {
   constructor(host: AdminHost, tools: JobTools) {
     const { clock: own, logger } = host
     this.#offsetMs = own.now() - own.monotonic()
-    // With a wrong local clock, a node would take the leases of other nodes, or put a renewal off until it is too late.
+    // With a wrong local clock, a node would take the leases of other nodes, or put a renewal off until it is
+    // too late.
     const clock: Clock = {
       now: () => Math.floor(own.monotonic() + this.#offsetMs),
       monotonic: () => own.monotonic(),
@@ -71,7 +72,9 @@ export class Keeper {
     }
   }
 
-  /** Orders a certificate even if the name has one or waits after a failure. Returns false if that takes long. */
+  /**
+   * Orders a certificate even if the name has one or waits after a failure. Returns false if that takes long.
+   */
   async orderNow(host: string): Promise<boolean> {
     if (!isAllowed(this.#deps.config, host))
       throw new Refusal(400, `${host} is no host name that domains or allow_any_domain cover`)

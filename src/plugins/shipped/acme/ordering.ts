@@ -1,5 +1,5 @@
-// Takes an order from wherever it stands to its certificate. Each step follows from the order's state at the issuer, so a
-// node that takes over needs only the order's URL and key.
+// Takes an order from wherever it stands to its certificate. Each step follows from the order's state at the
+// issuer, so a node that takes over needs only the order's URL and key.
 import { createPrivateKey } from 'node:crypto'
 import type { AdminHost } from '../../api/admin.ts'
 import type { KeyPair } from '../../api/plugin.ts'

@@ -39,7 +39,10 @@ export class Renewal {
     this.#issuer = new Issuer({ ...deps, signal: deps.tools.signal })
   }
 
-  /** Ends the turn. @throws if the outcome cannot be stored; the name then falls due when the hold ends */
+  /**
+   * Ends the turn.
+   * @throws if the outcome cannot be stored; the name then falls due when the hold ends
+   */
   async run(): Promise<void> {
     try {
       const present = this.#presentCertificate()
@@ -52,7 +55,9 @@ export class Renewal {
     }
   }
 
-  /** The certificate of another issuer does not count, so that a change from a staging server takes effect. */
+  /**
+   * The certificate of another issuer does not count, so that a change from a staging server takes effect.
+   */
   #presentCertificate(): X509Certificate | undefined {
     const { order, certificate } = this.#turn
     const isOfOther = order.issued_by !== null && order.issued_by !== this.#deps.config.api_uri

@@ -17,7 +17,9 @@ const minuteMs = 60_000
 const hourMs = 60 * minuteMs
 export const dayMs = 24 * hourMs
 
-/** With this first wait, the doubling allows five failures in an hour, which is the limit of Let's Encrypt. */
+/**
+ * With this first wait, the doubling allows five failures in an hour, which is the limit of Let's Encrypt.
+ */
 const backoffLeastMs = 2 * minuteMs
 const backoffMostMs = 6 * hourMs
 /** The longest limit of Let's Encrypt. A larger Retry-After is taken for a mistake. */
@@ -40,7 +42,9 @@ export function nextLookMs(nowMs: number, renewalMs: number, advice?: Advice): n
   return Math.min(renewalMs, nowMs + clamp(advice?.askAgainMs || 6 * hourMs, minuteMs, dayMs))
 }
 
-/** A new certificate rests first, so that neither wrong advice nor a wrong clock causes a stream of orders. */
+/**
+ * A new certificate rests first, so that neither wrong advice nor a wrong clock causes a stream of orders.
+ */
 export function firstLookMs(nowMs: number, { fromMs, toMs }: Validity): number {
   return nowMs + clamp((toMs - fromMs) / 4, minuteMs, hourMs)
 }
@@ -52,7 +56,10 @@ export function backoffMs(failures: number, firstMinutes: number, retryAfterMs: 
   return Math.max(ownMs, Math.min(retryAfterMs, retryAfterMostMs))
 }
 
-/** Returns the id by which the issuer knows a certificate (RFC 9773, 4.1); undefined if it names no authority's key. */
+/**
+ * Returns the id by which the issuer knows a certificate (RFC 9773, 4.1); undefined if it names no
+ * authority's key.
+ */
 export function certificateId({ raw, serialNumber }: X509Certificate): string | undefined {
   const extension = oid('2.5.29.35')
   const at = raw.indexOf(extension)

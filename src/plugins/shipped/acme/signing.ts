@@ -1,4 +1,5 @@
-// Keys, and the messages that they sign: requests to the issuer (RFC 7515) and requests for certificates (RFC 2986).
+// Keys, and the messages that they sign: requests to the issuer (RFC 7515) and requests for certificates (RFC
+// 2986).
 import { createHash, createHmac, createPublicKey, generateKeyPair, type KeyObject, sign } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { JsonObject } from '../../../base/json.ts'

@@ -1,4 +1,5 @@
-// The plugin's certificates are ordinary rows of `certificates` and `snis`, with a tag. It never changes other rows.
+// The plugin's certificates are ordinary rows of `certificates` and `snis`, with a tag. It never changes
+// other rows.
 import { X509Certificate } from 'node:crypto'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import { acmeTag, certificates as certificateEntity } from '../../../model/entities/certificates.ts'
@@ -29,7 +30,8 @@ export async function readCertificate(rows: JobRows, name: string): Promise<Row 
 }
 
 /**
- * A renewal keeps the id of the row. A certificate for another server name is not overwritten, since that name needs it.
+ * A renewal keeps the id of the row. A certificate for another server name is not overwritten, since that
+ * name needs it.
  * @throws if the operator has given the name a certificate meanwhile
  */
 export async function storeCertificate(

@@ -1,5 +1,6 @@
-// One node's turn at a name. The node holds the name's row by moving its `due_at` ahead. If the node dies, the row falls
-// due and another node takes it. Each write checks the holder, so a node that was only slow cannot write afterwards.
+// One node's turn at a name. The node holds the name's row by moving its `due_at` ahead. If the node dies,
+// the row falls due and another node takes it. Each write checks the holder, so a node that was only slow
+// cannot write afterwards.
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
@@ -20,7 +21,10 @@ export const atOnce = 0
 const holdMs = 20_000
 const extensionMs = holdMs / 4
 
-/** A change of the settings or the certificate ends any wait. Other names being added or removed is no such change. */
+/**
+ * A change of the settings or the certificate ends any wait. Other names being added or removed is no such
+ * change.
+ */
 export function basisOf(plugin: Row, pem: unknown): string {
   const { domains: _, allow_any_domain: __, ...settings } = plugin.config as Row
   return createHash('sha256')
@@ -50,7 +54,10 @@ export class Turn {
     void this.#hold()
   }
 
-  /** Decides by the rows in Postgres, since this node's memory can lag. Returns undefined if the name is not due. */
+  /**
+   * Decides by the rows in Postgres, since this node's memory can lag. Returns undefined if the name is not
+   * due.
+   */
   static async take(tools: JobTools, clock: Clock, host: string): Promise<Turn | undefined> {
     const { value } = await tools.transact(host, async (rows) => {
       const plugin = await rows.read(gatewayTables.plugins, { id: String(tools.plugin.id) })

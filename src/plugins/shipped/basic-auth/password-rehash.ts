@@ -11,7 +11,10 @@ export interface LoginTable {
   readonly entity: Table
   /** Column with the id of the consumer. */
   readonly owner: string
-  /** Makes the hash that replaces a SHA-1 at login, the only time when the password is known. Default: it stays. */
+  /**
+   * Makes the hash that replaces a SHA-1 at login, the only time when the password is known. Default: it
+   * stays.
+   */
   readonly rehash?: (password: string, digest: string) => Promise<string>
 }
 

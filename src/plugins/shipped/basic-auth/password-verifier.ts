@@ -12,7 +12,9 @@ import { Refusal } from '../../api/plugin.ts'
 import { KeyedDigest } from '../../kit/auth/keyed-digest.ts'
 import { type LoginTable, PasswordRehash } from './password-rehash.ts'
 
-/** Hashes computed at once per thread. They share Node's four pool threads with file access and DNS lookups. */
+/**
+ * Hashes computed at once per thread. They share Node's four pool threads with file access and DNS lookups.
+ */
 const hashesAtOnce = 1
 
 /** Waiting requests per thread. The last one waits some 8 s; further ones get 503. */
@@ -43,8 +45,8 @@ export class PasswordVerifier {
   }
 
   /**
-   * Checks the password of the credential found by `username`. A missing credential or password takes as long as a
-   * wrong password. Results are cached by hash, so a new password is checked again.
+   * Checks the password of the credential found by `username`. A missing credential or password takes as long
+   * as a wrong password. Results are cached by hash, so a new password is checked again.
    *
    * @throws {Refusal} 503 if too many requests wait
    */

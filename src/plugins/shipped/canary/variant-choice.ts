@@ -38,7 +38,10 @@ export function variantChoice(
   })
 }
 
-/** The lowest buckets get the canary, so a larger share moves no caller back. The hash has no seed, so all nodes agree. */
+/**
+ * The lowest buckets get the canary, so a larger share moves no caller back. The hash has no seed, so all
+ * nodes agree.
+ */
 function choiceByShare(
   request: PluginRequest,
   config: CanaryConfig,

@@ -1,4 +1,5 @@
-// Compresses responses. The plugin only states the rule: src/proxy/compression applies it after all other plugins.
+// Compresses responses. The plugin only states the rule: src/proxy/compression applies it after all other
+// plugins.
 import { memoize } from '../../../base/memoize.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, integer, list, record, required, text } from '../../../model/fields.ts'

@@ -18,7 +18,8 @@ export const cors = defineShippedPlugin({
     purpose: 'Lets web pages of other origins call the API.',
     usualFields: ['origins', 'methods', 'headers', 'credentials'],
   },
-  // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS headers.
+  // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS
+  // headers.
   priority: 2000,
   streams: 'skips',
   foresees: true,

@@ -40,7 +40,10 @@ export function warnOfOrigin(entry: string): string | undefined {
   return `no browser sends '${entry}': an origin has a scheme and no path, as in https://app.example.com`
 }
 
-/** True for `https://*.example.com` and `http://localhost:*`. As regular expressions, they would match other origins. */
+/**
+ * True for `https://*.example.com` and `http://localhost:*`. As regular expressions, they would match other
+ * origins.
+ */
 export function hasWildcard(entry: string): boolean {
   return entry.includes('*') && /^[a-z][\w-]*:\/\/(?:\*\.)?[\w.-]+(?::\d+|:\*)?$/i.test(entry)
 }
@@ -60,8 +63,8 @@ function patternOf(entry: string): (origin: string) => boolean {
 }
 
 /**
- * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong and 0.2.0 do,
- * `https://*.example.com` matches `https://example.com`, and pages there rely on it.
+ * `*.` stands for any number of labels. That includes none: read as a regular expression, as Kong and 0.2.0
+ * do, `https://*.example.com` matches `https://example.com`, and pages there rely on it.
  */
 function regexOfWildcard(entry: string): string {
   return withoutDefaultPort(entry.toLowerCase())

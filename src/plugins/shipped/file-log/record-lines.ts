@@ -5,7 +5,10 @@ import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { LogWriter } from '../../kit/logging/log-writer.ts'
 
-/** Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer costs little. */
+/**
+ * Buffers that a worker keeps, one for each path. Paths pile up as configurations change, and a new buffer
+ * costs little.
+ */
 const buffersMax = 256
 
 export function writeRecords<Config extends LogTarget>(

@@ -133,7 +133,10 @@ const alwaysForClient = ['Location', 'Set-Cookie', 'WWW-Authenticate', 'Retry-Af
 /** These may be repeated, which the headers of a plugin's answer cannot be. */
 const clientFields = new PerRequest<Fields>()
 
-/** The gateway's statements come last, so they win over a client's. @throws {Refusal} */
+/**
+ * The gateway's statements come last, so they win over a client's.
+ * @throws {Refusal}
+ */
 function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
   const { scheme, host, path, search } = clientUrl(request)
   if (hasHiddenParent(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')

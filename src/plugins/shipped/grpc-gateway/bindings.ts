@@ -34,7 +34,10 @@ export async function readBindings(path: string): Promise<readonly Binding[]> {
   return bindings.sort((a, b) => rankOf(a) - rankOf(b))
 }
 
-/** `/books/{id}` would also take `/books/7:move`, and a rule for all methods would take the requests of a rule for GET. */
+/**
+ * `/books/{id}` would also take `/books/7:move`, and a rule for all methods would take the requests of a rule
+ * for GET.
+ */
 function rankOf({ template, httpMethod }: Binding): number {
   return (template.hasVerb ? 0 : 2) + (httpMethod === '*' ? 1 : 0)
 }

@@ -1,4 +1,5 @@
-// Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file (https://google.aip.dev/127).
+// Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file
+// (https://google.aip.dev/127).
 
 import { withErrorText } from '../../../base/http/error-templates.ts'
 import { described, record, text } from '../../../model/fields.ts'

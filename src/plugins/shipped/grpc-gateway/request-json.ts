@@ -34,7 +34,10 @@ export function requestJson(
   return JSON.stringify(message)
 }
 
-/** Returns the fields that a name such as `book.author.id` passes, or undefined if the message has no such field. */
+/**
+ * Returns the fields that a name such as `book.author.id` passes, or undefined if the message has no such
+ * field.
+ */
 export function fieldsAlong(type: Type, name: string): Field[] | undefined {
   const fields: Field[] = []
   let parent: Type | undefined = type

@@ -1,4 +1,5 @@
-// Lets browsers call gRPC services: translates gRPC-Web (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
+// Lets browsers call gRPC services: translates gRPC-Web
+// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
 import { described, record, text } from '../../../model/fields.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'

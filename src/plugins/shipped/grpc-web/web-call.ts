@@ -1,4 +1,5 @@
-// One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to scripts.
+// One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to
+// scripts.
 import type { BodyHold } from '../../api/body-hold.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
@@ -72,7 +73,10 @@ async function* framed(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
   for await (const text of texts) yield frame(Buffer.from(text))
 }
 
-/** Clients may pad each part, so there can be several ends. @throws {Error} for other text */
+/**
+ * Clients may pad each part, so there can be several ends.
+ * @throws {Error} for other text
+ */
 function decodeText(body: Buffer): Buffer {
   const text = body.toString('latin1').replace(/\s/g, '')
   if (text.length % 4 !== 0 || !/^[\w+/=-]*$/.test(text)) throw new Error('the body is not in base64')

@@ -1,4 +1,5 @@
-// Parses HTTP dates: the standard format and the two obsolete ones that recipients must accept (RFC 9110, 5.6.7).
+// Parses HTTP dates: the standard format and the two obsolete ones that recipients must accept (RFC 9110,
+// 5.6.7).
 
 const month = '(?<month>[A-Z][a-z]{2})'
 const time = '(?<time>\\d\\d:\\d\\d:\\d\\d)'

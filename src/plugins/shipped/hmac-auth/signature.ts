@@ -24,8 +24,8 @@ const digests = {
 export const algorithmNames = Object.keys(digests) as (keyof typeof digests)[]
 
 /**
- * Parses `hmac username="…", algorithm="…", headers="…", signature="…"`, in this order, after any prefix. All values
- * must be non-empty.
+ * Parses `hmac username="…", algorithm="…", headers="…", signature="…"`, in this order, after any prefix. All
+ * values must be non-empty.
  *
  * @param value  as received, one character per byte
  */
@@ -46,15 +46,16 @@ const form =
   /[Hh]mac\s*username="(?<username>[^"]+)",\s*algorithm="(?<algorithm>[^"]+)",\s*headers="(?<headers>[^"]+)",\s*signature="(?<signature>[^"]+)"/
 
 /**
- * HTTP versions that a signed request line may name, the usual one first. The client signs before it negotiates a
- * version, and each proxy may use another one.
+ * HTTP versions that a signed request line may name, the usual one first. The client signs before it
+ * negotiates a version, and each proxy may use another one.
  */
 const versions = ['1.1', '2.0', '2', '1.0'] as const
 
 /** Returns true if the request, as it was received, was signed with `secret`. */
 export function isSignedWith(secret: string, signed: Signed, incoming: Incoming): boolean {
   if (verifies(secret, signed, incoming)) return true
-  // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent them.
+  // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent
+  // them.
   const { method, target, headers } = incoming
   const sent = target.replace(/%[89A-F][\dA-F]/g, (code) => String.fromCharCode(Number(`0x${code.slice(1)}`)))
   return sent !== target && verifies(secret, signed, { method, target: sent, headers })

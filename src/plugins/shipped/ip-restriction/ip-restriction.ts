@@ -64,7 +64,10 @@ interface Lists {
   readonly deny?: readonly string[] | null
 }
 
-/** Returns what decides whether an address may pass. @param listsOf  may throw for malformed lists */
+/**
+ * Returns what decides whether an address may pass.
+ * @param listsOf  may throw for malformed lists
+ */
 export function addressRule<Config extends object>(
   listsOf: (config: Config) => Lists,
 ): (config: Config) => (address: string) => boolean {

@@ -33,7 +33,10 @@ function makeVerifier({ algorithm, secret, rsa_public_key }: Row, isBase64: bool
   return verifier(algorithm, isBase64 ? fromBase64(text) : Buffer.from(text))
 }
 
-/** Returns null for invalid base64, which Node would decode in part. Tools break it into lines (RFC 2045, 6.8). */
+/**
+ * Returns null for invalid base64, which Node would decode in part. Tools break it into lines (RFC 2045,
+ * 6.8).
+ */
 function fromBase64(text: string): Buffer | null {
   const whole = text.replaceAll(/\s/g, '')
   return /^[\w+/-]+={0,2}$/.test(whole) ? Buffer.from(whole, 'base64') : null

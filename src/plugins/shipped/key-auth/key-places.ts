@@ -26,8 +26,8 @@ export const inHeaders: KeyPlace = {
 export type Key = string | null
 
 /**
- * Returns the first key, by name, then by place. A hidden one is removed before it is checked: even if the request is
- * refused, no log contains it.
+ * Returns the first key, by name, then by place. A hidden one is removed before it is checked: even if the
+ * request is refused, no log contains it.
  */
 export function takeKey(
   request: PluginRequest,

@@ -11,8 +11,8 @@ export interface LdapEndpoint {
   readonly host: string
   readonly port: number
   /**
-   * `tls`: from the first byte. `starttls`: after a plain handshake, before credentials are sent. `none`: credentials
-   * are sent in the clear.
+   * `tls`: from the first byte. `starttls`: after a plain handshake, before credentials are sent. `none`:
+   * credentials are sent in the clear.
    */
   readonly encryption: 'tls' | 'starttls' | 'none'
   /** Verifies the certificate and its host name. */
@@ -56,14 +56,16 @@ export class DirectoryConnection {
     return this.#ended === undefined
   }
 
-  /** True if the server or the network closed the connection, not this side after a wrong or late response. */
+  /**
+   * True if the server or the network closed the connection, not this side after a wrong or late response.
+   */
   get hasBeenClosed(): boolean {
     return this.#wasClosed
   }
 
   /**
-   * Sends a simple bind, which replaces the previous identity of the connection. Returns the response with any result
-   * code. Rejects without a response in time, and closes the connection.
+   * Sends a simple bind, which replaces the previous identity of the connection. Returns the response with
+   * any result code. Rejects without a response in time, and closes the connection.
    */
   async bind(dn: string, password: string): Promise<Answer> {
     return this.#inTime(
@@ -101,8 +103,8 @@ export class DirectoryConnection {
   }
 
   /**
-   * Rejects plain data received before the TLS handshake: an attacker could have injected it as the response to the
-   * bind.
+   * Rejects plain data received before the TLS handshake: an attacker could have injected it as the response
+   * to the bind.
    */
   async #encrypt(): Promise<void> {
     if (this.#ended) throw this.#ended

@@ -8,8 +8,8 @@ import { type ConnectionOptions, DirectoryConnection } from './directory-connect
 import type { Answer } from './message.ts'
 
 /**
- * Connections per thread and server. A bind takes 1 ms, or 100 ms if the server hashes; every worker of every node
- * connects.
+ * Connections per thread and server. A bind takes 1 ms, or 100 ms if the server hashes; every worker of every
+ * node connects.
  */
 const connectionsMax = 16
 
@@ -64,11 +64,12 @@ export class Directory {
   }
 
   /**
-   * Checks the password of the entry `dn`. It must not be empty: most servers accept an empty password as an anonymous
-   * login (RFC 4513, 5.1.2).
+   * Checks the password of the entry `dn`. It must not be empty: most servers accept an empty password as an
+   * anonymous login (RFC 4513, 5.1.2).
    *
    * @param onInvalidName  called if the directory cannot read `dn`
-   * @param signal         ends the wait for a connection. A bind that has begun goes on, which saves its connection.
+   * @param signal         ends the wait for a connection. A bind that has begun goes on, which saves its
+   *   connection.
    * @throws {TroopError} `directory-away` if the server gives no clear answer
    */
   async isRight(
@@ -98,7 +99,10 @@ export class Directory {
     for (const connection of this.#busy) connection.close()
   }
 
-  /** A call waits for its turn as long as the server answers other calls, and fails after `timeoutMs` without any answer. */
+  /**
+   * A call waits for its turn as long as the server answers other calls, and fails after `timeoutMs` without
+   * any answer.
+   */
   async #inTurn(bind: () => Promise<Answer>, signal: AbortSignal | undefined): Promise<Answer> {
     const { clock, timeoutMs } = this.#options
     const late = new AbortController()

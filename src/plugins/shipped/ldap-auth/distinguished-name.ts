@@ -1,8 +1,8 @@
 // Distinguished names (RFC 4514).
 
 /**
- * Builds the name of the entry under `base` whose `attribute` is `value`. Special characters in `value` are escaped as
- * hex, so it can't add components.
+ * Builds the name of the entry under `base` whose `attribute` is `value`. Special characters in `value` are
+ * escaped as hex, so it can't add components.
  */
 export function buildDn(base: string, attribute: string, value: string): string {
   return `${attribute}=${escapeValue(value)},${base}`

@@ -93,7 +93,8 @@ export const ldapAuth = defineShippedPlugin({
     })
     return {
       access(request, config, { catalog }) {
-        // The password is hidden even if another plugin has identified the caller, and the directory is not asked.
+        // The password is hidden even if another plugin has identified the caller, and the directory is not
+        // asked.
         if (config.hide_credentials) withholdScheme(request, config.header_type ?? usualType)
         return authenticatorOf(config).authenticate(request, config, catalog, () => {
           const found = findCredential(request, false, (value) => directories.find(config, value, request))

@@ -31,7 +31,9 @@ export class LdapAuthenticator {
   readonly #directories = new Map<string, Directory>()
   /** By keyed digests of settings and header value, so that memory holds no password. */
   readonly #verified = new QuickLRU<string, Verified>({ maxSize: cachedMax })
-  /** Returns a prefix of fixed length for digests, which depends on all settings that decide about a login. */
+  /**
+   * Returns a prefix of fixed length for digests, which depends on all settings that decide about a login.
+   */
   readonly #scopeOf = memoize((config: JsonObject) => {
     const { base_dn, attribute, header_type } = config
     return this.#digest.of(JSON.stringify([endpointOf(config), base_dn, attribute, header_type ?? null]))
@@ -157,8 +159,8 @@ export function endpointOf(config: JsonObject): LdapEndpoint {
 }
 
 /**
- * Returns the same ID on all nodes, and for spellings that most servers treat as equal, so that limits can't be evaded
- * by spelling.
+ * Returns the same ID on all nodes, and for spellings that most servers treat as equal, so that limits can't
+ * be evaded by spelling.
  */
 function idOf({ host, port }: LdapEndpoint, dn: string): string {
   const spelled = dn

@@ -38,7 +38,10 @@ export function unbindRequest(messageId: number): Buffer {
   return element(tags.sequence, integer(messageId), element(operations.unbindRequest))
 }
 
-/** @param bytes  exactly one message. @throws {RangeError} if it is not a valid response */
+/**
+ * @param bytes  exactly one message.
+ * @throws {RangeError} if it is not a valid response
+ */
 export function parseAnswer(bytes: Buffer): Answer {
   const [message] = elementsOf(bytes)
   if (message?.tag !== tags.sequence) throw new RangeError('not an LDAP message')

@@ -20,7 +20,10 @@ const usualMessage = 'Too many concurrent requests'
 /** More than the connections of a large cluster. */
 const requestsMax = 10_000_000
 
-/** Time for the release of a place to reach the deciding node. A longer one delays the refusals of a plugin without `burst`. */
+/**
+ * Time for the release of a place to reach the deciding node. A longer one delays the refusals of a plugin
+ * without `burst`.
+ */
 const releaseMs = 50
 
 export const limitConn = defineShippedPlugin({
@@ -91,7 +94,10 @@ export const limitConn = defineShippedPlugin({
   }),
 })
 
-/** A client's next request can overtake the release of its last place. So there is a short queue even without `burst`. */
+/**
+ * A client's next request can overtake the release of its last place. So there is a short queue even without
+ * `burst`.
+ */
 function queueOf(conn: number, burst: number, waitMs: number): Pick<PlaceAsk, 'burst' | 'waitMs'> {
   return burst > 0 ? { burst, waitMs } : { burst: conn, waitMs: Math.min(waitMs, releaseMs) }
 }
@@ -109,8 +115,8 @@ function subjectOf(
 }
 
 /**
- * The key has the plugin's scope instead of its id, so that places survive when a file replaces the row. It is hashed, since a
- * header can be long or secret.
+ * The key has the plugin's scope instead of its id, so that places survive when a file replaces the row. It
+ * is hashed, since a header can be long or secret.
  */
 function keyOf(plugin: Row, subject: string): string {
   return hash('sha256', [plugin.route, plugin.service, callersOf(plugin), subject].join(' '), 'base64url')
@@ -129,7 +135,8 @@ function claimOnce(
   const place = places.claim(ask)
   Object.assign(last, { key: ask.key, place })
   endOnHalfClose(request)
-  // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and so for the queue.
+  // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and
+  // so for the queue.
   const ended = abortSignalOf(request)
   if (ended.aborted) place.release()
   else ended.addEventListener('abort', place.release, { once: true })

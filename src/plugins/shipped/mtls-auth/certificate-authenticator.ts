@@ -55,7 +55,8 @@ export class CertificateAuthenticator {
         throw new Refusal(421, 'The host differs from the server name of the TLS connection')
       return this.#conclude(attempt, 'No required TLS certificate was sent')
     }
-    // The authorities come from the present tables, which must fit the configuration that the request was matched with.
+    // The authorities come from the present tables, which must fit the configuration that the request was
+    // matched with.
     catalog.noteLookup?.()
     return andThen(this.#verify(presented, config, request), (client) =>
       typeof client === 'string'
@@ -159,8 +160,8 @@ export class CertificateAuthenticator {
 }
 
 /**
- * True for a request on a connection of HTTP/2 that was opened for another name, for which the client may not have been asked.
- * Browsers repeat it on a new connection after a 421 (RFC 9113, 9.1.2).
+ * True for a request on a connection of HTTP/2 that was opened for another name, for which the client may not
+ * have been asked. Browsers repeat it on a new connection after a 421 (RFC 9113, 9.1.2).
  */
 function isCoalesced({ incoming }: PluginRequest): boolean {
   const { servername, alpnProtocol } = (incoming.connection ?? {}) as Partial<TLSSocket>

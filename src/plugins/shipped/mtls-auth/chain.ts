@@ -1,5 +1,5 @@
-// Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the route, and can
-// change while a connection is open.
+// Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the
+// route, and can change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
 import { limitOf, partsOf, tags } from '../../../base/net/der.ts'
 import { meetsConstraints } from './name-constraints.ts'
@@ -49,8 +49,8 @@ export function verifyChain(
 const signatureChecksMax = 100
 
 /**
- * Yields each chain that ends at a trusted authority. An authority can have several certificates, as when an older root has
- * signed it too, and any of them can be a dead end (RFC 4158, 2.4).
+ * Yields each chain that ends at a trusted authority. An authority can have several certificates, as when an
+ * older root has signed it too, and any of them can be a dead end (RFC 4158, 2.4).
  */
 function chainsOf(
   own: X509Certificate,

@@ -21,12 +21,15 @@ export interface Client {
   readonly subjectNames: readonly string[]
 }
 
-/** Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates. */
+/**
+ * Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates.
+ */
 const presentedMax = 6
 
 /**
- * Returns the certificates of the handshake, the client's own first. `getPeerX509Certificate` would be shorter, but Node 24 never
- * frees the further certificates after that call, so any client could fill the memory.
+ * Returns the certificates of the handshake, the client's own first. `getPeerX509Certificate` would be
+ * shorter, but Node 24 never frees the further certificates after that call, so any client could fill the
+ * memory.
  */
 export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
   const presented: X509Certificate[] = []
@@ -40,7 +43,10 @@ export const presentedOn = memoize((connection: object): readonly X509Certificat
   return presented
 })
 
-/** node:crypto searches any bytes for PEM first. In DER, it would find another client's certificate that an extension quotes. */
+/**
+ * node:crypto searches any bytes for PEM first. In DER, it would find another client's certificate that an
+ * extension quotes.
+ */
 function pemOf(der: Buffer): string {
   return `-----BEGIN CERTIFICATE-----\n${der.toString('base64')}\n-----END CERTIFICATE-----\n`
 }

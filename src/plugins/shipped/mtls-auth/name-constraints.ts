@@ -1,4 +1,5 @@
-// Checks the names of a certificate against the name constraints of an authority above it (RFC 5280, 4.2.1.10).
+// Checks the names of a certificate against the name constraints of an authority above it (RFC 5280,
+// 4.2.1.10).
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { type Element, hexOf, partAt, partsOf, readElement } from '../../../base/net/der.ts'
@@ -65,8 +66,8 @@ function namesOf(certificate: X509Certificate, isClient: boolean): Name[] {
 }
 
 /**
- * Troop finds a consumer by the text of a name, regardless of its form. So each text also counts in the form that it looks like,
- * or an authority that is limited to some hosts could name any other host in a URI.
+ * Troop finds a consumer by the text of a name, regardless of its form. So each text also counts in the form
+ * that it looks like, or an authority that is limited to some hosts could name any other host in a URI.
  */
 function impliedNames(alternatives: readonly Name[], commonNames: readonly string[]): Name[] {
   const texts = alternatives.filter(({ tag }) => textTags.includes(tag)).map(({ content }) => String(content))
@@ -104,7 +105,10 @@ function differsInMailbox(name: Name, base: Name): boolean {
   return name.tag === nameTags.email && !name.content.subarray(0, mailbox.length).equals(mailbox)
 }
 
-/** Returns undefined for an IP address (RFC 5280, 4.2.1.10), and for a backslash, at which only some parsers end the host. */
+/**
+ * Returns undefined for an IP address (RFC 5280, 4.2.1.10), and for a backslash, at which only some parsers
+ * end the host.
+ */
 function hostOf(uri: string): string | undefined {
   const host = URL.parse(uri)?.hostname
   return host && !isIP(host) && !uri.includes('\\') ? host : undefined

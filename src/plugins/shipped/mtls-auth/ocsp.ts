@@ -19,7 +19,9 @@ const ocspSigning = '1.3.6.1.5.5.7.3.9'
 const sha1Algorithm = Buffer.from('300906052b0e03021a0500', 'hex')
 const statusTags = { good: 0x80, revoked: 0xa1 } as const
 
-/** A response that names no time for the next one is believed this long, which allows for differing clocks. */
+/**
+ * A response that names no time for the next one is believed this long, which allows for differing clocks.
+ */
 const undatedMs = 5 * 60_000
 
 export function responderUrlsOf(certificate: X509Certificate): string[] {

@@ -31,7 +31,10 @@ export function findMapping({ subjectNames, authorities }: Client, catalog: View
   )
 }
 
-/** Returns a credential that is stored nowhere, for the consumer that has one of the names, or else for the default one. */
+/**
+ * Returns a credential that is stored nowhere, for the consumer that has one of the names, or else for the
+ * default one.
+ */
 export function findNamesake(client: Client, config: OwnerConfig, catalog: View): Found {
   const { consumer_by, default_consumer } = config
   const named = firstOf(client.subjectNames, (name) =>

@@ -1,4 +1,5 @@
-// Follows the policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so they count only if a certificate demands one.
+// Follows the policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so they count only if a
+// certificate demands one.
 import type { X509Certificate } from 'node:crypto'
 import { hexOf, limitOf, partAt, partsOf } from '../../../base/net/der.ts'
 import { extensionIds, extensionOf, fieldsOf, isSelfIssued } from './x509.ts'
@@ -44,7 +45,10 @@ function limitsBelow(authority: X509Certificate, above: Limits): Limits {
   return { untilDemand: lower('untilDemand'), mappings: lower('mappings'), anyPolicy: lower('anyPolicy') }
 }
 
-/** Returns the certificate's policies that its issuers allow. Only the lowest level of the RFC's tree decides, so a set is enough. */
+/**
+ * Returns the certificate's policies that its issuers allow. Only the lowest level of the RFC's tree decides,
+ * so a set is enough.
+ */
 function validPolicies(
   certificate: X509Certificate,
   expected: ReadonlySet<string>,
@@ -55,7 +59,10 @@ function validPolicies(
   return new Set(allowsAnyPolicy && policies.includes(anyPolicy) ? [...named, ...expected] : named)
 }
 
-/** Returns the names that the policies have below the authority. A forbidden mapping ends its policy (RFC 5280, 6.1.4). */
+/**
+ * Returns the names that the policies have below the authority. A forbidden mapping ends its policy (RFC
+ * 5280, 6.1.4).
+ */
 function mapped(
   valid: ReadonlySet<string>,
   authority: X509Certificate,

@@ -22,7 +22,10 @@ function urlsOfPoint(point: Element | undefined): string[] {
 }
 
 const issuingPoint = '551d1c'
-/** The tags of `distributionPoint` and `onlyContainsUserCerts`. With other fields, a list may lack revoked clients. */
+/**
+ * The tags of `distributionPoint` and `onlyContainsUserCerts`. With other fields, a list may lack revoked
+ * clients.
+ */
 const harmlessLimits = [0xa0, 0x81]
 
 /**

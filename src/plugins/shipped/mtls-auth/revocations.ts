@@ -50,7 +50,10 @@ export class Revocations {
     this.#failures = new FailureLog(host, sentence, (calls) => ({ calls }))
   }
 
-  /** @throws {Refusal} if the client has left, or if the call cannot be sent. No status is kept then, since `unknown` can pass. */
+  /**
+   * @throws {Refusal} if the client has left, or if the call cannot be sent. No status is kept then, since
+   *   `unknown` can pass.
+   */
   statusOf({ chain }: Client, config: RevocationConfig, request: PluginRequest): Status | Promise<Status> {
     const key = keyOf(chain)
     const known = this.#statuses.get(key)
@@ -64,7 +67,10 @@ export class Revocations {
     this.#http.close()
   }
 
-  /** Outlasts its clients. If they give up before `http_timeout`, a silent responder would otherwise never count as away. */
+  /**
+   * Outlasts its clients. If they give up before `http_timeout`, a silent responder would otherwise never
+   * count as away.
+   */
   async #refresh(key: string, chain: Chain, config: RevocationConfig): Promise<Status> {
     const wasRevoked = this.#statuses.get(key)?.value === 'revoked'
     const status = await this.#ask(chain, config).finally(() => this.#calls.delete(key))
@@ -140,7 +146,9 @@ export class Revocations {
   }
 }
 
-/** A fingerprint would not do: a client can change it, since each signature of ECDSA has a second valid form. */
+/**
+ * A fingerprint would not do: a client can change it, since each signature of ECDSA has a second valid form.
+ */
 const keyOf = memoize((chain: Chain) => hash('sha256', partAt(readElement(chain[0].raw), 0).bytes))
 
 function isHttp(url: string): boolean {

@@ -63,7 +63,10 @@ export function extensionOf(
   return extension && readElement(extension.value)
 }
 
-/** The hashes of RSA, ECDSA and EdDSA by the identifier of the algorithm. MD5 and SHA-1 are left out, since they can be forged. */
+/**
+ * The hashes of RSA, ECDSA and EdDSA by the identifier of the algorithm. MD5 and SHA-1 are left out, since
+ * they can be forged.
+ */
 const hashes: ReadonlyMap<string, string | null> = new Map([
   ['2a864886f70d01010b', 'sha256'],
   ['2a864886f70d01010c', 'sha384'],

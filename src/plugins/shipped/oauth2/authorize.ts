@@ -1,5 +1,5 @@
-// The authorization endpoint (RFC 6749, 4.1.1 and 4.2.1). The provider's login page calls it once it has authenticated
-// the user.
+// The authorization endpoint (RFC 6749, 4.1.1 and 4.2.1). The provider's login page calls it once it has
+// authenticated the user.
 import type { Row } from '../../../base/json.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { clientById } from './client.ts'

@@ -41,7 +41,10 @@ export async function clientById(
   return isUsableClient(client) ? client : null
 }
 
-/** Anyone could have got tokens for a client whose secret is the text of a vault reference, so these count neither. */
+/**
+ * Anyone could have got tokens for a client whose secret is the text of a vault reference, so these count
+ * neither.
+ */
 export function isUsableClient(client: Row | null): client is Row {
   return client !== null && !(isMeantAsReference(client.client_secret) && needsSecret(client))
 }
@@ -78,7 +81,10 @@ function digest(text: string): Buffer {
   return createHash('sha256').update(text).digest()
 }
 
-/** Reads ID and secret both literally, as clients of Kong 0.8 send them, and form-encoded, as RFC 6749 requires. */
+/**
+ * Reads ID and secret both literally, as clients of Kong 0.8 send them, and form-encoded, as RFC 6749
+ * requires.
+ */
 function pairsOf(header: string): Pair[] {
   const encoded = /^\s*basic\s+([A-Za-z0-9+/]+=*)\s*$/i.exec(header)?.[1]
   const pair = decodePair(encoded ?? '')

@@ -33,7 +33,9 @@ export function hasProvisionKey({ config, parameters }: EndpointRequest): boolea
   return isSame(parameters.values.provision_key, config.provision_key)
 }
 
-/** Returns the distinct requested scopes, or the error. Without configured scopes, requested ones are ignored. */
+/**
+ * Returns the distinct requested scopes, or the error. Without configured scopes, requested ones are ignored.
+ */
 export function scopesOf({
   config,
   parameters,

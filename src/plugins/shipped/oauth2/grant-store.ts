@@ -21,7 +21,9 @@ export interface GrantRequest extends Receiver {
   readonly once: AccessTools['once']
 }
 
-/** Writes once per request: if the configuration changes and `access` runs again, it gets the first result. */
+/**
+ * Writes once per request: if the configuration changes and `access` runs again, it gets the first result.
+ */
 export class GrantStore {
   readonly #host: PluginHost
   readonly #model: OAuthModel
@@ -46,7 +48,9 @@ export class GrantStore {
     return this.#once(ask, () => writer.insert(this.#model.tokens, values))
   }
 
-  /** Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI. */
+  /**
+   * Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI.
+   */
   tokenForCode(ask: GrantRequest, client: Row, code: Where): Promise<Row | null> {
     const { codes, columns, bindsDefaultUri } = this.#model
     const where = { ...code, [columns.client]: String(client.id) }
@@ -59,7 +63,9 @@ export class GrantStore {
     })
   }
 
-  /** Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place. */
+  /**
+   * Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place.
+   */
   async renewed(ask: GrantRequest, client: Row, refreshToken: string): Promise<Row | null> {
     if (isMeantAsReference(refreshToken)) return null
     const { tokens, columns } = this.#model
@@ -82,7 +88,10 @@ export class GrantStore {
     return writer.exchange(from, where, this.#model.tokens, values)
   }
 
-  /** A grant is bound to its service or API, so a second run of `access` for another one must not get the first grant. */
+  /**
+   * A grant is bound to its service or API, so a second run of `access` for another one must not get the
+   * first grant.
+   */
   #once<T>(ask: GrantRequest, write: () => T): T {
     return ask.once(`grant ${this.#model.placeOf(ask.request)}`, write)
   }

@@ -11,7 +11,9 @@ export interface OAuthModel extends ParameterRules {
   readonly clients: Table
   readonly codes: Table
   readonly tokens: Table
-  /** Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token. */
+  /**
+   * Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token.
+   */
   readonly columns: { readonly client: string; readonly place: string }
   placeOf(request: PluginRequest): string | null
   /** Whether the receiver may exchange the row of a code or of a refresh token. */
@@ -19,13 +21,24 @@ export interface OAuthModel extends ParameterRules {
   urisOf(client: Row): readonly string[]
   /** Lifetime of refresh tokens in seconds; 0: unlimited. */
   refreshSeconds(config: JsonObject): number
-  /** True if tokens of the implicit grant are sent in the fragment, which servers do not see (RFC 6749, 4.2.2). */
+  /**
+   * True if tokens of the implicit grant are sent in the fragment, which servers do not see (RFC 6749,
+   * 4.2.2).
+   */
   readonly usesFragment: boolean
-  /** The error for a code or refresh token that is not valid. Clients log in again on `invalid_grant` (RFC 6749, 5.2). */
+  /**
+   * The error for a code or refresh token that is not valid. Clients log in again on `invalid_grant` (RFC
+   * 6749, 5.2).
+   */
   readonly grantError: 'invalid_grant' | 'invalid_request'
-  /** False if a code that was requested without `redirect_uri` can be exchanged with any registered one (RFC 6749, 4.1.3). */
+  /**
+   * False if a code that was requested without `redirect_uri` can be exchanged with any registered one (RFC
+   * 6749, 4.1.3).
+   */
   readonly bindsDefaultUri: boolean
   readonly wrongProvisionKey: OAuthError
-  /** The error for a `redirect_uri` that is not registered, at the token endpoint; undefined if it is ignored. */
+  /**
+   * The error for a `redirect_uri` that is not registered, at the token endpoint; undefined if it is ignored.
+   */
   wrongRedirect(grantType: string | undefined): OAuthError | undefined
 }

@@ -47,7 +47,10 @@ export interface ParameterRules {
   readonly hasPkce: boolean
 }
 
-/** Parameters in the body, a form or JSON, take precedence. @throws {Refusal} 413 */
+/**
+ * Parameters in the body, a form or JSON, take precedence.
+ * @throws {Refusal} 413
+ */
 export async function readParameters(
   request: PluginRequest,
   { hasPkce }: ParameterRules,

@@ -61,8 +61,9 @@ async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<
 }
 
 /**
- * The same for routes: the header comes first, and with one no parameter counts. Whatever does not begin with `Bearer` or
- * `token` is a token as a whole. A header of another scheme is not hidden: a later plugin may accept it.
+ * The same for routes: the header comes first, and with one no parameter counts. Whatever does not begin with
+ * `Bearer` or `token` is a token as a whole. A header of another scheme is not hidden: a later plugin may
+ * accept it.
  */
 export function takeHeaderToken(
   request: PluginRequest,

@@ -3,7 +3,9 @@
 /** Undefined values are omitted. */
 export type Parameters = Readonly<Record<string, string | number | undefined>>
 
-/** Sets query parameters, replaces existing ones of the same name, and sorts all by name. Blanks become `%20`. */
+/**
+ * Sets query parameters, replaces existing ones of the same name, and sorts all by name. Blanks become `%20`.
+ */
 export function withParameters(uri: string, parameters: Parameters): string {
   const [whole = ''] = uri.split('#', 1)
   const mark = whole.indexOf('?')
@@ -27,8 +29,8 @@ function written(parameters: readonly (readonly [string, string | number | undef
 const loopback = /^(http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost))(?::\d+)?(?=[/?]|$)/i
 
 /**
- * Checks that the application registered `uri`. Loopback URIs match with any port, as the system assigns it when the
- * application starts to listen (RFC 8252, 7.3).
+ * Checks that the application registered `uri`. Loopback URIs match with any port, as the system assigns it
+ * when the application starts to listen (RFC 8252, 7.3).
  */
 export function isRegistered(uri: string, registered: readonly string[]): boolean {
   const withoutPort = (one: string) => one.replace(loopback, '$1')

@@ -1,4 +1,5 @@
-// Finds the bearer token of a request (RFC 6750), and verifies it by the issuer's keys or by introspection (RFC 7662).
+// Finds the bearer token of a request (RFC 6750), and verifies it by the issuer's keys or by introspection
+// (RFC 7662).
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../../base/clock.ts'
@@ -65,7 +66,9 @@ export class AccessTokens {
     )
   }
 
-  /** Returns a token whose signature decides, the reason for a refusal, or undefined if introspection decides. */
+  /**
+   * Returns a token whose signature decides, the reason for a refusal, or undefined if introspection decides.
+   */
   #screen(text: string, settings: Settings): Token | string | undefined {
     const usesKeys = uses(settings, 'bearer')
     const token = usesKeys || settings.require_at_jwt ? this.#issuers.read(text) : undefined

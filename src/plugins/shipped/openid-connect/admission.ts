@@ -13,7 +13,10 @@ import { redactTokens } from './redaction.ts'
 import { type Caller, requirements, type Settings } from './settings.ts'
 import { callerNameOf } from './token-kinds.ts'
 
-/** Everything that follows from a caller and a configuration alone, so that further requests need not compute it. */
+/**
+ * Everything that follows from a caller and a configuration alone, so that further requests need not compute
+ * it.
+ */
 interface Admission {
   /** The kind of requirement that the caller misses. */
   readonly lacks: string | undefined
@@ -46,7 +49,8 @@ const admissionsOf = memoize((settings: Settings) =>
         (kind) =>
           !meets(wordsAt(claims, settings[`${kind}_claim`], kind === 'scopes'), settings[`${kind}_required`]),
       ),
-      // The plugin oidc always has a claim for groups. It finds no consumer, so acl refuses its callers without groups.
+      // The plugin oidc always has a claim for groups. It finds no consumer, so acl refuses its callers
+      // without groups.
       hasUnknownGroups:
         (areLeftOut && !settings.isCommunity) ||
         (Boolean(settings.groups_required?.length) && isLeftOut(claims, settings.groups_claim)),

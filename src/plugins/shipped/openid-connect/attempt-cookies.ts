@@ -1,5 +1,5 @@
-// Keeps sign-ins that are under way in cookies. Parallel requests cannot count each other's cookies, so the cookie of an
-// attempt is small, and long targets share a few cookies with fixed names.
+// Keeps sign-ins that are under way in cookies. Parallel requests cannot count each other's cookies, so the
+// cookie of an attempt is small, and long targets share a few cookies with fixed names.
 import { cookieOf, cookiePairs } from '../../../base/http/cookie.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { attemptCookie } from './cookies.ts'

@@ -1,4 +1,5 @@
-// The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no token.
+// The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no
+// token.
 import { cookiePairs, cookieValues } from '../../../base/http/cookie.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { clientUrl } from '../../kit/client-url.ts'
@@ -20,7 +21,9 @@ export function redirect(location: string, cookies: readonly string[]): Reply {
   return { answer: { status: 302, headers: { Location: location, 'Cache-Control': 'no-store' } }, cookies }
 }
 
-/** Returns the secrets of the request's sessions, and removes their cookies, which the service must not get. */
+/**
+ * Returns the secrets of the request's sessions, and removes their cookies, which the service must not get.
+ */
 export function takeSecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
   const fields = headers.all('Cookie')
   const values = cookieValues(fields, name).filter((value) => value.startsWith(mark))

@@ -1,4 +1,5 @@
-// Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an unauthenticated caller.
+// Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an
+// unauthenticated caller.
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
@@ -46,7 +47,10 @@ const noToken = new Denial({ message: 'Unauthorized' })
 const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
 const strayCallback = 'This browser has not begun this sign-in, or it took too long'
 
-/** `Authorization` stays until the plugin replaces it, since it holds the credentials for this plugin and for others. */
+/**
+ * `Authorization` stays until the plugin replaces it, since it holds the credentials for this plugin and for
+ * others.
+ */
 const ownNamesOf = memoize(({ headers }: Settings) =>
   headers.map(([name]) => name).filter((name) => name.toLowerCase() !== 'authorization'),
 )
@@ -62,7 +66,10 @@ export class Guard {
   readonly #signIn: SignIn
   readonly #logout: Logout
   readonly #cookies = new PerRequest<readonly string[]>()
-  /** The sessions that end with the response. If `access` removed them and ran again, it would redirect in place of the 403. */
+  /**
+   * The sessions that end with the response. If `access` removed them and ran again, it would redirect in
+   * place of the 403.
+   */
   readonly #forbidden = new PerRequest<readonly Stored[]>()
 
   constructor(host: PluginHost) {
@@ -147,7 +154,10 @@ export class Guard {
       .then((all) => use(all.find(fits) ?? newest))
   }
 
-  /** Only a page can be fetched again after a further sign-in. The claims of the session decide about other requests. */
+  /**
+   * Only a page can be fetched again after a further sign-in. The claims of the session decide about other
+   * requests.
+   */
   #withSession(access: Access, { session }: Stored, findAll: () => Promise<Stored[]>): Outcome {
     const { request, settings } = access
     const identify = () => this.#identify(access, session.grant)
@@ -255,8 +265,8 @@ export class Guard {
 }
 
 /**
- * A forbidden frame or prefetched link must not end the session of the page around it, which would sign in and load it again.
- * A program that has borrowed the cookie could not sign in at all.
+ * A forbidden frame or prefetched link must not end the session of the page around it, which would sign in
+ * and load it again. A program that has borrowed the cookie could not sign in at all.
  */
 function isOpenedByUser({ headers }: PluginRequest): boolean {
   const isWindow = (headers.get('sec-fetch-dest') ?? 'document') === 'document'

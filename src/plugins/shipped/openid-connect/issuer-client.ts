@@ -1,4 +1,5 @@
-// The gateway as a client of an issuer. The library openid-client speaks the protocol, and is loaded at its first use.
+// The gateway as a client of an issuer. The library openid-client speaks the protocol, and is loaded at its
+// first use.
 import type * as Library from 'openid-client'
 import type { JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -27,7 +28,10 @@ type Call<Result> = (library: typeof Library, client: Library.Configuration) => 
 /** Without any leeway, every sign-in would fail if the issuer's clock were a second ahead. */
 const leewayMinSeconds = 30
 
-/** A code or a refresh token is valid once. An issuer that gets it twice may end the session, so the call must not be repeated. */
+/**
+ * A code or a refresh token is valid once. An issuer that gets it twice may end the session, so the call must
+ * not be repeated.
+ */
 const sentOnce = { isRepeatable: false, keepsAlive: false }
 
 /** All methods throw {IssuerAway} or {GrantRefused}, and with a signal also {Refusal}. */
@@ -53,7 +57,10 @@ export class IssuerClient {
       const parameters = {
         ...Object.fromEntries((names ?? []).map((name, i) => [name, values?.[i] ?? ''])),
         ...(audience?.length ? { audience: audience.join(' ') } : {}),
-        ...{ scope: this.#scope(), redirect_uri: redirectUri, state, nonce },
+        scope: this.#scope(),
+        redirect_uri: redirectUri,
+        state,
+        nonce,
         code_challenge: await library.calculatePKCECodeChallenge(verifier),
         code_challenge_method: 'S256',
       }
@@ -99,8 +106,8 @@ export class IssuerClient {
   }
 
   /**
-   * The library knows one name of the issuer. If the ID token has another allowed name, it validates the same response again
-   * under that one.
+   * The library knows one name of the issuer. If the ID token has another allowed name, it validates the same
+   * response again under that one.
    * @param fields  replace the same fields in the library's form
    */
   async #askForTokens(grant: Call<Tokens>, fields: Record<string, string> = {}): Promise<Tokens> {
@@ -139,7 +146,8 @@ export class IssuerClient {
       ? undefined
       : await this.#userInfo(tokens.access_token, String(identity.sub), old)
     const refreshToken = tokens.refresh_token ?? old?.refreshToken
-    // Some issuers write 0 for a token without an end. Such a session would be over at once, and the sign-ins would loop.
+    // Some issuers write 0 for a token without an end. Such a session would be over at once, and the sign-ins
+    // would loop.
     const accessSeconds = tokens.expires_in || lifeSecondsOf(access) || lifeSecondsOf(identity)
     const renewsIdToken = this.#settings.upstream_id_token_header && refreshToken && tokens.id_token
     // The newer source wins.
@@ -151,10 +159,15 @@ export class IssuerClient {
         ...claims,
         sub: identity.sub ?? null,
         aud: [...new Set([identity.aud ?? [], access?.aud ?? []].flat())],
-        // The configured scopes prove nothing: the browser carries them to the issuer, and can leave some out.
+        // The configured scopes prove nothing: the browser carries them to the issuer, and can leave some
+        // out.
         scope: tokens.scope ?? access?.scope ?? old?.claims.scope ?? 'openid',
       },
-      ...{ idToken, userInfo, hasAllClaims, refreshToken, accessToken: tokens.access_token },
+      idToken,
+      userInfo,
+      hasAllClaims,
+      refreshToken,
+      accessToken: tokens.access_token,
       lifeSeconds: Math.min(accessSeconds, (renewsIdToken && lifeSecondsOf(identity)) || Infinity),
     }
   }
@@ -173,7 +186,8 @@ export class IssuerClient {
     } catch (error) {
       // The old refresh token is spent, so the new one must not be lost.
       if (old && error instanceof IssuerAway) return old.userInfo
-      // Entra ID and AD FS refuse a token that is for another API, and the plugin oidc cannot be told not to ask.
+      // Entra ID and AD FS refuse a token that is for another API, and the plugin oidc cannot be told not to
+      // ask.
       if (this.#settings.isCommunity && error instanceof GrantRefused) return undefined
       throw error
     }
@@ -252,7 +266,10 @@ function authenticationOf(
     headers.set('authorization', `Basic ${btoa([client_id, secret].map(formEncoded).join(':'))}`)
 }
 
-/** Unlike the library, this leaves `-._~` alone: Google's ids have them, and Google does not decode (RFC 6749, 2.3.1). */
+/**
+ * Unlike the library, this leaves `-._~` alone: Google's ids have them, and Google does not decode (RFC 6749,
+ * 2.3.1).
+ */
 function formEncoded(text: string): string {
   return new URLSearchParams({ '': text }).toString().slice(1).replaceAll('%7E', '~').replaceAll('*', '%2A')
 }

@@ -27,17 +27,25 @@ const wellKnown = '/.well-known/openid-configuration'
 /** Bounds the documents that outlive their configurations. */
 const issuersMax = 1000
 
-/** Algorithms with a shared secret are left out: an attacker could use the text of a public key as the secret. */
+/**
+ * Algorithms with a shared secret are left out: an attacker could use the text of a public key as the secret.
+ */
 const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undefined)
 
 export class Issuers {
   readonly #host: PluginHost
   readonly #forClients: HttpClient
-  /** Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its end, with made-up tokens. */
+  /**
+   * Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its
+   * end, with made-up tokens.
+   */
   readonly #forGateway: HttpClient
   readonly #failures: FailureLog
   readonly #tokens = new TokenCache({ algorithms, isAnyType: true })
-  /** Configurations of one issuer share its documents, so a changed configuration works while the issuer is away. */
+  /**
+   * Configurations of one issuer share its documents, so a changed configuration works while the issuer is
+   * away.
+   */
   readonly #shared = new QuickLRU<string, Documents>({ maxSize: issuersMax })
 
   constructor(host: PluginHost) {
@@ -63,7 +71,10 @@ export class Issuers {
     }
   }
 
-  /** Compares two verified ID tokens. A subject is unique only under one name of an issuer (OpenID Connect Core, 5.7). */
+  /**
+   * Compares two verified ID tokens. A subject is unique only under one name of an issuer (OpenID Connect
+   * Core, 5.7).
+   */
   isSameUser(idToken: string, otherIdToken: string): boolean {
     const [one, other] = [this.read(idToken)?.claims, this.read(otherIdToken)?.claims]
     return one !== undefined && one.sub === other?.sub && one.iss === other?.iss

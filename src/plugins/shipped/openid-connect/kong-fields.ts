@@ -1,5 +1,6 @@
-// The fields of Kong Enterprise's openid-connect that Troop lacks. A dump has them all, so they are dropped while they have
-// their defaults. With another value they stay in the configuration, which is then refused with their name.
+// The fields of Kong Enterprise's openid-connect that Troop lacks. A dump has them all, so they are dropped
+// while they have their defaults. With another value they stay in the configuration, which is then refused
+// with their name.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'

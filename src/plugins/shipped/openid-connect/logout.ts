@@ -1,4 +1,5 @@
-// Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout 1.0).
+// Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout
+// 1.0).
 import type { Clock } from '../../../base/clock.ts'
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'

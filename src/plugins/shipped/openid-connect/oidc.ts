@@ -1,4 +1,5 @@
-// Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to configurations of openid-connect.
+// Translates configurations of the community plugin `oidc`, by Nokia and Revomatico, to configurations of
+// openid-connect.
 import type { Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import {

@@ -1,4 +1,5 @@
-// Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a session.
+// Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a
+// session.
 import type { Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'

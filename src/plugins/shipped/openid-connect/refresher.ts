@@ -1,5 +1,5 @@
-// Renews the tokens of sessions. An issuer that rotates refresh tokens ends the session if a token is used twice, so one
-// worker of the cluster takes a lease in the session's row, and the others wait for its result.
+// Renews the tokens of sessions. An issuer that rotates refresh tokens ends the session if a token is used
+// twice, so one worker of the cluster takes a lease in the session's row, and the others wait for its result.
 import type { PluginHost } from '../../api/host.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { IssuerClient } from './issuer-client.ts'
@@ -7,7 +7,10 @@ import type { Issuers } from './issuers.ts'
 import type { OpenidSession, SessionStore, Stored } from './session-store.ts'
 import type { Settings } from './settings.ts'
 
-/** A refresh begins in the background this long before the access token expires, or a quarter of its life before. */
+/**
+ * A refresh begins in the background this long before the access token expires, or a quarter of its life
+ * before.
+ */
 const earlyMaxMs = 30_000
 /** The pause after a refresh that found the issuer away. */
 const retryMs = 10_000
@@ -29,7 +32,10 @@ export class Refresher {
     this.#issuers = issuers
   }
 
-  /** Returns the session with valid tokens, or with its old ones while the issuer is away; undefined if it has ended. */
+  /**
+   * Returns the session with valid tokens, or with its old ones while the issuer is away; undefined if it has
+   * ended.
+   */
   current(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
     const { session } = stored
     const now = this.#host.clock.now()

@@ -1,5 +1,5 @@
-// Keeps sessions in the rows of the entity `sessions`. The id of a row and the key of its content both follow from the
-// secret in the cookie, so the database alone gives neither a session nor a token.
+// Keeps sessions in the rows of the entity `sessions`. The id of a row and the key of its content both follow
+// from the secret in the cookie, so the database alone gives neither a session nor a token.
 import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
@@ -20,7 +20,9 @@ export interface Origin {
   readonly target?: string
   readonly wishes?: readonly string[] | undefined
   readonly state?: string
-  /** The secrets of the sessions that the browser had before, newest first. Its cookie holds only one secret. */
+  /**
+   * The secrets of the sessions that the browser had before, newest first. Its cookie holds only one secret.
+   */
   readonly earlier?: readonly string[]
 }
 
@@ -54,7 +56,10 @@ const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
 const dayMs = 86_400_000
-/** A session that is not used ends after this time at the latest, so the row of a logout can expire a day later. */
+/**
+ * A session that is not used ends after this time at the latest, so the row of a logout can expire a day
+ * later.
+ */
 const idleMaxMs = 30 * dayMs
 
 export class SessionStore {
@@ -68,7 +73,10 @@ export class SessionStore {
     this.#failures = new FailureLog(host, 'sessions could not be stored', (sessions) => ({ sessions }))
   }
 
-  /** A browser has two cookies after a change of their domain. If the older one won, no sign-in could replace it. */
+  /**
+   * A browser has two cookies after a change of their domain. If the older one won, no sign-in could replace
+   * it.
+   */
   findNewest(secrets: readonly string[], settings: Settings, catalog: View): Found {
     if (secrets.length > 1) return this.#findEach(secrets, settings, catalog).then((found) => found[0])
     return secrets[0] === undefined ? undefined : this.#find(secrets[0], settings, catalog)
@@ -126,7 +134,10 @@ export class SessionStore {
     return isDone ? { ...stored, row: { ...row, data }, session } : undefined
   }
 
-  /** Moves the end of a session that is in use. Each write reaches all nodes, so it happens four times in a timeout. */
+  /**
+   * Moves the end of a session that is in use. Each write reaches all nodes, so it happens four times in a
+   * timeout.
+   */
   extend({ id, row, session }: Stored, settings: Settings): void {
     const end = endOf(session, settings, this.#host.clock.now())
     const stepMs = end === lastEndOf(session, settings) ? 0 : idleMsOf(settings) / 4
@@ -136,13 +147,17 @@ export class SessionStore {
     this.inBackground(write.finally(() => this.#extending.delete(id)))
   }
 
-  /** Resolves once the sessions have ended on all nodes. The first goes last, since a further try finds the others by it. */
+  /**
+   * Resolves once the sessions have ended on all nodes. The first goes last, since a further try finds the
+   * others by it.
+   */
   async remove(...ended: readonly Stored[]): Promise<void> {
     for (const { id } of ended.toReversed()) await this.#host.writer.remove(sessions, { session_id: id })
   }
 
   /**
-   * Ends the sessions with this claim on all nodes. Their ids are unknown, so it writes a row that they all look for.
+   * Ends the sessions with this claim on all nodes. Their ids are unknown, so it writes a row that they all
+   * look for.
    * @param issuedAt  the `iat` of the logout token; later sign-ins stay, so a repeated token does no harm
    */
   async logOut(settings: Settings, claim: 'sid' | 'sub', value: string, issuedAt: number): Promise<void> {
@@ -205,7 +220,10 @@ function digestOf(settings: Settings, ...parts: readonly (string | null)[]): Buf
   return hash('sha256', JSON.stringify([settings.issuer, clientIdOf(settings), ...parts]), 'buffer')
 }
 
-/** Routes share a session only if they trust the same sources of claims. Without these endpoints, the id is that of 0.3.0. */
+/**
+ * Routes share a session only if they trust the same sources of claims. Without these endpoints, the id is
+ * that of 0.3.0.
+ */
 function idOf(settings: Settings, secret: string): string {
   const { session_secret, issuers_allowed, token_endpoint, userinfo_endpoint } = settings
   const endpoints = token_endpoint || userinfo_endpoint ? [token_endpoint, userinfo_endpoint] : []

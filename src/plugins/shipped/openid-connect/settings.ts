@@ -27,7 +27,10 @@ export interface Settings extends OpenidConfig {
   /** Returns why the issuer's keys must not decide about a token. Only this function keeps ID tokens out. */
   readonly misfitOf: (token: Token) => string | undefined
   readonly isLogout: (method: string, path: string) => boolean
-  /** True for the plugin oidc, which keeps the redirect URIs, the claims and the credential of the community plugin. */
+  /**
+   * True for the plugin oidc, which keeps the redirect URIs, the claims and the credential of the community
+   * plugin.
+   */
   readonly isCommunity?: true
   /** Where a browser goes after a logout, in place of the issuer's page for that. */
   readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined

@@ -1,5 +1,5 @@
-// The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of the browser,
-// so anonymous requests write nothing.
+// The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of
+// the browser, so anonymous requests write nothing.
 
 import { hash } from 'node:crypto'
 import type { PluginHost } from '../../api/host.ts'
@@ -27,7 +27,10 @@ export interface Returned extends Origin {
 
 /** Bounds the further sessions of a browser, each of which can cost a request a lookup. */
 const earlierMax = 4
-/** Ends the secret and the state of an attempt that follows a stale one. A browser that refuses cookies gets no third. */
+/**
+ * Ends the secret and the state of an attempt that follows a stale one. A browser that refuses cookies gets
+ * no third.
+ */
 const repeatMark = '-again'
 
 export class SignIn {
@@ -164,8 +167,8 @@ export function isAtRedirectUri(request: PluginRequest, settings: Settings): boo
 }
 
 /**
- * A callback can arrive at any path: without `redirect_uri`, or behind a proxy that changes paths. Only its form then tells the
- * gateway's state from `state=CA`.
+ * A callback can arrive at any path: without `redirect_uri`, or behind a proxy that changes paths. Only its
+ * form then tells the gateway's state from `state=CA`.
  */
 export function hasOwnForm(state: string): boolean {
   return /^[\w-]{43}$/.test(isRepeated(state) ? state.slice(0, -repeatMark.length) : state)
@@ -201,7 +204,9 @@ function attemptOf(secret: string, settings: Settings): SignInAttempt {
   }
 }
 
-/** Returns the URL in its normal form. Issuers compare texts, and users of 0.3.0 have registered that form. */
+/**
+ * Returns the URL in its normal form. Issuers compare texts, and users of 0.3.0 have registered that form.
+ */
 function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): string {
   const { scheme, host, path } = clientUrl(request)
   const own = URL.parse(`${scheme}://${host}${path}`)

@@ -1,5 +1,5 @@
-// Tells access tokens from the other tokens of an issuer, which have the same signature and often the same audience
-// (RFC 8725, 3.12). The lists name the harmless kinds, so a kind that an issuer invents is refused.
+// Tells access tokens from the other tokens of an issuer, which have the same signature and often the same
+// audience (RFC 8725, 3.12). The lists name the harmless kinds, so a kind that an issuer invents is refused.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { Token } from '../../kit/auth/token.ts'
@@ -24,7 +24,10 @@ export function validateSigned({ header, claims }: Token): string | undefined {
   return isKnown ? validateBearer(claims) : otherType
 }
 
-/** Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from these. */
+/**
+ * Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from
+ * these.
+ */
 export function validateIntrospected(claims: JsonObject): string | undefined {
   const types = typesOf(claims)
   if (!types.every((type) => accessType.test(type))) return otherType

@@ -1,5 +1,6 @@
-// Routes with one client share their sessions, and can ask the issuer for different things. A session records the wishes of
-// its sign-in, so that a route with further ones can begin another. They grant nothing: only claims do.
+// Routes with one client share their sessions, and can ask the issuer for different things. A session records
+// the wishes of its sign-in, so that a route with further ones can begin another. They grant nothing: only
+// claims do.
 import { hash } from 'node:crypto'
 import { memoize } from '../../../base/memoize.ts'
 import type { Settings } from './settings.ts'

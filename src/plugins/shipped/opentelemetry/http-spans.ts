@@ -1,4 +1,5 @@
-// The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can hold a key.
+// The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can
+// hold a key.
 import type { Row } from '../../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import { clientUrl } from '../../kit/client-url.ts'

@@ -43,7 +43,8 @@ const fields = {
     number(0, 1, { required: false }),
     'The share of traces whose spans are sent. If not set, the setting `proxy.trace_sampling_rate` counts.',
   ),
-  // Kong Enterprise has the same names. The field has no default, since Kong 3.9 would refuse a dump that has it.
+  // Kong Enterprise has the same names. The field has no default, since Kong 3.9 would refuse a dump that has
+  // it.
   sampling_strategy: described(
     text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'], isAdded: true }),
     'With `parent_probability_fallback`, a trace that the client samples is always sampled. Otherwise it goes through the rate.',

@@ -1,4 +1,5 @@
-// Reads the `ExportTraceServiceResponse` of a receiver (opentelemetry/proto/collector/trace/v1/trace_service.proto).
+// Reads the `ExportTraceServiceResponse` of a receiver
+// (opentelemetry/proto/collector/trace/v1/trace_service.proto).
 import { PartlyRejected } from '../../kit/logging/record-queue.ts'
 import { shortened } from '../../kit/tracing/span-receiver.ts'
 
@@ -8,7 +9,10 @@ const keys = { partialSuccess: 0x0a, rejectedSpans: 0x08, errorMessage: 0x12 } a
 /** By wire type. */
 const fixedSizes: Readonly<Record<number, number>> = { 1: 8, 5: 4 }
 
-/** @throws {PartlyRejected} if the receiver has rejected spans; a body that is not protobuf counts as a success */
+/**
+ * @throws {PartlyRejected} if the receiver has rejected spans; a body that is not protobuf counts as a
+ *   success
+ */
 export function checkResponse(body: Buffer): void {
   const partialSuccess = fieldsOf(body).get(keys.partialSuccess)
   if (!partialSuccess) return
@@ -18,7 +22,10 @@ export function checkResponse(body: Buffer): void {
   if (count > 0) throw new PartlyRejected(`the receiver has rejected ${count} of the spans: ${reason}`, count)
 }
 
-/** Returns the values by their keys, up to the first malformed field. A message that is cut off keeps its beginning. */
+/**
+ * Returns the values by their keys, up to the first malformed field. A message that is cut off keeps its
+ * beginning.
+ */
 function fieldsOf(message: Buffer): Map<number, number | Buffer> {
   const fields = new Map<number, number | Buffer>()
   let offset = 0

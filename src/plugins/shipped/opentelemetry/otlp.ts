@@ -1,5 +1,6 @@
-// Encodes spans as the protobuf messages of OTLP (opentelemetry/proto/trace/v1/trace.proto). Encoded parts are texts with one
-// character for each byte, since the queue keeps texts, and a batch is then their concatenation.
+// Encodes spans as the protobuf messages of OTLP (opentelemetry/proto/trace/v1/trace.proto). Encoded parts
+// are texts with one character for each byte, since the queue keeps texts, and a batch is then their
+// concatenation.
 import { shortened } from '../../kit/tracing/span-receiver.ts'
 
 /** Numbers are whole and not negative. Undefined values are left out, and long texts are cut. */
@@ -39,7 +40,10 @@ export function encodeSpan(span: Span): string {
   return bytesField(2, parts.join(''))
 }
 
-/** Returns an `ExportTraceServiceRequest`. @param spans  from `encodeSpan` */
+/**
+ * Returns an `ExportTraceServiceRequest`.
+ * @param spans  from `encodeSpan`
+ */
 export function encodeBatch(resource: Attributes, spans: readonly string[]): Buffer {
   const scopeSpans = bytesField(1, textField(1, 'troop')) + spans.join('')
   const resourceSpans = bytesField(1, attributeFields(1, resource)) + bytesField(2, scopeSpans)

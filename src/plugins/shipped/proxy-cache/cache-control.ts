@@ -1,4 +1,5 @@
-// Decides by `Cache-Control`, `Expires` and `Age` whether a response is stored and used (RFC 9111, 3, 4.2 and 5).
+// Decides by `Cache-Control`, `Expires` and `Age` whether a response is stored and used (RFC 9111, 3, 4.2 and
+// 5).
 import type { PluginHeaders } from '../../api/request.ts'
 
 type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
@@ -17,8 +18,8 @@ export function directivesOf(headers: Fields): Directives {
 }
 
 /**
- * False for a response that is meant for one client. One that sets a cookie counts as such unless it says otherwise: its
- * body may belong to the session that the cookie begins.
+ * False for a response that is meant for one client. One that sets a cookie counts as such unless it says
+ * otherwise: its body may belong to the session that the cookie begins.
  */
 export function isShareable(headers: Fields): boolean {
   const directives = directivesOf(headers)

@@ -1,5 +1,6 @@
-// The cache key: requests with the same key get the same stored response. It has the request both as the client sent it
-// and as it goes upstream, because routes and plugins move parts of it to other places, where the service still reads them.
+// The cache key: requests with the same key get the same stored response. It has the request both as the
+// client sent it and as it goes upstream, because routes and plugins move parts of it to other places, where
+// the service still reads them.
 import { cookiePairs } from '../../../base/http/cookie.ts'
 import { type CacheKey, SharedCache } from '../../../base/threads/shared-cache.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -21,7 +22,8 @@ export function cacheKeyOf(request: NotedRequest, config: KeyConfig, plugin: str
     [plugin, route?.id, service?.id, consumer?.id, credential?.id, callerToken],
     [incoming.method, incoming.encrypted, urlParts(clientUrlOf(request), config)],
     [request.method, urlParts(request, config), body.toString('latin1')],
-    // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between browsers.
+    // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between
+    // browsers.
     cookiesOf(request),
     headersWhere(sent, namesCaller),
     headersWhere(request.headers.toObject(), (name) => namesCaller(name) || selecting.test(name)),
@@ -31,7 +33,10 @@ export function cacheKeyOf(request: NotedRequest, config: KeyConfig, plugin: str
   return SharedCache.keyOf(JSON.stringify(parts))
 }
 
-/** Returns the name of what a request reads or changes. It is the same for all callers, routes and query strings. */
+/**
+ * Returns the name of what a request reads or changes. It is the same for all callers, routes and query
+ * strings.
+ */
 export function resourceOf(request: PluginRequest): string {
   const { host, path } = clientUrlOf(request)
   return `${host}${path.toLowerCase()}`
@@ -66,8 +71,8 @@ function cookiesOf({ headers }: PluginRequest): string[] {
 }
 
 /**
- * Scripts of Google, Meta, Microsoft, Hotjar and Matomo keep these cookies for themselves. Each browser has other values,
- * and some change with each page, so no browser would ever get a stored response.
+ * Scripts of Google, Meta, Microsoft, Hotjar and Matomo keep these cookies for themselves. Each browser has
+ * other values, and some change with each page, so no browser would ever get a stored response.
  */
 const ofAnalytics =
   /^(?:_ga|_ga_\w+|_gid|_gat|_g(?:at|ac|cl)_[\w-]+|__utm[a-z]|_fb[pc]|_cl[cs]k|_uet[sv]id|_hj\w+|_pk_[\w.]+)=/
@@ -79,8 +84,9 @@ function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: 
 }
 
 /**
- * True for a header or parameter by which a service may tell callers apart. Such services seldom say so in `Vary`. The key
- * cannot have all headers instead: tracers and load balancers add some that differ in each request.
+ * True for a header or parameter by which a service may tell callers apart. Such services seldom say so in
+ * `Vary`. The key cannot have all headers instead: tracers and load balancers add some that differ in each
+ * request.
  */
 function namesCaller(name: string): boolean {
   return callerWords.test(name) && !notOfCaller.test(name)

@@ -235,7 +235,10 @@ function bodyOf(request: PluginRequest): Buffer | Promise<Buffer> {
 
 const noBytes = Buffer.alloc(0)
 
-/** Each hit is a copy, which stays in the worker's memory until the client has taken it. The gateway counts it when it responds. */
+/**
+ * Each hit is a copy, which stays in the worker's memory until the client has taken it. The gateway counts it
+ * when it responds.
+ */
 function hasRoomFor({ body }: CachedResponse, request: PluginRequest): boolean {
   if (body.length <= smallBodyBytes) return true
   const hold = holdBodyOf(request)

@@ -4,8 +4,8 @@ import type { AdminHost, Answer, NodeAnswers } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/shipped.ts'
 
 /**
- * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key`, without which all responses
- * are dropped, and `nodes`, without which it is for all nodes. The answer has `isFound`.
+ * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key`, without which
+ * all responses are dropped, and `nodes`, without which it is for all nodes. The answer has `isFound`.
  */
 const question = 'purge-responses'
 
@@ -30,7 +30,10 @@ export const answers: Readonly<Record<string, Answer>> = {
   },
 }
 
-/** Drops one response, or all without `key`. Nodes that miss the purge drop everything once they can be reached. */
+/**
+ * Drops one response, or all without `key`. Nodes that miss the purge drop everything once they can be
+ * reached.
+ */
 export async function purgeAll(host: AdminHost, key?: string): Promise<Purge> {
   const nodes = await host.askAll(question, key === undefined ? {} : { key })
   for (const name of nodes.unanswered) askLater(host, name)

@@ -33,7 +33,9 @@ export interface RecorderOptions {
   readonly onStored: () => void
 }
 
-/** A thread records at once what so many responses of the greatest length take. Further ones are not stored. */
+/**
+ * A thread records at once what so many responses of the greatest length take. Further ones are not stored.
+ */
 const longestAtOnce = 4
 
 /** Bytes that the recorders of a thread hold. */
@@ -118,7 +120,10 @@ function isConfigured(status: number, type: string, config: StorageConfig): bool
   return [type, withCharset(type, status) ?? type].some(typeRule(config))
 }
 
-/** Returns whether responses of a type are stored. `text/*` has no parameters, and so fits only types without any. */
+/**
+ * Returns whether responses of a type are stored. `text/*` has no parameters, and so fits only types without
+ * any.
+ */
 const typeRule = memoize(({ content_type }: StorageConfig) => {
   const rules = content_type.map(parseType)
   return (text: string) => {

@@ -5,7 +5,10 @@ import type { PluginRequest } from '../../api/request.ts'
 import { addressOr } from '../../kit/limits/limit-key.ts'
 import { type Identifier, identifiersOf, type WindowConfig } from './window-fields.ts'
 
-/** The key is hashed, since a header can be long or secret. It holds no limit, so counts survive a change of the limits. */
+/**
+ * The key is hashed, since a header can be long or secret. It holds no limit, so counts survive a change of
+ * the limits.
+ */
 export function counterKey(request: PluginRequest, config: WindowConfig, plugin: Row): string {
   const subjects = identifiersOf(config).map(
     (identifier) => subjectOf(identifier, request, config, plugin) ?? request.clientAddress,
@@ -13,7 +16,10 @@ export function counterKey(request: PluginRequest, config: WindowConfig, plugin:
   return hash('sha256', JSON.stringify([config.namespace ?? namespaceOf(plugin), subjects]), 'base64url')
 }
 
-/** The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another group. */
+/**
+ * The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another
+ * group.
+ */
 function namespaceOf({ id, route, service, consumer_group }: Row): unknown {
   return consumer_group ? [route, service] : [id]
 }

@@ -1,4 +1,5 @@
-// The fields of Kong's plugin that Troop does not store. Dumps list all of them, so they pass unless they turn a feature on.
+// The fields of Kong's plugin that Troop does not store. Dumps list all of them, so they pass unless they
+// turn a feature on.
 import { isObject, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { Alias } from '../../../model/schema.ts'

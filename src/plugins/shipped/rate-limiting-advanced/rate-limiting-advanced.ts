@@ -64,7 +64,10 @@ const rulesOf = memoize(
   },
 )
 
-/** `access` runs again after a change of the configuration. Each counter gets the request once, even if the sizes have changed. */
+/**
+ * `access` runs again after a change of the configuration. Each counter gets the request once, even if the
+ * sizes have changed.
+ */
 function takeOnce(
   stores: WindowStores,
   ask: WindowAsk,

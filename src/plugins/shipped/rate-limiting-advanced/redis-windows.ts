@@ -3,8 +3,9 @@ import type { CountBatch, CountRequest, CountResult } from '../../kit/limits/bat
 import type { RedisConnection } from '../../kit/limits/redis-connection.ts'
 
 /**
- * Does the same as the SQL function of migrations/gateway/0020_window_limits.ts, with a hash for each size. The server's clock decides, so
- * that all nodes agree on the window. Returns the granted calls, then the counts, the previous counts and the times left.
+ * Does the same as the SQL function of migrations/gateway/0020_window_limits.ts, with a hash for each size.
+ * The server's clock decides, so that all nodes agree on the window. Returns the granted calls, then the
+ * counts, the previous counts and the times left.
  */
 const script = `
 local granted, forced, slides, n = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), #KEYS

@@ -19,7 +19,8 @@ export class WindowStores {
     const { local } = this.#counters
     const store = this.#storeOf(config)
     const counted = ask.slides && !config.disable_penalty ? withoutLimits(ask) : ask
-    // A worker that counts ahead learns late of the node's other workers, but the node's own count has their requests.
+    // A worker that counts ahead learns late of the node's other workers, but the node's own count has their
+    // requests.
     const decidesAlone = store === local || (ask.ahead && roomOf(local.readWindows(ask), ask.windows) < 1)
     return decidesAlone ? local.takeWindows(counted) : this.#takeShared(store, ask, counted)
   }

@@ -4,8 +4,8 @@ import type { Ask, Counting, Tally } from '../../api/host.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 
 /**
- * Like `Counting.take`, but returns the first tally for a request that was counted before. Refused requests were not
- * counted and are checked again.
+ * Like `Counting.take`, but returns the first tally for a request that was counted before. Refused requests
+ * were not counted and are checked again.
  */
 export function takeOnce({ once }: AccessTools, counting: Counting, ask: Ask): Tally | Promise<Tally> {
   const { api, identifier } = ask

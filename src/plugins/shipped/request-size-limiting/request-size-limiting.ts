@@ -47,7 +47,10 @@ export const requestSizeLimiting = defineShippedPlugin({
   },
 })
 
-/** Bodies without `Content-Length` are counted as they stream through. @throws {Refusal} */
+/**
+ * Bodies without `Content-Length` are counted as they stream through.
+ * @throws {Refusal}
+ */
 export function limitBody(request: PluginRequest, bytesMax: number, refusal = tooLarge): undefined {
   if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw refusal
   const { bodyLimit } = request

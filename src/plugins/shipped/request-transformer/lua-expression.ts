@@ -1,6 +1,6 @@
-// Lua expressions as templates have them: values of the request, texts and numbers, with operators and the usual methods
-// of strings. They become functions, so they need no runtime. This subset does not grow: migrations/gateway/0011_lua_fields.ts
-// describes it too.
+// Lua expressions as templates have them: values of the request, texts and numbers, with operators and the
+// usual methods of strings. They become functions, so they need no runtime. This subset does not grow:
+// migrations/gateway/0011_lua_fields.ts describes it too.
 import { functions, isTrue, textOf, type Value } from './lua-functions.ts'
 
 /** Parts of a request that expressions can read, by name. */

@@ -7,7 +7,10 @@ export type Value = string | number | boolean | undefined
 
 type Apply = (text: string, ...others: Value[]) => Value
 
-/** Each is made from those of its arguments behind the text that are literals, since patterns are compiled once. */
+/**
+ * Each is made from those of its arguments behind the text that are literals, since patterns are compiled
+ * once.
+ */
 export const functions: Readonly<Record<string, (literals: readonly Value[]) => Apply>> = {
   tostring: () => String,
   lower: () => (text) => text.toLowerCase(),

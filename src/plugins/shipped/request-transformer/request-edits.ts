@@ -66,7 +66,10 @@ async function changeBody(
   if (bytes) request.setBody(bytes)
 }
 
-/** Requests with these methods get no body: it has no defined meaning, and some servers refuse it (RFC 9110, 9.3). */
+/**
+ * Requests with these methods get no body: it has no defined meaning, and some servers refuse it (RFC 9110,
+ * 9.3).
+ */
 const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
 
 /** `Host` always exists and is set by `request.host`. */

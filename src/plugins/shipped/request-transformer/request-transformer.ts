@@ -1,4 +1,5 @@
-// Changes method, path, headers, query string and body of requests. Values can be templates, such as `$(headers.host)`.
+// Changes method, path, headers, query string and body of requests. Values can be templates, such as
+// `$(headers.host)`.
 import { describeError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'

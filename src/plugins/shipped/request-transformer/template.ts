@@ -13,7 +13,10 @@ export interface TemplateInput extends Tables {
   readonly request: PluginRequest
 }
 
-/** Returns the text for a request. @throws {TypeError | LuaError} for an expression that fails */
+/**
+ * Returns the text for a request.
+ * @throws {TypeError | LuaError} for an expression that fails
+ */
 export type Template = (input: TemplateInput) => string
 
 interface ExpressionPart {
@@ -23,7 +26,10 @@ interface ExpressionPart {
   warn(): string | undefined
 }
 
-/** Encodes what an expression gives. @param before  the fixed text of the template up to the expression */
+/**
+ * Encodes what an expression gives.
+ * @param before  the fixed text of the template up to the expression
+ */
 type Encode = (value: string, before: string) => string
 
 /** @throws {SyntaxError} */
@@ -87,8 +93,8 @@ function textOf(value: Value): string {
 }
 
 /**
- * Encodes a value for `replace.uri`. In the path it must not start a query or leave its directory, and as the value of
- * a parameter it must not add another one.
+ * Encodes a value for `replace.uri`. In the path it must not start a query or leave its directory, and as the
+ * value of a parameter it must not add another one.
  * @throws {Refusal} for `..` between slashes
  */
 export function encodeForUri(value: string, before: string): string {
@@ -98,5 +104,8 @@ export function encodeForUri(value: string, before: string): string {
   return isInQuery && /=[^&?]*$/.test(before) ? encoded.replace(/[&;+]/g, encodeURIComponent) : encoded
 }
 
-/** In each way to write it: some services decode slashes and backslashes, and servlet containers drop text after `;`. */
+/**
+ * In each way to write it: some services decode slashes and backslashes, and servlet containers drop text
+ * after `;`.
+ */
 const dotSegment = /(?:^|[/\\]|%2f|%5c)(?:\.|%2e){1,2}(?:$|[/\\;]|%2f|%5c|%3b)/i

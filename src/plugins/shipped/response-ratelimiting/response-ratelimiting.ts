@@ -1,4 +1,5 @@
-// Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream reports it.
+// Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream
+// reports it.
 import type { JsonObject } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, flag, record, required, text } from '../../../model/fields.ts'

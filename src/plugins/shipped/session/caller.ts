@@ -36,7 +36,10 @@ export function isSameCaller(one: Caller, other: Caller): boolean {
   return one.consumer === other.consumer && one.credential === other.credential
 }
 
-/** Returns null if the consumer is gone, or no longer has the credential with which it logged in, as it was then. */
+/**
+ * Returns null if the consumer is gone, or no longer has the credential with which it logged in, as it was
+ * then.
+ */
 export function consumerOf(
   caller: Caller,
   secret: string,
@@ -75,7 +78,10 @@ function isUnchanged({ fingerprint }: Caller, credential: Row, secret: string): 
 
 const ofOldHash = 'sha1:'
 
-/** The digest is keyed, since the Admin API shows stored sessions, and a plain one would let readers guess a key. */
+/**
+ * The digest is keyed, since the Admin API shows stored sessions, and a plain one would let readers guess a
+ * key.
+ */
 function fingerprintOf({ password, key, secret, rsa_public_key }: Row, pluginSecret: string): string {
   const hmac = createHmac('sha256', pluginSecret).update(
     JSON.stringify([password, key, secret, rsa_public_key]),

@@ -18,7 +18,10 @@ export interface Held {
   readonly shown: readonly Shown[]
 }
 
-/** Returns the tickets that the client gets. A replaced ticket gets no successor, or a copy of it would live on. */
+/**
+ * Returns the tickets that the client gets. A replaced ticket gets no successor, or a copy of it would live
+ * on.
+ */
 export function dueTickets(held: Held, cookies: readonly SessionCookie[], now: number): readonly Shown[] {
   const { session, first } = held
   if (replacementOf(first, session)) return []
@@ -58,8 +61,8 @@ function successorOf(old: Ticket, cookie: SessionCookie, now: number): Ticket | 
 }
 
 /**
- * Returns a ticket for a cookie that the client lacks. Only a login gives the persistent one: if each cookie restored the
- * other, no timeout would ever end the session.
+ * Returns a ticket for a cookie that the client lacks. Only a login gives the persistent one: if each cookie
+ * restored the other, no timeout would ever end the session.
  */
 function restored(other: Ticket, cookie: SessionCookie, now: number): Ticket | undefined {
   return cookie.isPersistent ? undefined : { ...other, madeAt: now, renewedAt: now, usedAt: now }

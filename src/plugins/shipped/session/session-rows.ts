@@ -1,5 +1,5 @@
-// Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their id. A session has
-// one row, however often its cookies are replaced, so deleting the row ends them all.
+// Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their
+// id. A session has one row, however often its cookies are replaced, so deleting the row ends them all.
 
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
@@ -32,8 +32,8 @@ const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
 /**
- * The response with a new cookie does not wait for its row. A request that is faster than the row waits for it, up to
- * this time in seconds after the cookie was made.
+ * The response with a new cookie does not wait for its row. A request that is faster than the row waits for
+ * it, up to this time in seconds after the cookie was made.
  */
 const rowWaitSeconds = 2
 const lookAgainMs = 20

@@ -1,5 +1,5 @@
-// Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication plugins that
-// follow need `anonymous`.
+// Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication
+// plugins that follow need `anonymous`.
 
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'

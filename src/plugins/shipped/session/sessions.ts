@@ -1,5 +1,5 @@
-// Follows sessions through requests: finds callers by their cookies, and gives cookies to callers that authenticated
-// otherwise.
+// Follows sessions through requests: finds callers by their cookies, and gives cookies to callers that
+// authenticated otherwise.
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'

@@ -76,7 +76,10 @@ const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | nu
   return keys.filter(({ length }) => length > 0).map((key) => createSecretKey(key))
 })
 
-/** The prefix is optional. Other text than base64 is not decoded: the characters that remain would make a short key. */
+/**
+ * The prefix is optional. Other text than base64 is not decoded: the characters that remain would make a
+ * short key.
+ */
 function base64In(secret: string): string {
   if (secret.startsWith(prefix)) return secret.slice(prefix.length)
   return /^[A-Za-z\d+/]+={0,2}$/.test(secret) ? secret : ''

@@ -200,7 +200,10 @@ function workspaceOf(metric: Metric, config: StatsdConfig): string {
   return identifier === 'workspace_id' ? workspace.id : workspace.name
 }
 
-/** Tags name what scoped lines have in their names, so there are lines for measurements alone, and for services alone. */
+/**
+ * Tags name what scoped lines have in their names, so there are lines for measurements alone, and for
+ * services alone.
+ */
 function taggedLine(record: LogRecord, metric: Metric, config: StatsdConfig): string | undefined {
   const service = serviceOf(record, metric.service_identifier ?? config.service_identifier_default)
   const measured = measure(metric.name, record)

@@ -1,5 +1,6 @@
-// Writes messages to the syslog of the machine by the program `logger` of util-linux, since Node has no sockets for datagrams
-// to /dev/log. The program runs as long as there are messages; one process serves a worker.
+// Writes messages to the syslog of the machine by the program `logger` of util-linux, since Node has no
+// sockets for datagrams to /dev/log. The program runs as long as there are messages; one process serves a
+// worker.
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import type { Readable, Writable } from 'node:stream'
 import { describeError } from '../../../base/errors.ts'

@@ -12,16 +12,19 @@ export const usualRatio = 0.001
 
 /** The plugin sets these tags itself. */
 export const reservedTags: readonly string[] = [
-  ...['error', 'http.method', 'http.path', 'http.status_code', 'kong.balancer.state', 'kong.balancer.try'],
-  ...[
-    'kong.consumer',
-    'kong.credential',
-    'kong.node.id',
-    'kong.route',
-    'kong.service',
-    'lc',
-    'peer.hostname',
-  ],
+  'error',
+  'http.method',
+  'http.path',
+  'http.status_code',
+  'kong.balancer.state',
+  'kong.balancer.try',
+  'kong.consumer',
+  'kong.credential',
+  'kong.node.id',
+  'kong.route',
+  'kong.service',
+  'lc',
+  'peer.hostname',
 ]
 
 export const zipkinFields = {

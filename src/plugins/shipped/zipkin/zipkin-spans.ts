@@ -1,4 +1,5 @@
-// The spans of one request or connection in Zipkin's JSON of version 2, with the names and tags that Kong gives them.
+// The spans of one request or connection in Zipkin's JSON of version 2, with the names and tags that Kong
+// gives them.
 import { isIP } from 'node:net'
 import type { Row } from '../../../base/json.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'

@@ -8,8 +8,8 @@ import { splitHost } from '../router/request-attributes.ts'
 import type { GatewayHeaders } from './gateway-headers.ts'
 
 /**
- * Returns the headers for the upstream, and last those about the client. Of these, plugins can change what a trusted proxy
- * may send.
+ * Returns the headers for the upstream, and last those about the client. Of these, plugins can change what a
+ * trusted proxy may send.
  * @throws {TypeError} for an invalid host
  */
 export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): Headers {

@@ -165,7 +165,10 @@ function contentOf(
   return { content, fields: { 'Content-Type': type, ...headers } }
 }
 
-/** Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for Latin-1. */
+/**
+ * Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for
+ * Latin-1.
+ */
 function addCharset(headers: Headers, status: number): void {
   const type = withCharset(headers.get('content-type') ?? '', status)
   if (type !== undefined) headers.set('Content-Type', type)

@@ -17,7 +17,10 @@ const credentialHeaders = ['authorization', 'proxy-authorization']
 
 type Members = Record<string, Json>
 
-/** Members are assigned in the order of the record, since spreading the optional ones would take twice as long. */
+/**
+ * Members are assigned in the order of the record, since spreading the optional ones would take twice as
+ * long.
+ */
 export function routeLogRecord(completed: CompletedRequest): JsonObject {
   const { route, service, consumer, credential, clientAddress, incoming, path, query } = completed.request
   const { request, response, latencies } = recordParts(completed)

@@ -1,4 +1,5 @@
-// The whole table of consumer groups. Memberships are too many for that: they are looked up with their consumer.
+// The whole table of consumer groups. Memberships are too many for that: they are looked up with their
+// consumer.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { gatewayTables } from '../../../model/stored.ts'

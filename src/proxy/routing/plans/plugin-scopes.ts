@@ -1,4 +1,5 @@
-// The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one plugin.
+// The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one
+// plugin.
 
 import type { Row } from '../../../base/json.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'

@@ -11,7 +11,10 @@ export interface RoutePlan {
   readonly service: Row | null
   /** Undefined without a service. */
   readonly upstream: Upstream | undefined
-  /** The rows that the service names for TLS. A request keeps them, as the tables can change while its plugins wait. */
+  /**
+   * The rows that the service names for TLS. A request keeps them, as the tables can change while its plugins
+   * wait.
+   */
   readonly certificate: Row | null
   readonly authorities: readonly (Row | null)[]
   /** Configurations for all callers that apply to the route, the most specific and others. */

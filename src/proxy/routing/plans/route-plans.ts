@@ -1,5 +1,5 @@
-// What follows from a route: its service, their plugins and the upstream. Worked out at the first request, and again only if a
-// row has changed that it depends on.
+// What follows from a route: its service, their plugins and the upstream. Worked out at the first request,
+// and again only if a row has changed that it depends on.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { findPatternFault } from '../../../model/regex/route-patterns.ts'
@@ -29,7 +29,10 @@ export class RoutePlans {
   readonly #chains: PluginChains
   /** For requests that no route matches. */
   readonly #unrouted: Pick<Candidate, 'plan'> = { plan: undefined }
-  /** By the configurations of a group or a consumer, and by the layer below. So the members of a group share a chain. */
+  /**
+   * By the configurations of a group or a consumer, and by the layer below. So the members of a group share a
+   * chain.
+   */
   readonly #layers = new WeakMap<readonly Row[], WeakMap<Layer, Layer>>()
 
   constructor(tables: RouteTables, chains: PluginChains) {
@@ -114,7 +117,8 @@ export class RoutePlans {
     // Users can choose ids, so a group can share its list with a service or a route.
     const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])].filter((row) => !row.consumer_group)
     const chain = this.#chainOf(plugins, route, service)
-    // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a guard.
+    // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a
+    // guard.
     const unusable = candidate && (findUnusable(candidate) ?? this.planOf(undefined).chain.unusableRewrite)
     const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
     return {
@@ -142,7 +146,10 @@ function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrit
   return { rewrites: all.filter((step) => !earlyRewrites.includes(step)), earlyRewrites }
 }
 
-/** A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths of its route serve. */
+/**
+ * A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths
+ * of its route serve.
+ */
 function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
   const fault = findPatternFault({
     paths: route.paths?.slice(rank, rank + 1) ?? null,

@@ -77,7 +77,10 @@ export class RouteTables {
     return this.#serverNames.table
   }
 
-  /** True if a certificate has `cert_alt` or a route compares the server name. Both need the hellos of TLS clients. */
+  /**
+   * True if a certificate has `cert_alt` or a route compares the server name. Both need the hellos of TLS
+   * clients.
+   */
   get needsHellos(): boolean {
     return this.#certificates.table.withAlternative.size > 0 || this.routes.hasServerNames
   }

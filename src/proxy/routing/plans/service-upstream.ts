@@ -39,7 +39,10 @@ export function serviceUpstream(
   }
 }
 
-/** A row or a vault's value that is missing stays empty, so that the service is not called without its certificate. */
+/**
+ * A row or a vault's value that is missing stays empty, so that the service is not called without its
+ * certificate.
+ */
 function clientCertificateOf(
   { client_certificate: id }: Row,
   row: Row | null,

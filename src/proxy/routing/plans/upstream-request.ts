@@ -1,4 +1,5 @@
-// What the upstream receives of host and path (Kong 3's `path_handling: v0`, which its default router uses for all routes).
+// What the upstream receives of host and path (Kong 3's `path_handling: v0`, which its default router uses
+// for all routes).
 import { encodePath } from '../../../base/http/request-path.ts'
 import { isForGrpc, type Route } from '../router/route.ts'
 import type { RouteMatch } from '../router/route-index.ts'

@@ -45,8 +45,8 @@ export class Vaults extends GroupedRows {
   }
 
   /**
-   * Returns the same object until a vault changes: connections and the state of plugins are kept by it. Missing and
-   * invalid values are null, and logged once.
+   * Returns the same object until a vault changes: connections and the state of plugins are kept by it.
+   * Missing and invalid values are null, and logged once.
    * @param owner  the certificate or plugin that the record belongs to
    */
   fill(record: JsonObject, fields: Fields, owner: Row): JsonObject {

@@ -1,4 +1,5 @@
-// Candidates, the best first. Most lists have one element, which then stands for the list; long ones turn into a table.
+// Candidates, the best first. Most lists have one element, which then stands for the list; long ones turn
+// into a table.
 import { type Candidate, compareCandidates } from './candidate.ts'
 import type { RouteSearch } from './route-search.ts'
 

@@ -1,6 +1,7 @@
-// What competes for a request: a route, or a part of it. Kong splits a route whose `paths` have several lengths, or prefixes and
-// regular expressions, and each part has a priority of its own. Here every value of `paths` is a candidate, and those of one part
-// share id and priority. A route with an expression has a candidate for each of its keys (expression-keys.ts).
+// What competes for a request: a route, or a part of it. Kong splits a route whose `paths` have several
+// lengths, or prefixes and regular expressions, and each part has a priority of its own. Here every value of
+// `paths` is a candidate, and those of one part share id and priority. A route with an expression has a
+// candidate for each of its keys (expression-keys.ts).
 //
 // There is one for each path of each route, so what few routes set is in an object of its own.
 import { hash } from 'node:crypto'
@@ -18,7 +19,10 @@ export interface Candidate extends Priority {
   readonly route: Route
   /** The route's id, or that of the part. */
   readonly id: string
-  /** Index in `paths`, or among the keys of an expression. Of several regular expressions of one route, the first that matches counts. */
+  /**
+   * Index in `paths`, or among the keys of an expression. Of several regular expressions of one route, the
+   * first that matches counts.
+   */
   readonly rank: number
   /** The path has to start with this. */
   readonly path: string
@@ -29,12 +33,18 @@ export interface Candidate extends Priority {
 }
 
 export interface FurtherConditions {
-  /** Set if one names a port, or if `hosts` of the route does not have them. Otherwise finding the candidate by its host says enough. */
+  /**
+   * Set if one names a port, or if `hosts` of the route does not have them. Otherwise finding the candidate
+   * by its host says enough.
+   */
   readonly hosts: readonly NamePattern[] | undefined
   readonly serverNames: readonly NamePattern[] | undefined
   readonly headers: readonly HeaderCondition[]
   readonly regex: PathRegex | undefined
-  /** True if the request's path has to equal `path`. This spares `/shop-17` the expression of a route for `/shop-1`. */
+  /**
+   * True if the request's path has to equal `path`. This spares `/shop-17` the expression of a route for
+   * `/shop-1`.
+   */
   readonly isWholePath: boolean
   readonly expression: Expression | undefined
 }
@@ -139,7 +149,10 @@ function partsOf({ id, paths }: Route): Part[] {
 /** Kong's namespace for the ids of parts. */
 const partNamespace = Buffer.from('7f145bf90dce4f9198ebdebbce4b9f6b', 'hex')
 
-/** A UUID of version 5 (RFC 9562, 5.5). It decides ties with other routes, so it has to be the one that Kong makes. */
+/**
+ * A UUID of version 5 (RFC 9562, 5.5). It decides ties with other routes, so it has to be the one that Kong
+ * makes.
+ */
 function partId(routeId: string, number: number): string {
   const bytes = hash('sha1', Buffer.concat([partNamespace, Buffer.from(`${routeId}#${number}`)]), 'buffer')
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x50

@@ -1,5 +1,5 @@
-// Why a request gets its route: compares it with all routes one by one, and keeps the reasons. With 100,000 routes this takes up
-// to 150 ms, so the caller adds them in slices. Tests compare `RouteIndex` with it.
+// Why a request gets its route: compares it with all routes one by one, and keeps the reasons. With 100,000
+// routes this takes up to 150 ms, so the caller adds them in slices. Tests compare `RouteIndex` with it.
 
 import type { Exactness } from '../../pipeline/match.ts'
 import { type Candidate, candidatesOf, compareCandidates } from './candidate.ts'
@@ -92,7 +92,9 @@ export class Explanation {
     }))
   }
 
-  /** The closest first. If there is a winner, only those that seem to be made for the request rather than it. */
+  /**
+   * The closest first. If there is a winner, only those that seem to be made for the request rather than it.
+   */
   get nearMisses(): NearMiss[] {
     const [winner] = this.#matches
     return this.#nearMisses
@@ -119,8 +121,8 @@ function pathOf({ route, rank }: Candidate): string | undefined {
 }
 
 /**
- * True if `found` would win if it matched, and not by its id alone, and if its path has more in common with the request. Also for
- * the twin of the winner that takes other methods.
+ * True if `found` would win if it matched, and not by its id alone, and if its path has more in common with
+ * the request. Also for the twin of the winner that takes other methods.
  */
 function isCloser(found: Found, { candidate: winner }: Found): boolean {
   const { candidate, unmet, sharedLength } = found

@@ -21,7 +21,8 @@ export function isExpressionMet(expression: Expression, request: RequestAttribut
 }
 
 /**
- * As in Kong, the last comparison of `http.path` that passes gives the path, and all regular expressions give captures.
+ * As in Kong, the last comparison of `http.path` that passes gives the path, and all regular expressions give
+ * captures.
  * @param request  meets the expression
  */
 export function expressionMatch(expression: Expression, request: RequestAttributes): ExpressionMatch {
@@ -51,7 +52,8 @@ function holds(expression: Expression, evaluation: Evaluation, isNegated: boolea
     case 'not':
       return !holds(expression.part, evaluation, !isNegated)
     case 'comparison':
-      // A regular expression that can't run matches in doubt, so that its route refuses the request. `!` must not undo that.
+      // A regular expression that can't run matches in doubt, so that its route refuses the request. `!` must
+      // not undo that.
       if (isNegated && expression.operator === '~' && expression.operand.fault) return false
       return comparisonHolds(expression, evaluation)
   }

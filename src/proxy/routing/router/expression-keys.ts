@@ -1,5 +1,6 @@
-// Where the tables of the index hold a route with an expression. Each request that meets the expression fits one of its keys, so
-// the route is evaluated for few others. A comparison that the tables can't use leaves a key wider, and never wrong.
+// Where the tables of the index hold a route with an expression. Each request that meets the expression fits
+// one of its keys, so the route is evaluated for few others. A comparison that the tables can't use leaves a
+// key wider, and never wrong.
 import type { Comparison, Expression } from '../../../model/expression/expression.ts'
 import type { HeaderCondition } from './header-condition.ts'
 import { type NamePattern, nameCharsMax } from './name-pattern.ts'
@@ -16,7 +17,10 @@ export interface ExpressionKey {
 /** Comparisons that all hold. */
 type Alternative = readonly Comparison[]
 
-/** `&&` multiplies the alternatives of its parts. A part that would take their number above this is left to the evaluation. */
+/**
+ * `&&` multiplies the alternatives of its parts. A part that would take their number above this is left to
+ * the evaluation.
+ */
 const productMax = 64
 
 export function keysOf(expression: Expression): ExpressionKey[] {

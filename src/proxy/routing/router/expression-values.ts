@@ -8,7 +8,10 @@ import type { RequestAttributes } from './request-attributes.ts'
 
 export type Value = string | number
 
-/** Headers and parameters can have several values. A field that the request lacks is undefined, or an empty list. */
+/**
+ * Headers and parameters can have several values. A field that the request lacks is undefined, or an empty
+ * list.
+ */
 export function valuesOf(subject: Subject, request: RequestAttributes): Value | readonly Value[] | undefined {
   switch (subject.name) {
     case 'http.method':

@@ -1,5 +1,5 @@
-// Many candidates with one beginning of the path, found by the value of a header. Typical are a thousand tenants that differ in
-// nothing else.
+// Many candidates with one beginning of the path, found by the value of a header. Typical are a thousand
+// tenants that differ in nothing else.
 import type { Candidate } from './candidate.ts'
 import {
   type CandidateList,

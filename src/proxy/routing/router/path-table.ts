@@ -1,5 +1,5 @@
-// Many candidates of one host, found by the beginning of their path. The request's path is hashed once, character by character.
-// At each length that a candidate has, the hash so far is looked up.
+// Many candidates of one host, found by the beginning of their path. The request's path is hashed once,
+// character by character. At each length that a candidate has, the hash so far is looked up.
 import type { Candidate } from './candidate.ts'
 import {
   type CandidateList,
@@ -18,7 +18,10 @@ export class PathTable implements CandidateTable {
   readonly #growth: Growth
   /** By the hash of the beginning. Two beginnings may share one, since each candidate compares its own. */
   readonly #lists: ShardedMap<number, CandidateList>
-  /** Number of candidates by the length of their beginning. The last is never 0: beyond it, nothing has to be hashed. */
+  /**
+   * Number of candidates by the length of their beginning. The last is never 0: beyond it, nothing has to be
+   * hashed.
+   */
   readonly #lengths: number[] = []
 
   constructor(limits: TableLimits) {

@@ -1,5 +1,5 @@
-// Which of two matching routes wins, in the order of docs/reference/proxying.md. Kong 3.9.3 packs the same criteria into bits that
-// overlap, so that a `regex_priority` of -1 beats every route there.
+// Which of two matching routes wins, in the order of docs/reference/proxying.md. Kong 3.9.3 packs the same
+// criteria into bits that overlap, so that a `regex_priority` of -1 beats every route there.
 
 export interface PriorityInput {
   /** How many of methods, hosts, headers, snis and paths the route sets. */
@@ -16,7 +16,10 @@ export interface PriorityInput {
 export interface Priority {
   /** Compared first: the criteria of `tierBits`, in one small integer. */
   readonly tier: number
-  /** Decides within a tier: the `regex_priority` of a regular expression, the length of a prefix, or `priority`. */
+  /**
+   * Decides within a tier: the `regex_priority` of a regular expression, the length of a prefix, or
+   * `priority`.
+   */
   readonly withinTier: number
 }
 

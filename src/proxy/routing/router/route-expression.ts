@@ -6,7 +6,9 @@ import { isExpressionMet } from './expression-evaluation.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Attribute, Route } from './route.ts'
 
-/** Stands for an expression that can't be parsed. It could concern any request, and its route refuses them. */
+/**
+ * Stands for an expression that can't be parsed. It could concern any request, and its route refuses them.
+ */
 const always: Expression = { kind: 'and', parts: [], source: '', isEnclosed: false }
 
 /** @param route  has an expression */
@@ -19,7 +21,10 @@ export function conditionOf({ expression, protocols }: Route): Expression {
   return { kind: 'and', parts, source: own.source, isEnclosed: false }
 }
 
-/** In Kong, `protocols` is a part of the expression. A route for `https` alone still matches plain requests, to refuse them. */
+/**
+ * In Kong, `protocols` is a part of the expression. A route for `https` alone still matches plain requests,
+ * to refuse them.
+ */
 function onlySchemeOf(protocols: readonly string[]): string | undefined {
   if (protocols.length !== 1 || protocols[0] === 'https') return undefined
   return protocols[0] === 'grpcs' ? 'https' : 'http'

@@ -4,7 +4,8 @@
 //   path-table.ts    by the beginning of the path; a list there grows into a
 //   header-table.ts  by the value of a header
 //
-// The tables only narrow the choice. The search compares priorities and checks the conditions (route-search.ts).
+// The tables only narrow the choice. The search compares priorities and checks the conditions
+// (route-search.ts).
 import type { Captures } from '../../../model/regex/path-regex.ts'
 import type { Exactness } from '../../pipeline/match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
@@ -21,7 +22,9 @@ import { type TableLimits, tableLimits } from './table-limits.ts'
 export interface RouteMatch {
   readonly candidate: Candidate
   readonly route: Route
-  /** The value of `hosts` that matched, an exact name if there is one; undefined for a route without hosts. */
+  /**
+   * The value of `hosts` that matched, an exact name if there is one; undefined for a route without hosts.
+   */
   readonly host: string | undefined
   /** The beginning of the path that matched; empty for a route without paths. */
   readonly path: string
@@ -31,7 +34,10 @@ export interface RouteMatch {
 }
 
 export interface RouteIndexOptions {
-  /** Returns false for a route whose service is disabled. Asked in each match, so that switching a service changes no table. */
+  /**
+   * Returns false for a route whose service is disabled. Asked in each match, so that switching a service
+   * changes no table.
+   */
   readonly isServed?: IsServed
   readonly limits?: TableLimits
 }

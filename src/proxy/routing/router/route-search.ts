@@ -27,7 +27,9 @@ export class RouteSearch {
     return this.#best
   }
 
-  /** Returns true when no worse candidate can win any more. The caller has compared host names without port. */
+  /**
+   * Returns true when no worse candidate can win any more. The caller has compared host names without port.
+   */
   offer(candidate: Candidate): boolean {
     if (this.#best && compareCandidates(this.#best, candidate) <= 0) return true
     if (!isMet(candidate, this.request) || !this.#isServed(candidate.route, candidate.plan)) return false

@@ -1,5 +1,5 @@
-// A map that never stops the thread for long. Growing a `Map` copies all of it: 7 ms at 131,072 entries. Above a limit this one
-// is made of many small ones.
+// A map that never stops the thread for long. Growing a `Map` copies all of it: 7 ms at 131,072 entries.
+// Above a limit this one is made of many small ones.
 
 const shards = 128
 
@@ -57,7 +57,10 @@ function shardOf(key: string | number): number {
   return (hash ^ (hash >>> 15)) & (shards - 1)
 }
 
-/** One step of FNV-1a, with 0 as its start. Only configuration is hashed into tables, so clients can't cause collisions. */
+/**
+ * One step of FNV-1a, with 0 as its start. Only configuration is hashed into tables, so clients can't cause
+ * collisions.
+ */
 export function mixHash(hash: number, code: number): number {
   return Math.imul(hash ^ code, 0x01000193)
 }

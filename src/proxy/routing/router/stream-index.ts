@@ -1,4 +1,5 @@
-// Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a TLS client asks for.
+// Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a
+// TLS client asks for.
 import type { Address } from '../../../base/net/address.ts'
 import { AddressList, validateRange } from '../../../base/net/address-list.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
@@ -7,7 +8,10 @@ import type { Route, RouteAddress } from './route.ts'
 export interface StreamAttributes {
   readonly source: Address
   readonly destination: Address
-  /** In lower case. It is empty if a TLS client has named no server, and undefined on a listener without `ssl`. */
+  /**
+   * In lower case. It is empty if a TLS client has named no server, and undefined on a listener without
+   * `ssl`.
+   */
   readonly serverName: string | undefined
 }
 
@@ -62,7 +66,10 @@ export class StreamIndex {
   }
 }
 
-/** Names an address that can't be read. It matches all addresses, so that no other route gets the connections that it means. */
+/**
+ * Names an address that can't be read. It matches all addresses, so that no other route gets the connections
+ * that it means.
+ */
 export function findAddressFault(
   route: Route,
 ): { readonly field: string; readonly reason: string } | undefined {
@@ -100,7 +107,10 @@ function areExact(names: readonly NamePattern[]): boolean {
   return names.length > 0 && names.every(({ kind }) => kind === 'exact')
 }
 
-/** A server name, or source and destination together, count most. Then the source counts, and last the destination. */
+/**
+ * A server name, or source and destination together, count most. Then the source counts, and last the
+ * destination.
+ */
 function kongPriority({ snis, sources, destinations }: Route): number {
   const isNarrow = Boolean(snis?.length || (sources?.length && destinations?.length))
   return (Number(isNarrow) << 6) | (weightOf(sources ?? []) << 3) | weightOf(destinations ?? [])

@@ -1,4 +1,5 @@
-// Files as people have them, applied to one gateway after another. It has no proxy, which would probe their targets.
+// Files as people have them, applied to one gateway after another. It has no proxy, which would probe their
+// targets.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'

@@ -221,7 +221,9 @@ consumers:
       file.replace('- name: greeter', `- name: greeter\n    protocols: [${protocol}]`)
     expect((await change('plan', only('http'))).told.errors).to.deep.equal([])
     expect((await change('plan', only('grpc'))).told.errors[0]).to.include({
-      ...{ line: 10, entity: 'plugin greeter on service orders', field: 'protocols' },
+      line: 10,
+      entity: 'plugin greeter on service orders',
+      field: 'protocols',
       message: "must match the protocols of at least one route pointing to this Plugin's service",
     })
   })
@@ -235,13 +237,11 @@ consumers:
         code: 'file-invalid',
         message: 'neither the file nor the gateway has route nowhere',
         hint: null,
-        ...{
-          file: 'kong.yml',
-          line: 19,
-          column: 3,
-          entity: 'plugin greeter on route nowhere',
-          field: 'route',
-        },
+        file: 'kong.yml',
+        line: 19,
+        column: 3,
+        entity: 'plugin greeter on route nowhere',
+        field: 'route',
       },
     ])
     for (const empty of ['', '_format_version: "3.0"\n', '{}'])
@@ -293,7 +293,10 @@ consumers:
       const message = 'should start with: / (fixed path) or ~/ (regex path), got "nope"'
       expect(body.flattened_errors).to.deep.equal([
         {
-          ...{ entity_type: 'route', entity_name: 'b', entity_tags: ['team'], entity: wrong },
+          entity_type: 'route',
+          entity_name: 'b',
+          entity_tags: ['team'],
+          entity: wrong,
           errors: [{ type: 'field', field: 'paths[0]', message }],
         },
       ])
@@ -537,7 +540,11 @@ vaults: [{name: env, prefix: safe, config: {prefix: APP_}, tags: [g]}]
           code: 'rows-changed',
           message: "the plan is out of date: already exists with value 'orders'",
           hint: 'run the command again for a new plan',
-          ...{ file: 'kong.yml', line: 3, column: 3, entity: 'service orders', field: 'name' },
+          file: 'kong.yml',
+          line: 3,
+          column: 3,
+          entity: 'service orders',
+          field: 'name',
         },
       ],
     ])

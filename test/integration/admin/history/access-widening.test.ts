@@ -1,5 +1,5 @@
-// An undo that lists no opening admits no request that was refused before it. A real data plane judges that, with the rows
-// before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
+// An undo that lists no opening admits no request that was refused before it. A real data plane judges that,
+// with the rows before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
 import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
@@ -201,7 +201,9 @@ describe('the openings of an undo', () => {
       throw new Error('no configuration has signed the people in')
     }
 
-    /** Fails if an undo without openings admits a refused request. Returns the statuses from before the undos. */
+    /**
+     * Fails if an undo without openings admits a refused request. Returns the statuses from before the undos.
+     */
     async function search({ slots, varied, requests, counts, seed, numRuns }: Search): Promise<Set<number>> {
       const statusOf = async ([target, caller]: Request) => {
         if (counts) await send(target, caller)
@@ -245,12 +247,16 @@ describe('the openings of an undo', () => {
         const shared = { counts, seed: Number(process.env.UNDO_SEED ?? 40) * 100 + at }
         const runs = Number(process.env.UNDO_RUNS ?? 10)
         const ofCallers = await search({
-          ...{ ...shared, slots: callerSlots(options), numRuns: runs * effort },
+          ...shared,
+          slots: callerSlots(options),
+          numRuns: runs * effort,
           varied: ['plugins', 'consumers', 'acls', 'consumer_groups', 'consumer_group_consumers', ...reads],
           requests: [{}, withKey, ...callers].map((caller) => [anyTarget, caller]),
         })
         const ofRoutes = await search({
-          ...{ ...shared, slots: routeSlots(options), numRuns: runs },
+          ...shared,
+          slots: routeSlots(options),
+          numRuns: runs,
           varied: ['services', 'routes', 'plugins'],
           requests: targets.flatMap((target) =>
             [withKey, ...callers.slice(0, 1)].map((caller): Request => [target, caller]),

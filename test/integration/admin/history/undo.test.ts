@@ -656,7 +656,9 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       JSON.stringify({
         _format_version: '3.0',
         services: entries.map(({ name, port }) => ({
-          ...{ name, port, host: 'x.test' },
+          name,
+          port,
+          host: 'x.test',
           routes: [{ name, paths: [`/${port}`], plugins: [{ name: 'key-auth' }] }],
         })),
         consumers: entries.map(({ name, port }) => ({

@@ -1,4 +1,5 @@
-// What the package offers to custom plugins: calls to other services, and the members that earlier versions exported.
+// What the package offers to custom plugins: calls to other services, and the members that earlier versions
+// exported.
 import { once } from 'node:events'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'

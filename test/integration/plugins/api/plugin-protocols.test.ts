@@ -75,7 +75,8 @@ const records = (name: string) =>
 const cases: Readonly<Record<string, Case>> = {
   acme: {
     config: ({ judge }) => ({ account_email: 'ops@example.com', api_uri: judge }),
-    ...{ isBehindKey: true, isForAllRoutes: true },
+    isBehindKey: true,
+    isForAllRoutes: true,
     passes: [200, /\nproof$/, { target: `/.well-known/acme-challenge/${'t'.repeat(43)}` }],
     refused: [401, /No API key/, { target: `/.well-known/acme-challenge/${'u'.repeat(43)}` }],
   },
@@ -93,12 +94,14 @@ const cases: Readonly<Record<string, Case>> = {
     refused: [403, /Forbidden/, { headers: ['User-Agent', 'Googlebot/2.1'] }],
   },
   'correlation-id': {
-    ...{ config: { header_name: 'X-Id', echo_downstream: true }, isBehindKey: true },
+    config: { header_name: 'X-Id', echo_downstream: true },
+    isBehindKey: true,
     passes: [200, /x-id: ([\w-]+#1)\n.*"x-id":"\1"/s, withKey],
     refused: [401, /x-id: [\w-]+#2\n/],
   },
   cors: {
-    ...{ config: { origins: ['https://a.test', 'https://b.test'] }, isBehindKey: true },
+    config: { origins: ['https://a.test', 'https://b.test'] },
+    isBehindKey: true,
     passes: [
       ...([200, /access-control-allow-origin: https:\/\/b.test\n/] as const),
       { method: 'OPTIONS', headers: ['Origin', 'https://b.test', 'Access-Control-Request-Method', 'PUT'] },
@@ -159,7 +162,10 @@ const cases: Readonly<Record<string, Case>> = {
   },
   'ldap-auth': {
     config: ({ directory }) => ({
-      ...{ ldap_host: '127.0.0.1', ldap_port: directory, base_dn: 'dc=test', attribute: 'cn' },
+      ldap_host: '127.0.0.1',
+      ldap_port: directory,
+      base_dn: 'dc=test',
+      attribute: 'cn',
       header_type: 'basic',
     }),
     passes: [200, /"x-credential-identifier":"bob"/, { headers: ['Authorization', basic('bob', 'secret')] }],
@@ -169,7 +175,8 @@ const cases: Readonly<Record<string, Case>> = {
   compression: observer({}),
   'limit-conn': observer({ conn: 10 }),
   loggly: observer(({ udp }) => ({ ...udp, key: 'k' }), records('loggly')),
-  // These connections have no certificate, so the plugin leaves them to key-auth. mtls-auth.test.ts has the others.
+  // These connections have no certificate, so the plugin leaves them to key-auth. mtls-auth.test.ts has the
+  // others.
   'mtls-auth': observer({ ca_certificates: ['00000000-0000-4000-8000-000000000000'], anonymous: 'ann' }),
   oauth2: {
     config: { enable_client_credentials: true, global_credentials: true },
@@ -196,7 +203,8 @@ const cases: Readonly<Record<string, Case>> = {
     /^requests .* 401 kong/m,
   ]),
   'proxy-cache': {
-    ...{ config: { strategy: 'memory' }, isBehindKey: true },
+    config: { strategy: 'memory' },
+    isBehindKey: true,
     passes: [200, /x-cache-status: Miss\n/, withKey],
     refused: [401, /No API key/],
   },
@@ -211,7 +219,8 @@ const cases: Readonly<Record<string, Case>> = {
     refused: [429, /retry-after: \d+\n.*API rate limit exceeded/s],
   },
   redirect: {
-    ...{ config: { location: 'https://new.test/' }, isBehindKey: true },
+    config: { location: 'https://new.test/' },
+    isBehindKey: true,
     passes: [301, /location: https:\/\/new.test\/\n/, withKey],
     refused: [401, /No API key/],
   },
@@ -226,7 +235,8 @@ const cases: Readonly<Record<string, Case>> = {
     refused: [503, /Service unavailable/, { headers: ['X-Stop', '1'] }],
   },
   'request-transformer': {
-    ...{ config: { add: { headers: ['x-user:$(headers["x-consumer-username"])'] } }, isBehindKey: true },
+    config: { add: { headers: ['x-user:$(headers["x-consumer-username"])'] } },
+    isBehindKey: true,
     passes: [200, /"x-user":"bob"/, withKey],
     refused: [401, /No API key/],
   },
@@ -236,12 +246,14 @@ const cases: Readonly<Record<string, Case>> = {
     refused: [429, /x-ratelimit-remaining-video-year: 0\n/, { headers: ['X-Use', 'video=1'] }],
   },
   'response-transformer': {
-    ...{ config: { add: { headers: ['x-new:1'] } }, isBehindKey: true },
+    config: { add: { headers: ['x-new:1'] } },
+    isBehindKey: true,
     passes: [200, /x-new: 1\n/, withKey],
     refused: [401, /x-new: 1\n/],
   },
   session: {
-    ...{ config: { secret: 's'.repeat(32) }, isBehindKey: true },
+    config: { secret: 's'.repeat(32) },
+    isBehindKey: true,
     passes: [200, /set-cookie: session=/, withKey],
     refused: [401, /No API key/],
   },
@@ -255,7 +267,8 @@ const cases: Readonly<Record<string, Case>> = {
     [/http\.request\.method/],
   ),
   'post-function': {
-    ...{ config: { body_filter: ['ngx.arg[1] = ngx.arg[1]:upper()'] }, isBehindKey: true },
+    config: { body_filter: ['ngx.arg[1] = ngx.arg[1]:upper()'] },
+    isBehindKey: true,
     passes: [200, /"METHOD":"GET"/, withKey],
     refused: [401, /NO API KEY/],
   },
@@ -337,7 +350,10 @@ for (const [title, send] of Object.entries(protocols))
       folder = await mkdtemp(join(tmpdir(), 'troop-plugins-'))
       await installLogger()
       const at: Receivers = {
-        ...{ http: collector.url, judge: judge.url, folder, udp: { host: '127.0.0.1', port: udp.port } },
+        http: collector.url,
+        judge: judge.url,
+        folder,
+        udp: { host: '127.0.0.1', port: udp.port },
         tcp: { host: '127.0.0.1', port: await listen((bytes) => void received.push(bytes)) },
         issuer: issuer.url,
         directory: await listen((bytes, reply) => reply(answerBind(bytes))),

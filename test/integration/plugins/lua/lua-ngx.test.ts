@@ -1,4 +1,5 @@
-// The expected values are those of nginx with lua-nginx-module, except where docs/reference/lua.md names a difference.
+// The expected values are those of nginx with lua-nginx-module, except where docs/reference/lua.md names a
+// difference.
 import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { Json } from '../../../../src/base/json.ts'

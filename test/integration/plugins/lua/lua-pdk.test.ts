@@ -18,7 +18,10 @@ describe("Kong's functions for Lua", () => {
 
   const access = (source: string, on = lua) => on.add('post-function', { access: [source] })
 
-  /** Lua that answers with the results of `source` as JSON. It is an expression, unless it begins with `local` or a new line. */
+  /**
+   * Lua that answers with the results of `source` as JSON. It is an expression, unless it begins with `local`
+   * or a new line.
+   */
   const answering = (source: string) => `
     local results = table.pack(pcall(function() ${/^(local |\n)/.test(source) ? '' : 'return'} ${source} end))
     for i = 1, results.n do if results[i] == nil then results[i] = ngx.null end end
@@ -66,13 +69,23 @@ describe("Kong's functions for Lua", () => {
         `local url = require "socket.url"
         local u = url.parse("http://a:b@[::1]:80/c;d?e#f")
         return u.host, u.port, u.password, u.path, url.build(u), url.escape("a-b"), url.unescape("%41+")`,
-        ...['::1', '80', 'b', '/c', 'http://a:b@[::1]:80/c;d?e#f', 'a%2db', 'A+'],
+        '::1',
+        '80',
+        'b',
+        '/c',
+        'http://a:b@[::1]:80/c;d?e#f',
+        'a%2db',
+        'A+',
       ],
       [
         `local cache = require("resty.lrucache").new(2)
         cache:set("a", 1); cache:set("b", 2); cache:get("a"); cache:set("c", 3)
         return cache:get_keys(), cache:get("b"), cache:get("a")`,
-        ...[['c', 'a'], null, 1, null, 0],
+        ['c', 'a'],
+        null,
+        1,
+        null,
+        0,
       ],
     ])
   })

@@ -120,7 +120,9 @@ describe('basic-auth', () => {
       const lies = { 'x-consumer-id': 'eve', [identifier]: 'eve' }
       const { headers } = seen(await send({ authorization: good, ...lies }))
       expect(headers).include({
-        ...{ 'x-consumer-id': bob.id, 'x-consumer-username': 'bob', 'x-consumer-custom-id': 'custom-1' },
+        'x-consumer-id': bob.id,
+        'x-consumer-username': 'bob',
+        'x-consumer-custom-id': 'custom-1',
         [identifier]: 'bobs',
       })
     })

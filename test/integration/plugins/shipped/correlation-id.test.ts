@@ -142,7 +142,9 @@ describe('correlation-id configuration of an API', () => {
 
   it('has a default for every field of correlation-id', () => {
     expect(config({})).deep.equal({
-      ...{ header_name: 'Kong-Request-ID', generator: 'uuid#counter', echo_downstream: false },
+      header_name: 'Kong-Request-ID',
+      generator: 'uuid#counter',
+      echo_downstream: false,
     })
   })
 

@@ -43,8 +43,10 @@ describe('cors', () => {
     upstream.answer = (request, response) =>
       response
         .writeHead(200, {
-          ...{ 'Access-Control-Allow-Origin': 'upstream', 'Access-Control-Allow-Methods': 'HEAD' },
-          ...{ 'Access-Control-Expose-Headers': 'x-upstream', Vary: 'Accept' },
+          'Access-Control-Allow-Origin': 'upstream',
+          'Access-Control-Allow-Methods': 'HEAD',
+          'Access-Control-Expose-Headers': 'x-upstream',
+          Vary: 'Accept',
         })
         .end(request.method)
   }
@@ -267,7 +269,10 @@ describe('cors configuration of an API', () => {
     const origin = (text: string) =>
       validate({ fields: cors.config }, { origin: text }, { mode: 'create' }, systemRandom).origin
     expect(['https://App.example/', '*', 'null', 'example.com'].map(origin)).deep.equal([
-      ...['https://app.example', '*', 'null', 'example.com'],
+      'https://app.example',
+      '*',
+      'null',
+      'example.com',
     ])
     expect(() => origin('a\nb')).throw('expected one origin such as https://app.example.com')
   })

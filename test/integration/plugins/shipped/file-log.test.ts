@@ -103,8 +103,11 @@ describe('file-log', () => {
       now = 0
       const clock = { ...systemClock, monotonic: () => now }
       phases = fileLog.open({
-        ...{ logger: collect(lines), clock, random: systemRandom },
-        ...{ counters: testCounters(), writer: noWriter },
+        logger: collect(lines),
+        clock,
+        random: systemRandom,
+        counters: testCounters(),
+        writer: noWriter,
       })
     })
 

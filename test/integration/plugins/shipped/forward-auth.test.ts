@@ -61,14 +61,15 @@ describe('forward-auth', () => {
     expect(questions).length(1)
     expect(questions[0]).include({ method: 'GET', url: '/auth?a=1' })
     expect(questions[0]?.headers).deep.equal({
-      ...{
-        cookie: 'a=1',
-        authorization: 'Bearer t',
-        host: new URL(judge.url).host,
-        connection: 'keep-alive',
-      },
-      ...{ 'x-forwarded-method': 'PUT', 'x-forwarded-proto': 'http', 'x-forwarded-host': 'test' },
-      ...{ 'x-forwarded-uri': '/a?b=%20', 'x-forwarded-for': '127.0.0.1' },
+      cookie: 'a=1',
+      authorization: 'Bearer t',
+      host: new URL(judge.url).host,
+      connection: 'keep-alive',
+      'x-forwarded-method': 'PUT',
+      'x-forwarded-proto': 'http',
+      'x-forwarded-host': 'test',
+      'x-forwarded-uri': '/a?b=%20',
+      'x-forwarded-for': '127.0.0.1',
     })
     expect(plugin.upstream.seen[0]).include({ method: 'PUT', body: 'text' })
   })

@@ -89,21 +89,31 @@ describe('grpc-gateway', () => {
 
   it('fills fields of every type from the query, and ignores other parameters', async () => {
     const query = [
-      ...[
-        'bookId=9007199254740993',
-        'main_author.age=7',
-        'tags=a+b',
-        'genres=POEM',
-        'genres=2',
-        'is_lent=true',
-      ],
-      ...['is_rare=1', 'printed_at=1965-08-01T00:00:00Z', 'mask=name,price', 'price=1.5'],
-      ...['apikey=1', '__proto__.a=1', 'name.length=1', 'constructor=1'],
+      'bookId=9007199254740993',
+      'main_author.age=7',
+      'tags=a+b',
+      'genres=POEM',
+      'genres=2',
+      'is_lent=true',
+      'is_rare=1',
+      'printed_at=1965-08-01T00:00:00Z',
+      'mask=name,price',
+      'price=1.5',
+      'apikey=1',
+      '__proto__.a=1',
+      'name.length=1',
+      'constructor=1',
     ]
     expect(await received(`SEARCH /?${query.join('&')}`)).deep.equal({
-      ...{ book_id: '9007199254740993', main_author: { full_name: '', age: 7 }, tags: ['a b'] },
-      ...{ genres: ['POEM', 'NOVEL'], is_lent: true, is_rare: true, printed_at: '1965-08-01T00:00:00Z' },
-      ...{ mask: 'name,price', price: 1.5 },
+      book_id: '9007199254740993',
+      main_author: { full_name: '', age: 7 },
+      tags: ['a b'],
+      genres: ['POEM', 'NOVEL'],
+      is_lent: true,
+      is_rare: true,
+      printed_at: '1965-08-01T00:00:00Z',
+      mask: 'name,price',
+      price: 1.5,
     })
     expect(await received('SEARCH /?is_lent=false')).deep.equal({})
   })
@@ -164,11 +174,9 @@ describe('grpc-gateway', () => {
     ]
     const calls = [
       ...bodies.map((body) => ['POST /books/a', JSON.stringify({ newer: 1, ...body })]),
-      ...[
-        ['SEARCH /?genres=NOVEL&genres=poem'],
-        ['SEARCH /?main_author.best_genre=poem'],
-        ['GET /genres/poem'],
-      ],
+      ['SEARCH /?genres=NOVEL&genres=poem'],
+      ['SEARCH /?main_author.best_genre=poem'],
+      ['GET /genres/poem'],
     ]
     for (const [line = '', body] of calls)
       expect(await refusal(line, body)).match(/^\w+: expected a name of the enum Genre, got "poem"$/)
@@ -231,7 +239,10 @@ describe('grpc-gateway', () => {
   it('gives a failed call the status of HTTP, and the reason in headers', async () => {
     const { status, headers, body } = await send('GET /failure')
     expect([status, headers['grpc-status'], headers['grpc-message'], body]).deep.equal([
-      ...[400, '9', 'n%C3%B6:%20100%20%25', ''],
+      400,
+      '9',
+      'n%C3%B6:%20100%20%25',
+      '',
     ])
   })
 

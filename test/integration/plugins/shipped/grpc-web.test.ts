@@ -204,21 +204,38 @@ describe('grpc-web', () => {
 
     it('translates every type of field, and takes names in both spellings', async () => {
       const given = {
-        ...{ name: 'Ä', bornAt: '1815-12-10T00:00:00Z', big_number: '9007199254740993', kind: 'ADMIN' },
-        ...{ small: 7, data: 'aGk=', more: { a: [1, null] }, tags: ['x'], lent: '1.500s', unknown: 1 },
+        name: 'Ä',
+        bornAt: '1815-12-10T00:00:00Z',
+        big_number: '9007199254740993',
+        kind: 'ADMIN',
+        small: 7,
+        data: 'aGk=',
+        more: { a: [1, null] },
+        tags: ['x'],
+        lent: '1.500s',
+        unknown: 1,
         any: { '@type': 'type.googleapis.com/google.protobuf.Duration', value: '2s' },
       }
       expect(await post(json, JSON.stringify(given))).equal(
         `200 ${greeting({
-          ...{ text: 'Ä', born_at: given.bornAt, big_number: given.big_number, kind: 'ADMIN', small: 7 },
-          ...{ data: 'aGk=', more: given.more, tags: ['x'], lent: '1.500s', any: given.any },
+          text: 'Ä',
+          born_at: given.bornAt,
+          big_number: given.big_number,
+          kind: 'ADMIN',
+          small: 7,
+          data: 'aGk=',
+          more: given.more,
+          tags: ['x'],
+          lent: '1.500s',
+          any: given.any,
         })}`,
       )
     })
 
     it('tells clients the status of a failed call in the head if there are no frames', async () => {
       const { status, headers, body } = await plugin.send('/test.Echo/fail', ['Content-Type', json], {
-        ...{ method: 'POST', body: '{}' },
+        method: 'POST',
+        body: '{}',
       })
       expect([status, headers['grpc-status'], body]).deep.equal([200, '9', ''])
     })
@@ -428,8 +445,16 @@ const person = `
 /** In the order in which the plugin writes it: lists, then the other fields. */
 function greeting(values: JsonObject = {}): string {
   return JSON.stringify({
-    ...{ tags: [], text: '', born_at: null, big_number: 0, small: 0, kind: 'USER', data: '', more: null },
-    ...{ lent: null, any: null },
+    tags: [],
+    text: '',
+    born_at: null,
+    big_number: 0,
+    small: 0,
+    kind: 'USER',
+    data: '',
+    more: null,
+    lent: null,
+    any: null,
     ...values,
   })
 }

@@ -202,7 +202,9 @@ describe('hmac-auth', () => {
     const lies = { 'x-consumer-id': 'eve', 'x-credential-username': 'eve' }
     const { headers } = seen(await send({ date, authorization: good(), ...lies }))
     expect(headers).include({
-      ...{ 'x-consumer-id': bob.id, 'x-consumer-username': 'bob', 'x-consumer-custom-id': 'custom-1' },
+      'x-consumer-id': bob.id,
+      'x-consumer-username': 'bob',
+      'x-consumer-custom-id': 'custom-1',
       'x-credential-username': 'bobs',
     })
   })
@@ -350,7 +352,8 @@ describe('hmac-auth for a route', () => {
     gateway = await new TestGateway().start()
     setup = new ModelSetup(route, gateway, upstream)
     setup.addCredential('hmacauth_credentials', setup.addConsumer('bob'), {
-      ...{ username: 'bobs', secret: 'secret' },
+      username: 'bobs',
+      secret: 'secret',
     })
   })
   afterEach(async () => {
@@ -394,7 +397,8 @@ describe('hmac-auth for a route', () => {
     await setup.add('hmac-auth', { algorithms: ['hmac-sha512'], enforce_headers: ['date', 'x-a'] })
     const text = `date: ${date}\nx-a: 1`
     const signed = (digest: string, names = 'date x-a') => ({
-      ...{ 'x-a': '1', authorization: sign(digest, names, names === 'date' ? `date: ${date}` : text) },
+      'x-a': '1',
+      authorization: sign(digest, names, names === 'date' ? `date: ${date}` : text),
     })
     expect(await outcome(signed('sha512'))).equal('bob')
     expect(await outcome(signed('sha256'))).equal(unverifiable)

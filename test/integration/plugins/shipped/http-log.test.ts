@@ -76,8 +76,14 @@ describe('http-log', () => {
       method: 'POST',
       url: '/logs/in?token=t0k',
       headers: [
-        ...['Host', '127.0.0.1', 'Content-Type', 'application/json', 'Content-Length', length],
-        ...['Connection', 'keep-alive'],
+        'Host',
+        '127.0.0.1',
+        'Content-Type',
+        'application/json',
+        'Content-Length',
+        length,
+        'Connection',
+        'keep-alive',
       ],
     })
   })

@@ -50,7 +50,9 @@ describe('jwt', () => {
 
   const addSecret = (consumer: Row, attributes: JsonObject) =>
     gateway.addCredential('jwt_secrets', consumer, {
-      ...{ secret, algorithm: 'HS256', rsa_public_key: null },
+      secret,
+      algorithm: 'HS256',
+      rsa_public_key: null,
       ...attributes,
     })
   const configure = (config: JsonObject) =>
@@ -415,7 +417,9 @@ describe('jwt for a route', () => {
 
   const addSecret = (attributes: JsonObject) =>
     setup.addCredential('jwt_secrets', setup.addConsumer('bob'), {
-      ...{ secret, algorithm: 'HS256', rsa_public_key: null },
+      secret,
+      algorithm: 'HS256',
+      rsa_public_key: null,
       ...attributes,
     })
   const outcome = async (headers: Readonly<Record<string, string>>, target = '/', method = 'GET') => {
@@ -429,8 +433,9 @@ describe('jwt for a route', () => {
   const good = signedToken({ iss: 'bobs' }, secret)
 
   const keys = {
-    ...{ RS: generateKeyPairSync('rsa', { modulusLength: 2048 }), EdDSA: generateKeyPairSync('ed25519') },
-    ...{ ES256: generateKeyPairSync('ec', { namedCurve: 'P-256' }) },
+    RS: generateKeyPairSync('rsa', { modulusLength: 2048 }),
+    EdDSA: generateKeyPairSync('ed25519'),
+    ES256: generateKeyPairSync('ec', { namedCurve: 'P-256' }),
   }
   for (const [algorithm, { publicKey, privateKey }] of [
     ['PS256', keys.RS],

@@ -76,7 +76,9 @@ describe('key-auth', () => {
     it("replaces the client's identity headers by the consumer's [contract 162]", async () => {
       const reply = await get('/', 'APIKEY', 'right', 'X-Consumer-ID', 'eve', 'X-Consumer-Username', 'eve')
       expect(seen(reply).headers).include({
-        ...{ 'x-consumer-id': bob.id, 'x-consumer-username': 'bob', 'x-consumer-custom-id': 'custom-1' },
+        'x-consumer-id': bob.id,
+        'x-consumer-username': 'bob',
+        'x-consumer-custom-id': 'custom-1',
       })
     })
 

@@ -15,7 +15,9 @@ describe('LDAP client', () => {
   let directory: Directory
   let connections: number
 
-  /** @param hear  what it does with the messages that come on one connection, the first of which has the id 1 */
+  /**
+   * @param hear  what it does with the messages that come on one connection, the first of which has the id 1
+   */
   const start = async (
     hear: (socket: Socket, id: number) => void,
     options: Partial<DirectoryOptions> = {},
@@ -30,8 +32,14 @@ describe('LDAP client', () => {
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
     directory = new Directory({
-      ...{ host: '127.0.0.1', port, encryption: 'none', verify: false, timeoutMs: 5000, keepaliveMs: 60_000 },
-      ...{ clock: systemClock, context: () => createSecureContext({ ca: certificate }) },
+      host: '127.0.0.1',
+      port,
+      encryption: 'none',
+      verify: false,
+      timeoutMs: 5000,
+      keepaliveMs: 60_000,
+      clock: systemClock,
+      context: () => createSecureContext({ ca: certificate }),
       ...options,
     })
   }
@@ -234,7 +242,8 @@ describe('LDAP client', () => {
       expect(seen).deep.equal([1])
     })
 
-    // Who is between can add to what comes in the clear: read as encrypted, it would be the answer to the bind.
+    // Who is between can add to what comes in the clear: read as encrypted, it would be the answer to the
+    // bind.
     const added: [what: string, bytes: Buffer][] = [
       ['a complete response', answer(2, 0x61, 0)],
       ['the beginning of a response', beginningOf(2, 21)],

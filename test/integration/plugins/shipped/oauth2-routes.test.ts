@@ -42,16 +42,22 @@ describe('oauth2 for a route', () => {
     bob = setup.addConsumer('bob')
     addClient(app)
     plugin = await setup.add('oauth2', {
-      ...{ provision_key: provider.provision_key, scopes: ['mail', 'phone'] },
-      ...{ enable_authorization_code: true, enable_client_credentials: true, enable_password_grant: true },
+      provision_key: provider.provision_key,
+      scopes: ['mail', 'phone'],
+      enable_authorization_code: true,
+      enable_client_credentials: true,
+      enable_password_grant: true,
     })
   })
   afterEach(() => gateway.stop())
 
   const addClient = (attributes: Row) =>
     gateway.add('oauth2_credentials', {
-      ...{ consumer: bob.id as string, client_type: 'confidential', hash_secret: false },
-      ...{ redirect_uris: ['https://app.test/'], ...attributes },
+      consumer: bob.id as string,
+      client_type: 'confidential',
+      hash_secret: false,
+      redirect_uris: ['https://app.test/'],
+      ...attributes,
     })
   const configure = (config: JsonObject) => {
     plugin = setup.put('plugins', { ...plugin, config: { ...(plugin.config as JsonObject), ...config } })
@@ -62,7 +68,9 @@ describe('oauth2 for a route', () => {
     host = 'test',
   ): Promise<[status: number, JsonObject]> => {
     const { status, body } = await ask(gateway.tlsPort, target, {
-      ...{ method: 'POST', tls: {}, body: new URLSearchParams(parameters).toString() },
+      method: 'POST',
+      tls: {},
+      body: new URLSearchParams(parameters).toString(),
       headers: ['Host', host, 'Content-Type', 'application/x-www-form-urlencoded'],
     })
     return [status, JSON.parse(body)]
@@ -323,7 +331,8 @@ describe('oauth2 for a route', () => {
     configure({ hide_credentials: true })
     const [, { access_token }] = await token(byPassword)
     const { body } = await ask(gateway.port, '/', {
-      ...{ method: 'POST', body: JSON.stringify({ access_token, a: 1 }) },
+      method: 'POST',
+      body: JSON.stringify({ access_token, a: 1 }),
       headers: ['Host', 'test', 'Content-Type', 'application/json'],
     })
     expect((JSON.parse(body) as Seen).body).equal('{"a":1}')
@@ -334,8 +343,10 @@ describe('oauth2 for a route', () => {
     const [, { access_token }] = await token({ ...byPassword, scope: 'mail' })
     const answered = seen(await use('wrong', 'test', 'X-Token', `bearer ${access_token}`))
     expect(answered).include({
-      ...{ 'x-consumer-username': 'bob', 'x-credential-identifier': 'app' },
-      ...{ 'x-authenticated-scope': 'mail', 'x-authenticated-userid': 'u1' },
+      'x-consumer-username': 'bob',
+      'x-credential-identifier': 'app',
+      'x-authenticated-scope': 'mail',
+      'x-authenticated-userid': 'u1',
     })
     expect(answered).not.have.property('x-token')
   })

@@ -48,9 +48,14 @@ describe('oauth2', () => {
     writer.catalog = gateway.catalog
     api = gateway.addApi({ request_host: 'test', request_path: '/path', upstream_url: upstream.url })
     plugin = gateway.addPlugin(api, 'oauth2', {
-      ...{ scopes: ['email', 'profile', 'user.email'], mandatory_scope: true, token_expiration: 5 },
-      ...{ provision_key: provider.provision_key, enable_authorization_code: true },
-      ...{ enable_implicit_grant: true, enable_client_credentials: true, enable_password_grant: true },
+      scopes: ['email', 'profile', 'user.email'],
+      mandatory_scope: true,
+      token_expiration: 5,
+      provision_key: provider.provision_key,
+      enable_authorization_code: true,
+      enable_implicit_grant: true,
+      enable_client_credentials: true,
+      enable_password_grant: true,
     })
     gateway.addPlugin(api, 'recorder')
     bob = gateway.addConsumer('bob', 'custom-1')
@@ -74,12 +79,15 @@ describe('oauth2', () => {
   const formType = ['Content-Type', 'application/x-www-form-urlencoded']
   const post = (target: string, parameters: Parameters, headers: readonly string[] = []) =>
     ask(gateway.tlsPort, target, {
-      ...{ method: 'POST', headers: ['Host', 'test', ...formType, ...headers], tls: {} },
+      method: 'POST',
+      headers: ['Host', 'test', ...formType, ...headers],
+      tls: {},
       body: formOf(parameters),
     })
   const postPlainly = (target: string, parameters: Parameters, headers: readonly string[] = []) =>
     ask(gateway.port, target, {
-      ...{ method: 'POST', headers: ['Host', 'test', ...formType, ...headers] },
+      method: 'POST',
+      headers: ['Host', 'test', ...formType, ...headers],
       body: formOf(parameters),
     })
   const authorize = (parameters: Parameters) => post('/oauth2/authorize', parameters)
@@ -114,8 +122,10 @@ describe('oauth2', () => {
     return seen(answered).headers
   }
   const identity = {
-    ...{ 'x-consumer-username': 'bob', 'x-consumer-custom-id': 'custom-1' },
-    ...{ 'x-authenticated-scope': 'email', 'x-authenticated-userid': 'id123' },
+    'x-consumer-username': 'bob',
+    'x-consumer-custom-id': 'custom-1',
+    'x-authenticated-scope': 'email',
+    'x-authenticated-userid': 'id123',
   }
 
   describe('authorize endpoint', () => {
@@ -249,8 +259,12 @@ describe('oauth2', () => {
     it('stores application, API, user, scope and redirect_uri with the code [contract 277, 278]', async () => {
       const code = await newCode({ ...asking, scope: 'user.email' })
       expect(writer.rows(oauth2AuthorizationCode)[0]).deep.include({
-        ...{ code, scope: 'user.email', authenticated_userid: 'id123', redirect_uri: registered },
-        ...{ credential_id: application.id, api_id: api.id },
+        code,
+        scope: 'user.email',
+        authenticated_userid: 'id123',
+        redirect_uri: registered,
+        credential_id: application.id,
+        api_id: api.id,
       })
     })
 
@@ -288,9 +302,13 @@ describe('oauth2', () => {
       const uri = redirectOf(await authorize({ ...implicit, scope: 'email  profile' }))
       expect(writer.rows(oauth2Token)[0]).deep.include({
         access_token: new URL(uri).searchParams.get('access_token'),
-        ...{ refresh_token: null, expires_in: 5, token_type: 'bearer' },
-        ...{ scope: 'email profile', authenticated_userid: 'id123' },
-        ...{ credential_id: application.id, api_id: api.id },
+        refresh_token: null,
+        expires_in: 5,
+        token_type: 'bearer',
+        scope: 'email profile',
+        authenticated_userid: 'id123',
+        credential_id: application.id,
+        api_id: api.id,
       })
     })
 
@@ -360,7 +378,8 @@ describe('oauth2', () => {
     it('accepts client credentials in a header with and without form encoding', async () => {
       gateway.catalog.put('oauth2_credentials', {
         ...application,
-        ...{ client_id: 'an app+', client_secret: '100%:x' },
+        client_id: 'an app+',
+        client_secret: '100%:x',
       })
       const { client_id, client_secret, ...rest } = byClient
       for (const pair of [
@@ -496,7 +515,10 @@ describe('oauth2', () => {
       const elsewhere = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
       gateway.addPlugin(elsewhere, 'oauth2', plugin.config as JsonObject)
       const there = await ask(gateway.tlsPort, '/oauth2/token', {
-        ...{ method: 'POST', headers: ['Host', 'other', ...formType], body: formOf(exchange(code)), tls: {} },
+        method: 'POST',
+        headers: ['Host', 'other', ...formType],
+        body: formOf(exchange(code)),
+        tls: {},
       })
       expect(told(there)).deep.equal(wrongCode)
       expect((await askToken(exchange(code))).status).equal(200)
@@ -529,7 +551,9 @@ describe('oauth2', () => {
     const newToken = async () => tokenOf(await askToken(byPassword))
     const postForm = (parameters: Parameters) =>
       ask(gateway.port, '/form', {
-        ...{ method: 'POST', headers: ['Host', 'test', ...formType], body: formOf(parameters) },
+        method: 'POST',
+        headers: ['Host', 'test', ...formType],
+        body: formOf(parameters),
       })
 
     it('accepts an access token in query, form and header, under either name [contract 312, 313, 314, 315]', async () => {
@@ -577,7 +601,10 @@ describe('oauth2', () => {
 
     it('refuses an expired access token, and accepts one without expiry [contract 319]', async () => {
       const token = gateway.addCredential('oauth2_tokens', bob, {
-        ...{ credential_id: application.id as string, access_token: 'old', expires_in: 5, api_id: null },
+        credential_id: application.id as string,
+        access_token: 'old',
+        expires_in: 5,
+        api_id: null,
         created_at: Date.now() - 6000,
       })
       const answered = await fetchWith(bearer('old'))
@@ -629,7 +656,8 @@ describe('oauth2', () => {
       const token = await newToken()
       const send = (type: string, headers: readonly string[]) =>
         ask(gateway.port, '/', {
-          ...{ method: 'POST', headers: ['Host', 'test', 'Content-Type', type, ...headers] },
+          method: 'POST',
+          headers: ['Host', 'test', 'Content-Type', type, ...headers],
           body: `access_token=${token}`,
         })
       expect(told(await send('text/plain', []))).deep.equal(missing)
@@ -720,7 +748,9 @@ describe('oauth2', () => {
       configure({ token_expiration: 0 })
       expect(json(await askToken(byPassword))).have.keys('access_token', 'token_type')
       expect(writer.rows(oauth2Token)[0]).include({
-        ...{ expires_in: 0, refresh_token: null, expires_at: null },
+        expires_in: 0,
+        refresh_token: null,
+        expires_at: null,
       })
     })
   })

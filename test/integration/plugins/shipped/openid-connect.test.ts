@@ -166,12 +166,11 @@ describe('sign-in by OpenID Connect', () => {
 
     it('demands the required audience, scopes, roles and groups', async () => {
       await configure({
-        ...{
-          audience_required: ['api'],
-          scopes_required: ['read write', 'admin'],
-          groups_required: ['The Team'],
-        },
-        ...{ roles_required: ['staff'], roles_claim: ['realm_access', 'roles'] },
+        audience_required: ['api'],
+        scopes_required: ['read write', 'admin'],
+        groups_required: ['The Team'],
+        roles_required: ['staff'],
+        roles_claim: ['realm_access', 'roles'],
       })
       const all = {
         aud: ['x', 'api'],
@@ -647,11 +646,10 @@ describe('sign-in by OpenID Connect', () => {
         await configure({ extra_jwks_uris: [`${other.url}/keys`] })
         expect(await statuses()).deep.equal([200, 200])
         await configure({
-          ...{ jwks_endpoint: `${other.url}/keys`, token_endpoint: `${other.url}/token` },
-          ...{
-            authorization_endpoint: `${other.url}/in`,
-            end_session_endpoint: `${other.url}/out?logout_uri=x`,
-          },
+          jwks_endpoint: `${other.url}/keys`,
+          token_endpoint: `${other.url}/token`,
+          authorization_endpoint: `${other.url}/in`,
+          end_session_endpoint: `${other.url}/out?logout_uri=x`,
           logout_uri_suffix: '/logout',
         })
         expect(await statuses()).deep.equal([401, 200])
@@ -671,38 +669,29 @@ describe('sign-in by OpenID Connect', () => {
 
     it("loads the defaults of Kong's dumps, and the later forms of its fields", async () => {
       const { config } = await configure({
-        ...{
-          client_arg: 'client_id',
-          session_compressor: 'none',
-          session_cookie_maxsize: 4000,
-          session_cookie_renew: 600,
-        },
-        ...{
-          session_strategy: 'default',
-          session_bind: null,
-          consumer_groups_claim: null,
-          consumer_groups_optional: false,
-        },
-        ...{
-          password_param_type: ['body', 'header', 'query'],
-          principals: { enabled: false, directory: 'default' },
-        },
-        ...{
-          token_exchange: null,
-          downstream_headers: null,
-          session_memcached_ssl_verify: true,
-          response_mode: 'form_post',
-        },
-        ...{ consumer_claims: [['sub']], upstream_headers: [{ header: 'X-Mail', path: ['email'] }] },
+        client_arg: 'client_id',
+        session_compressor: 'none',
+        session_cookie_maxsize: 4000,
+        session_cookie_renew: 600,
+        session_strategy: 'default',
+        session_bind: null,
+        consumer_groups_claim: null,
+        consumer_groups_optional: false,
+        password_param_type: ['body', 'header', 'query'],
+        principals: { enabled: false, directory: 'default' },
+        token_exchange: null,
+        downstream_headers: null,
+        session_memcached_ssl_verify: true,
+        response_mode: 'form_post',
+        consumer_claims: [['sub']],
+        upstream_headers: [{ header: 'X-Mail', path: ['email'] }],
         auth_methods: ['authorization_code'],
         login_action: 'redirect',
       })
       expect(config).deep.include({
-        ...{
-          consumer_claim: ['sub'],
-          upstream_headers_claims: ['email'],
-          upstream_headers_names: ['X-Mail'],
-        },
+        consumer_claim: ['sub'],
+        upstream_headers_claims: ['email'],
+        upstream_headers_names: ['X-Mail'],
         auth_methods: ['authorization_code', 'session'],
       })
     })

@@ -7,7 +7,10 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 
-/** The claims beside `iss`, `sub`, `aud: gateway`, `iat` and `exp`, and the type in the header if that is not `JWT`. */
+/**
+ * The claims beside `iss`, `sub`, `aud: gateway`, `iat` and `exp`, and the type in the header if that is not
+ * `JWT`.
+ */
 type Shape = readonly [claims: JsonObject, typ?: string]
 
 const session = { jti: 'j', azp: 'gateway', sid: 's' }
@@ -35,8 +38,9 @@ const idTokens: Record<string, Shape> = {
 }
 
 /**
- * Keycloak 26 signs its refresh, offline, action, initial and registration tokens and its cookie with a secret, and gives some no
- * expiry. Here they have its public key, an expiry and a fitting audience, which is the worst case.
+ * Keycloak 26 signs its refresh, offline, action, initial and registration tokens and its cookie with a
+ * secret, and gives some no expiry. Here they have its public key, an expiry and a fitting audience, which is
+ * the worst case.
  */
 const otherTokens: Record<string, Shape> = {
   refresh: [{ ...session, typ: 'Refresh', scope }],

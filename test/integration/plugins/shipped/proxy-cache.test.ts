@@ -68,7 +68,10 @@ describe('proxy-cache', () => {
     expect(first.headers).include({ 'x-cache-status': 'Miss' }).not.have.property('age')
     expect(first.headers['set-cookie']).deep.equal(['session=1'])
     expect(second.headers).include({
-      ...{ 'x-cache-status': 'Hit', age: '2', 'content-type': 'application/json', 'x-a': '1, 2' },
+      'x-cache-status': 'Hit',
+      age: '2',
+      'content-type': 'application/json',
+      'x-a': '1, 2',
       'x-cache-key': first.headers['x-cache-key'],
     })
     expect(second.headers).not.have.property('set-cookie')
@@ -162,8 +165,10 @@ describe('proxy-cache', () => {
       return headers['x-cache-status']
     }
     const getAll = async () => [
-      ...[await get('a.test', '/en/x'), await get('a.test', '/de/x')],
-      ...[await get('b.test', '/en/x'), await get('a.test', '/en/x', {})],
+      await get('a.test', '/en/x'),
+      await get('a.test', '/de/x'),
+      await get('b.test', '/en/x'),
+      await get('a.test', '/en/x', {}),
     ]
     expect(await getAll()).deep.equal(['Miss', 'Miss', 'Miss', 'Miss'])
     expect(await getAll()).deep.equal(['Hit', 'Hit', 'Hit', 'Hit'])
@@ -252,7 +257,8 @@ describe('proxy-cache', () => {
   it('drops the responses of a path for all callers when a write to it succeeds', async () => {
     await configure()
     const getAll = async () => [
-      ...[await statusOf('/item'), await statusOf('/item?full', ['Cookie', 'sid=ben'])],
+      await statusOf('/item'),
+      await statusOf('/item?full', ['Cookie', 'sid=ben']),
       await statusOf('/other'),
     ]
     const write = async (status: number) => {
@@ -304,7 +310,9 @@ describe('proxy-cache', () => {
     await plugin.setup.add('oauth2', { ...grants, anonymous: 'app', hide_credentials: true })
     const byToken = (user: string) => statusOf(`/?access_token=${user}`)
     expect([await byToken('anna'), await byToken('ben'), await byToken('anna')]).deep.equal([
-      ...['Miss', 'Miss', 'Hit'],
+      'Miss',
+      'Miss',
+      'Hit',
     ])
   })
 

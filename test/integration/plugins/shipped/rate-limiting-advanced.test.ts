@@ -1,4 +1,5 @@
-// rate-limiting-advanced on real sockets, with a clock that the tests move. test/system has the shared stores.
+// rate-limiting-advanced on real sockets, with a clock that the tests move. test/system has the shared
+// stores.
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'

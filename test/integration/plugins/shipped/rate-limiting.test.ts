@@ -172,8 +172,10 @@ describe('rate-limiting', () => {
       await limit({ second: 5, day: 10 })
       const [second, day] = model.isApi ? ['second', 'day'] : ['Second', 'Day']
       expect(shows(await get())).deep.equal([
-        ...[`X-RateLimit-Limit-${second}`, `X-RateLimit-Remaining-${second}`],
-        ...[`X-RateLimit-Limit-${day}`, `X-RateLimit-Remaining-${day}`],
+        `X-RateLimit-Limit-${second}`,
+        `X-RateLimit-Remaining-${second}`,
+        `X-RateLimit-Limit-${day}`,
+        `X-RateLimit-Remaining-${day}`,
       ])
     })
 

@@ -1,4 +1,5 @@
-// request-size-limiting on real sockets: what the client sees, and what the upstream must never take for complete.
+// request-size-limiting on real sockets: what the client sees, and what the upstream must never take for
+// complete.
 import { once } from 'node:events'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -349,7 +350,8 @@ describe('request-size-limiting for a route', () => {
 
   const send = (body: string | readonly string[] | undefined, ...headers: string[]) =>
     ask(gateway.port, '/', {
-      ...{ method: 'POST', headers: ['Host', 'test', 'Accept', 'text/plain', ...headers] },
+      method: 'POST',
+      headers: ['Host', 'test', 'Accept', 'text/plain', ...headers],
       ...(body !== undefined && { body }),
     })
   const statuses = async (...bodies: (string | readonly string[])[]) => {

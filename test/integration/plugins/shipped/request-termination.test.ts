@@ -70,8 +70,14 @@ describe('request-termination', () => {
     const { message, request, matched_route, matched_service } = JSON.parse(response.body)
     expect([response.status, message]).deep.equal([404, 'Not found'])
     expect(request).deep.include({
-      ...{ scheme: 'http', host: 'test', port: gateway.port, method: 'POST', path: '/a' },
-      ...{ query: { b: ['1', '2'] }, body: { x: '1' }, raw_body: 'x=1' },
+      scheme: 'http',
+      host: 'test',
+      port: gateway.port,
+      method: 'POST',
+      path: '/a',
+      query: { b: ['1', '2'] },
+      body: { x: '1' },
+      raw_body: 'x=1',
       uri_captures: { named: {}, unnamed: [] },
     })
     expect([matched_route.hosts, matched_route.service]).deep.equal([['test'], { id: matched_service.id }])

@@ -392,7 +392,8 @@ describe('request-transformer for a route', () => {
   const send = async (target: string, headers: readonly string[] = [], body?: string) => {
     const method = body === undefined ? 'GET' : 'POST'
     const response = await ask(gateway.port, target, {
-      ...{ method, headers: ['Host', 'test', ...headers] },
+      method,
+      headers: ['Host', 'test', ...headers],
       ...(body !== undefined && { body }),
     })
     const seen = (response.status === 200 && response.body ? JSON.parse(response.body) : {}) as Seen
@@ -470,7 +471,9 @@ describe('request-transformer for a route', () => {
       add: { headers: ['a:$(headers["a.b"])', 'b:$(headers.a.b)'], body: ['a:$(headers.a.b)'] },
     })
     expect(warnings.map((warning) => warning.replace(/ reads a member of a text.*/, ''))).deep.equal([
-      ...['config.replace.uri: .b', 'config.add.headers[1]: .b', 'config.add.body[0]: .b'],
+      'config.replace.uri: .b',
+      'config.add.headers[1]: .b',
+      'config.add.body[0]: .b',
     ])
   })
 

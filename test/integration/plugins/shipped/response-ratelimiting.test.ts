@@ -244,7 +244,9 @@ describe('response-ratelimiting', () => {
         const none = { config: 'You need to set at least one limit name' }
         expect(await told({ continue_on_error: true })).deep.equal(none)
         expect((await told({ limits: { video: { second: 10 } } })).config).deep.equal({
-          ...{ header_name: 'x-kong-limit', continue_on_error: false, block_on_first_violation: false },
+          header_name: 'x-kong-limit',
+          continue_on_error: false,
+          block_on_first_violation: false,
           limits: { video: { second: 10 } },
         })
         expect(await told({ limits: { second: 10 } })).deep.equal({

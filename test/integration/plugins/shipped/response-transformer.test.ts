@@ -79,8 +79,10 @@ describe('response-transformer', () => {
       '{"p1":"v2","p2":12345678901234567890}',
     )
     configure({
-      ...{ remove: { json: ['p1'] }, replace: { json: ['p1:no', 'p2:v2'] } },
-      ...{ add: { json: ['p1:v1', 'p2:no'] }, append: { json: ['p1:v3'] } },
+      remove: { json: ['p1'] },
+      replace: { json: ['p1:no', 'p2:v2'] },
+      add: { json: ['p1:v1', 'p2:no'] },
+      append: { json: ['p1:v3'] },
     })
     expect(await bodyOf('{"p1":"v0","p2":"v0"}')).equal('{"p2":"v2","p1":["v1","v3"]}')
   })
@@ -120,8 +122,10 @@ describe('response-transformer', () => {
     const appended = await get()
     expect([values(appended, 'h2'), values(appended, 'h3')]).deep.equal([['a', 'b', 'c'], ['v3']])
     configure({
-      ...{ remove: { headers: ['h1'] }, replace: { headers: ['h1:no', 'h4:v5'] } },
-      ...{ add: { headers: ['h1:v2', 'h4:no'] }, append: { headers: ['h1:v3'] } },
+      remove: { headers: ['h1'] },
+      replace: { headers: ['h1:no', 'h4:v5'] },
+      add: { headers: ['h1:v2', 'h4:no'] },
+      append: { headers: ['h1:v3'] },
     })
     const all = await get()
     expect([values(all, 'h1'), values(all, 'h4')]).deep.equal([['v2', 'v3'], ['v5']])

@@ -16,8 +16,13 @@ import { ask } from '../../../support/proxy/raw-http.ts'
 import { until } from '../../../support/wait.ts'
 
 const all = [
-  ...['request_count', 'status_count', 'latency', 'request_size', 'response_size'],
-  ...['unique_users', 'request_per_user'],
+  'request_count',
+  'status_count',
+  'latency',
+  'request_size',
+  'response_size',
+  'unique_users',
+  'request_per_user',
 ]
 
 for (const plugin of [statsd, datadog]) {
@@ -80,8 +85,11 @@ for (const plugin of [statsd, datadog]) {
       await call()
       const [packet = ''] = await receiver.first(1)
       expect(packet.split('\n').map((line) => line.replace(/:\d+/, ''))).deep.equal([
-        ...['kong.stats_d-1.request.count|c', 'kong.stats_d-1.request.status.200|c'],
-        ...['kong.stats_d-1.latency|g', 'kong.stats_d-1.request.size|g', 'kong.stats_d-1.response.size|g'],
+        'kong.stats_d-1.request.count|c',
+        'kong.stats_d-1.request.status.200|c',
+        'kong.stats_d-1.latency|g',
+        'kong.stats_d-1.request.size|g',
+        'kong.stats_d-1.response.size|g',
       ])
     })
 

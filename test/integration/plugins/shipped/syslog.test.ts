@@ -36,7 +36,9 @@ describe('syslog', () => {
     gateway.addPlugin(api, 'syslog', config({ host: '127.0.0.1', port: server.port, ...input }))
   const uris = () => server.all.map((text) => JSON.parse(text.slice(text.indexOf('{'))).request.uri)
   const all = (severity: string) => ({
-    ...{ successful_severity: severity, client_errors_severity: severity, server_errors_severity: severity },
+    successful_severity: severity,
+    client_errors_severity: severity,
+    server_errors_severity: severity,
   })
 
   it('sends the record as an RFC 5424 message', async () => {
@@ -73,7 +75,9 @@ describe('syslog', () => {
   it('has a severity for each class of statuses', async () => {
     add({
       log_level: 'debug',
-      ...{ successful_severity: 'debug', client_errors_severity: 'notice', server_errors_severity: 'emerg' },
+      successful_severity: 'debug',
+      client_errors_severity: 'notice',
+      server_errors_severity: 'emerg',
     })
     for (const status of [200, 302, 400, 499, 500, 503]) {
       upstream.answer = (_request, response) => response.writeHead(status).end()

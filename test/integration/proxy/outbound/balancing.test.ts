@@ -1,4 +1,5 @@
-// Requests to upstreams with several targets, on real sockets: the main thread's monitor and a worker's balancers in one process.
+// Requests to upstreams with several targets, on real sockets: the main thread's monitor and a worker's
+// balancers in one process.
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { constants, createServer as createHttp2Server, type ServerHttp2Session } from 'node:http2'
@@ -81,7 +82,10 @@ describe('balancing', () => {
     resolver = new HostResolver({ clock: fairClock, servers: [dns.address] })
     monitor = new HealthMonitor({
       resolver,
-      ...{ workers: 1, clock: fairClock, logger: collect(lines), tlsFor: () => ({}) },
+      workers: 1,
+      clock: fairClock,
+      logger: collect(lines),
+      tlsFor: () => ({}),
     })
     balancing = new Balancing({
       end: monitor.connect(1),
@@ -395,7 +399,10 @@ describe('balancing', () => {
     await until(() => addressesOfFirst() === 2)
   })
 
-  /** Gives the upstream a target whose name has moved from a dead address to the first server, long before its expiry. */
+  /**
+   * Gives the upstream a target whose name has moved from a dead address to the first server, long before its
+   * expiry.
+   */
   async function moveTarget(row: Parameters<typeof upstreamRow>[1] = {}): Promise<void> {
     dns.names.set('a.test', { addresses: ['127.0.0.9'], ttlSeconds: 600 })
     update(targetRows({ [`a.test:${targets[0]?.port}`]: 1 }), row)
@@ -481,7 +488,10 @@ describe('balancing', () => {
     expect(targets.map(({ port }) => `web.test:${port}`)).to.include(request?.host)
   })
 
-  /** A test has no port 80 of its own, so the refusal comes before any connection. Returns the hosts that have refused. */
+  /**
+   * A test has no port 80 of its own, so the refusal comes before any connection. Returns the hosts that have
+   * refused.
+   */
   function refuseAllNames(): readonly string[] {
     const refused: string[] = []
     const refusal = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
@@ -604,7 +614,8 @@ describe('balancing', () => {
     const explain = () =>
       gateway.gateway.explain({
         ...requestQuestion.parse({ url: 'http://test/' }),
-        ...{ consumers: undefined, ports: { plain: 80, tls: 443 } },
+        consumers: undefined,
+        ports: { plain: 80, tls: 443 },
       })
     monitor.find('id of up')?.setHealth(first, undefined, false)
     const { outcome, target, url, targets: told } = await explain()

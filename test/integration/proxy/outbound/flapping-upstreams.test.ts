@@ -1,5 +1,5 @@
-// Upstreams that fail in every way that there is, again and again: each with its status and its reason, and nothing is
-// left behind of it.
+// Upstreams that fail in every way that there is, again and again: each with its status and its reason, and
+// nothing is left behind of it.
 import { once } from 'node:events'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'

@@ -1,4 +1,5 @@
-// Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands still.
+// Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands
+// still.
 import { once } from 'node:events'
 import http from 'node:http'
 import net, { type AddressInfo, type Socket } from 'node:net'
@@ -55,13 +56,11 @@ describe('kept upstream connections', () => {
     const request = { upstream, method, target: '/', headers, body: null, trailers: () => [], upgrade: null }
     return new Promise((resolve, reject) => {
       outbound.send(request, {
-        ...{
-          onInformational() {},
-          onRetry() {},
-          onHead() {},
-          onData: () => true,
-          onUpgrade: () => undefined,
-        },
+        onInformational() {},
+        onRetry() {},
+        onHead() {},
+        onData: () => true,
+        onUpgrade: () => undefined,
         onEnd: () => resolve(sockets.length),
         onFailure: reject,
       })
@@ -117,7 +116,8 @@ describe('kept upstream connections', () => {
     await once(other, 'connect')
     await until(() => sockets.length === 2)
     const reply = new Promise<number>((resolve) => other.once('data', () => resolve(send('POST'))))
-    // Both arrive in one turn of the event loop, the end after the request has its connection and before it is written.
+    // Both arrive in one turn of the event loop, the end after the request has its connection and before it
+    // is written.
     sockets[1]?.write('x')
     sockets[0]?.destroy()
     expect(await reply).equal(3)

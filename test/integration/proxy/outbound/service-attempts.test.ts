@@ -1,4 +1,5 @@
-// How often, where and how long a request to a service is tried (Kong 3's `retries` and time-outs), on real sockets.
+// How often, where and how long a request to a service is tried (Kong 3's `retries` and time-outs), on real
+// sockets.
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'

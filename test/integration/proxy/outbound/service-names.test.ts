@@ -1,4 +1,5 @@
-// Requests to a service whose name changes its addresses, with a real name server and servers on 127.0.0.x. The clock stands still.
+// Requests to a service whose name changes its addresses, with a real name server and servers on 127.0.0.x.
+// The clock stands still.
 import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
@@ -77,7 +78,10 @@ describe('names of services', () => {
     dns.names.set('api.test', { addresses, ttlSeconds })
   const lookups = () => dns.asked.filter((question) => question === 'A api.test').length
 
-  /** Resolves with the address that has responded, or the reason of the failure. Without `retries`, it goes to an API. */
+  /**
+   * Resolves with the address that has responded, or the reason of the failure. Without `retries`, it goes to
+   * an API.
+   */
   function send(retries?: number): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>()
     const timeouts = { connectMs: 60_000, sendMs: 60_000, readMs: 60_000 }
@@ -97,7 +101,10 @@ describe('names of services', () => {
     outbound.send(
       { upstream, method: 'GET', target: '/', headers, body: null, trailers: () => [], upgrade: null },
       {
-        ...{ ...common, onInformational() {}, onHead() {}, onUpgrade: () => undefined },
+        ...common,
+        onInformational() {},
+        onHead() {},
+        onUpgrade: () => undefined,
         onData(chunk) {
           body += String(chunk)
           return true
@@ -250,7 +257,9 @@ describe('names of services', () => {
   describe('with a budget for retries', () => {
     let hanging: number
 
-    /** Sends 40 requests at once, and lets the hanging ones time out. Returns the number of denied retries. */
+    /**
+     * Sends 40 requests at once, and lets the hanging ones time out. Returns the number of denied retries.
+     */
     async function deniedOfBurst(): Promise<number> {
       name([one, two], 600)
       let ended = 0

@@ -1,4 +1,5 @@
-// What a service asks of TLS (Kong 3's `tls_verify`, `ca_certificates`, `client_certificate`), on real sockets.
+// What a service asks of TLS (Kong 3's `tls_verify`, `ca_certificates`, `client_certificate`), on real
+// sockets.
 import { once } from 'node:events'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -18,8 +19,14 @@ import {
 } from '../../../support/network/certificate.ts'
 
 const defaults: ServiceConnection = {
-  ...{ connectMs: 5000, sendMs: 5000, readMs: 5000, retries: 0 },
-  ...{ verifiesTls: null, verifyDepth: null, authorities: undefined, clientCertificate: undefined },
+  connectMs: 5000,
+  sendMs: 5000,
+  readMs: 5000,
+  retries: 0,
+  verifiesTls: null,
+  verifyDepth: null,
+  authorities: undefined,
+  clientCertificate: undefined,
 }
 
 describe('TLS of services', () => {
@@ -52,8 +59,13 @@ describe('TLS of services', () => {
     let body = ''
     outbound.send(
       {
-        ...{ upstream: { ...url, service: { ...defaults, ...own } }, method: 'GET', target: '/', headers },
-        ...{ body: null, trailers: () => [], upgrade: null },
+        upstream: { ...url, service: { ...defaults, ...own } },
+        method: 'GET',
+        target: '/',
+        headers,
+        body: null,
+        trailers: () => [],
+        upgrade: null,
       },
       {
         onInformational() {},

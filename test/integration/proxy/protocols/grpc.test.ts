@@ -405,7 +405,8 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         phases: {
           async access() {
             if (++calls === 1) return undefined
-            // What is written now waits for the next turn of the event loop, which first reads that the server has closed.
+            // What is written now waits for the next turn of the event loop, which first reads that the
+            // server has closed.
             await nextTurn()
             for (const socket of sockets) socket.resetAndDestroy()
             return undefined

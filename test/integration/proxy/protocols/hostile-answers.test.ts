@@ -1,5 +1,5 @@
-// Upstreams that answer with what is no answer, or with more than one: the client must never take it for one, and the
-// connection must not carry another request.
+// Upstreams that answer with what is no answer, or with more than one: the client must never take it for one,
+// and the connection must not carry another request.
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { fairClock } from '../../../support/base/fair-clock.ts'

@@ -1,5 +1,6 @@
-// Each request of hostile/ over a socket of its own, to a gateway in front of an upstream that forgives nothing. Some
-// at once, each at a gateway and an upstream of its own, so that what arrived is known to be of this request.
+// Each request of hostile/ over a socket of its own, to a gateway in front of an upstream that forgives
+// nothing. Some at once, each at a gateway and an upstream of its own, so that what arrived is known to be of
+// this request.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'

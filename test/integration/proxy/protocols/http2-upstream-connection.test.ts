@@ -17,13 +17,11 @@ describe('Http2UpstreamConnection', () => {
     const { port } = server.address() as AddressInfo
     const counters = new Float64Array(counterCount)
     const deps = {
-      ...{ upstream: { isGrpc: true, encrypted: false, host: '127.0.0.1', port, authority: 'a' } },
-      ...{
-        counters: new ProxyCounters(counters),
-        exactNow: () => 0,
-        requests: new Set(),
-        writes: new WriteBatch(),
-      },
+      upstream: { isGrpc: true, encrypted: false, host: '127.0.0.1', port, authority: 'a' },
+      counters: new ProxyCounters(counters),
+      exactNow: () => 0,
+      requests: new Set(),
+      writes: new WriteBatch(),
     } as unknown as Http2UpstreamDeps
     const onSocket = (message: unknown) => {
       const { socket } = message as { readonly socket: Socket }

@@ -152,7 +152,9 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(answered.headers).not.have.any.keys('connection', 'keep-alive', 'transfer-encoding')
       expect(seen(answered)).include({ method: 'GET', url: '/a%2Fb?x=1' })
       expect(seen(answered).headers).include({
-        ...{ 'x-own': 'y', 'x-forwarded-host': 'test', 'x-forwarded-proto': scheme },
+        'x-own': 'y',
+        'x-forwarded-host': 'test',
+        'x-forwarded-proto': scheme,
         'x-real-ip': '127.0.0.1',
       })
       const { request, response, client_ip } = await gateway.record()

@@ -1,4 +1,5 @@
-// Clients that take their time, over real sockets, with small bounds: what a trickle can put off, and what not.
+// Clients that take their time, over real sockets, with small bounds: what a trickle can put off, and what
+// not.
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'

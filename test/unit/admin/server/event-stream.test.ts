@@ -1,4 +1,5 @@
-// A stream of events against a log that moves on, loses its past or becomes another one, at the worst of moments.
+// A stream of events against a log that moves on, loses its past or becomes another one, at the worst of
+// moments.
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { Writable } from 'node:stream'
@@ -56,8 +57,15 @@ class ScriptedLog implements LogView {
   event(position: number): LoggedChange {
     const entity = position % 2 === 0 ? 'apis' : 'consumers'
     return {
-      ...{ ...this.stamp(position), first: position, at: 0, entity, operation: 'create', schema: 1 },
-      ...{ actor: null, old: null, new: null },
+      ...this.stamp(position),
+      first: position,
+      at: 0,
+      entity,
+      operation: 'create',
+      schema: 1,
+      actor: null,
+      old: null,
+      new: null,
     }
   }
 

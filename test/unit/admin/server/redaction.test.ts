@@ -50,9 +50,16 @@ const entities = [...coreEntities, ...plugins.flatMap((plugin) => plugin.entitie
 const redaction = new Redaction(entities, new PluginShapes(plugins))
 
 const event = (entity: string, images: Partial<LoggedChange>): LoggedChange => ({
-  ...{ position: 8, first: 7, digest: 'd', at: 1000, entity, actor: 'psql', schema: 1 },
+  position: 8,
+  first: 7,
+  digest: 'd',
+  at: 1000,
+  entity,
+  actor: 'psql',
+  schema: 1,
   operation: images.old ? (images.new ? 'update' : 'delete') : 'create',
-  ...{ old: null, new: null },
+  old: null,
+  new: null,
   ...images,
 })
 const shown = (entity: string, row: Row, schema = 1) =>
@@ -62,7 +69,13 @@ describe('Redaction', () => {
   it('shows position, time, entity, operation and actor of an event', () => {
     const row = { id, name: 'a', request_path: null, upstream_url: 'http://a', preserve_host: false }
     expect(redaction.show(event('apis', { new: row }))).to.deep.equal({
-      ...{ position: 8, first: 7, at: 1000, entity: 'apis', operation: 'create', actor: 'psql', schema: 1 },
+      position: 8,
+      first: 7,
+      at: 1000,
+      entity: 'apis',
+      operation: 'create',
+      actor: 'psql',
+      schema: 1,
       old: null,
       new: { id, name: 'a', upstream_url: 'http://a', preserve_host: false },
     })
@@ -112,7 +125,12 @@ describe('Redaction', () => {
     const config = sampleOf(vault.config)
     const { config: seen } = shown('plugins', { id, name: 'vault', config })
     expect(seen).to.deep.equal({
-      ...{ url: 'plain', token: '******', keys: '******', pin: '******', whole: '******', free: 'plain' },
+      url: 'plain',
+      token: '******',
+      keys: '******',
+      pin: '******',
+      whole: '******',
+      free: 'plain',
       login: { user: 'plain', password: '******' },
       hosts: { one: { port: 'plain', secret: '******' } },
     })
@@ -134,14 +152,17 @@ describe('Redaction', () => {
       (kind) => `-----BEGIN ${kind} KEY-----\npass\n-----END ${kind} KEY-----`,
     )
     expect(keys.map((key) => shown('jwt_secrets', { id, rsa_public_key: key }).rsa_public_key)).to.deep.equal(
-      [...[keys[0], '******']],
+      [keys[0], '******'],
     )
   })
 
   it("masks values that don't fit their field table", () => {
     const config = { token: null, login: ['pass'], hosts: { one: 'pass' }, more: 'pass', url: 'http://a' }
     expect(shown('plugins', { id, name: 'vault', config }).config).to.deep.equal({
-      ...{ url: 'http://a', login: '******', hosts: { one: '******' }, more: '******' },
+      url: 'http://a',
+      login: '******',
+      hosts: { one: '******' },
+      more: '******',
     })
     expect(shown('apis', { id, name: 'a', added: null })).to.deep.equal({ id, name: 'a', added: '******' })
   })
@@ -150,23 +171,36 @@ describe('Redaction', () => {
     expect(
       shown('plugins', { id, api_id: apiId, name: 'other', config: { a: 'pass', b: {} } }),
     ).to.deep.equal({
-      ...{ id, api_id: apiId, name: 'other', config: { a: '******', b: '******' } },
+      id,
+      api_id: apiId,
+      name: 'other',
+      config: { a: '******', b: '******' },
     })
     expect(shown('others', { id, secret: 'pass', more: null })).to.deep.equal({
-      ...{ id, secret: '******', more: '******' },
+      id,
+      secret: '******',
+      more: '******',
     })
     expect(shown('others', { id: 'pass', pass: true })).to.deep.equal({ id: '******', pass: '******' })
     expect(shown('vault_credentials', { id, name: 'a', secret: 'pass' }, 3).name).to.equal('a')
     expect(shown('vault_credentials', { id, name: 'a', secret: 'pass' }, 4)).to.deep.equal({
-      ...{ id, name: '******', secret: '******' },
+      id,
+      name: '******',
+      secret: '******',
     })
     expect(shown(api.name, { id, name: 'a' }, 2).name).to.equal('******')
   })
 
   it('shows name, address, status and generation of a node', () => {
     const row = {
-      ...{ name: 'gw-1', cluster_listening_address: '10.0.0.1:7946', status: 'alive', life: null },
-      ...{ applied: 3, last_seen: '2026-01-01T00:00:00+00:00', ttl_on_failure: 3600, version: '0.1.0' },
+      name: 'gw-1',
+      cluster_listening_address: '10.0.0.1:7946',
+      status: 'alive',
+      life: null,
+      applied: 3,
+      last_seen: '2026-01-01T00:00:00+00:00',
+      ttl_on_failure: 3600,
+      version: '0.1.0',
     }
     const node = { name: 'gw-1', address: '10.0.0.1:7946', status: 'alive', life: 8 }
     expect(shown('nodes', row)).to.deep.equal(node)

@@ -47,7 +47,8 @@ describe('fields of a form', () => {
     ],
   }
 
-  // The values have the types of their fields, and ignore all other rules. So the valid values are among them.
+  // The values have the types of their fields, and ignore all other rules. So the valid values are among
+  // them.
   it('give back each value of each entity and plugin, after all controls were typed into', () => {
     for (const [name, form] of Object.entries(forms)) {
       const fields = form.filter(({ type }) => type !== 'boolean' && type !== 'foreign')
@@ -142,7 +143,10 @@ describe('fields of a form', () => {
   })
 })
 
-/** Returns the value that a form saves after a letter was typed into each control of the field, and deleted again. */
+/**
+ * Returns the value that a form saves after a letter was typed into each control of the field, and deleted
+ * again.
+ */
 function retyped(field: FormField, value: Json): Json {
   // HTML's "value sanitization" of an input, and the "API value" of a textarea.
   const input = (shown: string) => shown.replace(/\r|\n/g, '')

@@ -22,7 +22,9 @@ describe('normalizePath', () => {
 
   it('leaves bytes that are not UTF-8 escaped', () => {
     expect(['/caf%e9', '/\xe9/%C3', '/%ED%A0%80'].map(normalizePath)).deep.equal([
-      ...['/caf%E9', '/%E9/%C3', '/%ED%A0%80'],
+      '/caf%E9',
+      '/%E9/%C3',
+      '/%ED%A0%80',
     ])
   })
 

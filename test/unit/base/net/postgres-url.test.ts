@@ -25,8 +25,13 @@ describe('a connection string of libpq', () => {
     const pairs = String.raw`user=me@corp password='p/ \'w+d' host = db port=5 dbname=my\ db sslmode=require options='-c a=b' connect_timeout=4`
     for (const text of [uri, pairs]) {
       expect(parsePostgresUrl(text)).to.deep.equal({
-        ...{ user: 'me@corp', password: "p/ 'w+d", dbname: 'my db', servers: [{ host: 'db', port: 5 }] },
-        ...{ sslmode: 'require', options: '-c a=b', connectTimeoutMs: 4000 },
+        user: 'me@corp',
+        password: "p/ 'w+d",
+        dbname: 'my db',
+        servers: [{ host: 'db', port: 5 }],
+        sslmode: 'require',
+        options: '-c a=b',
+        connectTimeoutMs: 4000,
       })
     }
   })

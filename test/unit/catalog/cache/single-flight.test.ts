@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { codeOf, TroopError } from '../../../../src/base/errors.ts'
-import { type Attempt, Cache } from '../../../../src/catalog/cache/cache.ts'
+import { Cache, type LoadAttempt } from '../../../../src/catalog/cache/cache.ts'
 
 function setUp({ flightsMax = 10, waitersMax = 100 } = {}) {
   const cache = new Cache<string>({ maxBytes: 100_000 })
-  const sent: Attempt<string, string>[] = []
+  const sent: LoadAttempt<string, string>[] = []
   const at = { position: 1 }
   const flights = cache.createSingleFlight<string>({
     position: () => at.position,
@@ -13,7 +13,7 @@ function setUp({ flightsMax = 10, waitersMax = 100 } = {}) {
     waitersMax,
   })
   const join = (key: string, isWaiting?: () => boolean) => flights.load(key, `query ${key}`, isWaiting)
-  return { cache, flights, sent, at, join, last: () => sent.at(-1) as Attempt<string, string> }
+  return { cache, flights, sent, at, join, last: () => sent.at(-1) as LoadAttempt<string, string> }
 }
 
 const failure = (promise: Promise<unknown>) => promise.then(() => 'no error', codeOf)

@@ -60,7 +60,10 @@ describe('SQLite file of the local copy', () => {
     }
   }
 
-  /** Expects that `isRight` never returns false, and throws for some damages. Without `readState`, they count as damages during a run. */
+  /**
+   * Expects that `isRight` never returns false, and throws for some damages. Without `readState`, they count
+   * as damages during a run.
+   */
   const expectNoWrongAnswer = (isRight: (file: SqliteFile) => boolean) => {
     const results = [...damagesOf(whole)].map(([name, bytes]) => {
       const file = new SqliteFile(path)

@@ -6,8 +6,14 @@ import type { MemberPosition } from '../../../../src/reports/node-reports.ts'
 
 function member(name: string, given: Partial<MemberPosition> = {}): MemberPosition {
   return {
-    ...{ name, address: '10.0.0.1:7946', status: 'alive', applied: 12, lag: 0 },
-    ...{ freshnessMs: 40, silentMs: 3200, propagationMs: {} },
+    name,
+    address: '10.0.0.1:7946',
+    status: 'alive',
+    applied: 12,
+    lag: 0,
+    freshnessMs: 40,
+    silentMs: 3200,
+    propagationMs: {},
     ...given,
   }
 }
@@ -26,11 +32,18 @@ describe('the member list', () => {
   it('tells a terminal who has failed, and what to do', () => {
     const name = (host: string, last: number) => `${host}_192.0.2.${last}:7946_0a1b`
     const own = (last: number, more: Partial<MemberPosition> = {}) => ({
-      ...{ address: `192.0.2.${last}:7946`, applied: 10431, version: '0.1.0', uptimeMs: 12 * 86_400_000 },
-      ...{ propagationMs: { push: 1.4, notify: 3 }, ...more },
+      address: `192.0.2.${last}:7946`,
+      applied: 10431,
+      version: '0.1.0',
+      uptimeMs: 12 * 86_400_000,
+      propagationMs: { push: 1.4, notify: 3 },
+      ...more,
     })
     const failed = {
-      ...{ status: 'failed', applied: 10427, lag: 4, silentMs: 401_200 },
+      status: 'failed',
+      applied: 10427,
+      lag: 4,
+      silentMs: 401_200,
       uptimeMs: null,
       propagationMs: {},
     }

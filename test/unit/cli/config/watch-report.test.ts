@@ -11,7 +11,11 @@ describe('the outcome of a watch in words', () => {
         watchedMs: 60_020,
         before: { requests: 1000, errors: 50, client_errors: 0 },
         after: { requests: 3, errors: 0, client_errors: 1 },
-        ...{ rises: [], unjudged: [], unanswered: [], undo: null, failure: null },
+        rises: [],
+        unjudged: [],
+        unanswered: [],
+        undo: null,
+        failure: null,
         ...report,
       },
       { change: 'troop undo 7', undo: 'troop undo 8' },
@@ -20,9 +24,12 @@ describe('the outcome of a watch in words', () => {
 
   it('names the nodes and routes that a good result does not cover', () => {
     expect(linesOf({ unjudged: [route], unanswered: ['gw-2_192.0.2.2:7946_0a1b'] })).to.deep.equal([
-      ...['warn', 'The figures lack gw-2_192.0.2.2:7946, which did not answer.'],
-      ...['warn', 'Too few requests to judge route orders alone.'],
-      ...['ok', `No clear rise of errors or refusals in 60 s: ${figures}`],
+      'warn',
+      'The figures lack gw-2_192.0.2.2:7946, which did not answer.',
+      'warn',
+      'Too few requests to judge route orders alone.',
+      'ok',
+      `No clear rise of errors or refusals in 60 s: ${figures}`,
     ])
   })
 

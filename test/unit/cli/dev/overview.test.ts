@@ -20,7 +20,11 @@ describe('status of a local cluster', () => {
     return { name, applied, propagationMs, ...rest }
   }
   const nodeOf = (number: number, name: string): ObservedNode => ({
-    ...{ number, admin: '', proxy: '', pid: async () => 100 + number, name: async () => name },
+    number,
+    admin: '',
+    proxy: '',
+    pid: async () => 100 + number,
+    name: async () => name,
     positions: async () => {
       asked.push(number)
       if (failing.includes(number)) throw new Error('no answer')

@@ -1,4 +1,5 @@
-// C5: after faults heal, all views agree, nobody who kept answering is failed for good, and the dead are, everywhere.
+// C5: after faults heal, all views agree, nobody who kept answering is failed for good, and the dead are,
+// everywhere.
 import { expect } from 'chai'
 import { cluster, forSeeds, World } from './world.ts'
 

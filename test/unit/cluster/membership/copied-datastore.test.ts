@@ -8,8 +8,15 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Rows as they were dumped, 3 s after the last heartbeat. */
 const dumped: RegisteredNode[] = ['a', 'b'].map((name) => ({
-  ...{ name, address: '10.0.0.2:7946', status: 'alive', life: 1, applied: 1, silentMs: 3000 },
-  ...{ expired: false, refusesAfterMs: null, forced: false },
+  name,
+  address: '10.0.0.2:7946',
+  status: 'alive',
+  life: 1,
+  applied: 1,
+  silentMs: 3000,
+  expired: false,
+  refusesAfterMs: null,
+  forced: false,
 }))
 
 describe('a datastore on another server', () => {

@@ -18,7 +18,11 @@ describe('membership', () => {
     const dial = (_address: unknown, timeoutMs: number) => new Promise(() => dialTimeoutsMs.push(timeoutMs))
     const transport = { introduce() {}, dial } as unknown as Transport
     const membership = new Membership({
-      ...{ transport, profile: profiles.lan, clock, random: systemRandom, logger: silentLogger },
+      transport,
+      profile: profiles.lan,
+      clock,
+      random: systemRandom,
+      logger: silentLogger,
       progress: () => undefined,
       onProgress: () => {},
       onFenced: () => {},
@@ -27,7 +31,10 @@ describe('membership', () => {
     const said: MembershipMessage[] = []
     const closings: string[] = []
     const other = {
-      ...{ name: 'other', life: 2, address, closed: new Promise(() => {}) },
+      name: 'other',
+      life: 2,
+      address,
+      closed: new Promise(() => {}),
       notify: (_method: string, message: MembershipMessage) => said.push(message) > 0,
       close: (reason: string) => closings.push(reason),
     } as unknown as Peer

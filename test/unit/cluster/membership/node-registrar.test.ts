@@ -17,8 +17,15 @@ const node: NodeIdentity = {
   refusesAfterMs: null,
 }
 const row: RegisteredNode = {
-  ...{ name, address: '10.0.0.9:7946', status: 'alive', life: 7, applied: 7, silentMs: 1, expired: false },
-  ...{ refusesAfterMs: null, forced: false },
+  name,
+  address: '10.0.0.9:7946',
+  status: 'alive',
+  life: 7,
+  applied: 7,
+  silentMs: 1,
+  expired: false,
+  refusesAfterMs: null,
+  forced: false,
 } as const
 
 describe('the node registrar', () => {

@@ -15,8 +15,13 @@ const self: NodeIdentity = {
 const row = (host: string, expired: boolean): RegisteredNode => ({
   name: `${host}_10.0.0.2:7946_${'2'.repeat(32)}`,
   address: '10.0.0.2:7946',
-  ...{ status: 'alive', life: 1, applied: 1, silentMs: 1, expired },
-  ...{ refusesAfterMs: null, forced: false },
+  status: 'alive',
+  life: 1,
+  applied: 1,
+  silentMs: 1,
+  expired,
+  refusesAfterMs: null,
+  forced: false,
 })
 
 describe('the registry sync', () => {

@@ -1,5 +1,6 @@
-// A cluster of pure members in one process, on simulated time: a queue of timed deliveries over a network that is
-// late, loses, repeats, reorders and parts, with processes that pause, die and come back. One seed, one history.
+// A cluster of pure members in one process, on simulated time: a queue of timed deliveries over a network
+// that is late, loses, repeats, reorders and parts, with processes that pause, die and come back. One seed,
+// one history.
 import type { Random } from '../../../../src/base/random.ts'
 import {
   type MemberEvent,
@@ -15,7 +16,10 @@ import { Queue } from '../../../simulation/queue.ts'
 export interface WorldOptions {
   readonly seed: number
   readonly profile?: Profile
-  /** One way, in milliseconds: at least, and at most but for one message in a hundred, which takes ten times as long. */
+  /**
+   * One way, in milliseconds: at least, and at most but for one message in a hundred, which takes ten times
+   * as long.
+   */
   readonly latencyMs?: readonly [number, number]
   /** Part of the messages that are lost, and that arrive twice. */
   readonly loss?: number
@@ -153,8 +157,8 @@ export class World {
   }
 
   /**
-   * The datastore comes back as it was at `position`. Each node finds out within a second, and registers anew if it had
-   * registered after that.
+   * The datastore comes back as it was at `position`. Each node finds out within a second, and registers anew
+   * if it had registered after that.
    */
   loseTail(position: number): void {
     const before = this.#position
@@ -214,7 +218,9 @@ export class World {
     this.now = until
   }
 
-  /** Runs until `isDone`, looked at every 10 ms; throws when it takes longer than `limitMs`. Returns how long. */
+  /**
+   * Runs until `isDone`, looked at every 10 ms; throws when it takes longer than `limitMs`. Returns how long.
+   */
   runUntil(isDone: () => boolean, limitMs: number, what: () => string): number {
     const from = this.now
     while (!isDone()) {
@@ -231,7 +237,9 @@ export class World {
       .map(({ name, status }) => `${name} ${status}`)
   }
 
-  /** Undefined when all that are up show those that are up as alive, all others not, and agree in everything. */
+  /**
+   * Undefined when all that are up show those that are up as alive, all others not, and agree in everything.
+   */
   disagreement(): string | undefined {
     const up = this.upNames
     const views = up.map((by) => ({

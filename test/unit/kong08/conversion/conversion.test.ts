@@ -12,14 +12,18 @@ import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 
 const model = new GatewayModel({
-  ...{ clock: systemClock, random: systemRandom },
+  clock: systemClock,
+  random: systemRandom,
   plugins: pluginTypes(kong08Plugins),
 })
 const timeouts = { connect_timeout: 60_000, write_timeout: 60_000, read_timeout: 5000 }
 
 const idOf = (number: number) => `00000000-0000-4000-8000-${String(number).padStart(12, '0')}`
 
-/** Rows by table, as 0.8 stores them. Returns the file without its header, and the notes as `entity, field: message`. */
+/**
+ * Rows by table, as 0.8 stores them. Returns the file without its header, and the notes as
+ * `entity, field: message`.
+ */
 async function convert(tables: Readonly<Record<string, readonly JsonObject[]>>) {
   const plugins = kong08Plugins
   const store = {
@@ -94,12 +98,20 @@ describe('the conversion of APIs', () => {
     expect(file).to.deep.equal({
       services: [
         {
-          ...{ ...common, name: 'api-0', host: '::1', port: 81, path: '/a%20b/' },
+          ...common,
+          name: 'api-0',
+          host: '::1',
+          port: 81,
+          path: '/a%20b/',
           routes: routes(0, { strip_path: false }),
         },
         { ...common, name: 'api-1', url: 'https://u.test', routes: routes(1, { strip_path: false }) },
         {
-          ...{ ...common, name: 'api-2', protocol: 'grpcs', host: 'g.test', port: 50_051 },
+          ...common,
+          name: 'api-2',
+          protocol: 'grpcs',
+          host: 'g.test',
+          port: 50_051,
           routes: routes(2, { protocols: ['grpc', 'grpcs'] }),
         },
       ],

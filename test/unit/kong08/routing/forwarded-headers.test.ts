@@ -17,8 +17,17 @@ function opened(
 ): ProxyRequest {
   const headers = Headers.from(raw)
   const incoming: IncomingRequest = {
-    ...{ method: 'GET', target: '/a', httpVersion: '1.1', headers, body: null, trailers: () => [] },
-    ...{ remoteAddress: '1.2.3.4', localPort: 8000, encrypted: false, upgrade: null, receivedAt: 0 },
+    method: 'GET',
+    target: '/a',
+    httpVersion: '1.1',
+    headers,
+    body: null,
+    trailers: () => [],
+    remoteAddress: '1.2.3.4',
+    localPort: 8000,
+    encrypted: false,
+    upgrade: null,
+    receivedAt: 0,
   }
   const row: Row = {
     upstream_url: 'http://up.com:81/x',
@@ -39,41 +48,49 @@ function sent(...args: Parameters<typeof opened>): Headers {
 describe('forwarding', () => {
   it('removes hop-by-hop fields, and those that Connection names', () => {
     const headers = sent([
-      ...['Connection', 'close, X-Mine', 'Connection', 'x-other', 'Keep-Alive', '5', 'TE', 'trailers'],
-      ...[
-        'Upgrade',
-        'h2c',
-        'Proxy-Connection',
-        'x',
-        'Transfer-Encoding',
-        'chunked',
-        'Expect',
-        '100-continue',
-      ],
-      ...['X-Mine', '1', 'X-Other', '2', 'X-Kept', '3', 'under_score', '4'],
+      'Connection',
+      'close, X-Mine',
+      'Connection',
+      'x-other',
+      'Keep-Alive',
+      '5',
+      'TE',
+      'trailers',
+      'Upgrade',
+      'h2c',
+      'Proxy-Connection',
+      'x',
+      'Transfer-Encoding',
+      'chunked',
+      'Expect',
+      '100-continue',
+      'X-Mine',
+      '1',
+      'X-Other',
+      '2',
+      'X-Kept',
+      '3',
+      'under_score',
+      '4',
     ])
     expect(Object.keys(headers.toObject())).deep.equal([
-      ...[
-        'host',
-        'x-kept',
-        'under_score',
-        'x-forwarded-prefix',
-        'x-real-ip',
-        'x-forwarded-for',
-        'x-forwarded-proto',
-      ],
+      'host',
+      'x-kept',
+      'under_score',
+      'x-forwarded-prefix',
+      'x-real-ip',
+      'x-forwarded-for',
+      'x-forwarded-proto',
     ])
   })
 
   it('keeps fields of the gateway that Connection names', () => {
     const headers = sent(['Connection', 'X-Real-IP, X-Forwarded-For, Host, X-Forwarded-Prefix', 'Host', 'h'])
     expect(headers.toObject()).include({
-      ...{
-        host: 'up.com:81',
-        'x-real-ip': '1.2.3.4',
-        'x-forwarded-for': '1.2.3.4',
-        'x-forwarded-prefix': '/a',
-      },
+      host: 'up.com:81',
+      'x-real-ip': '1.2.3.4',
+      'x-forwarded-for': '1.2.3.4',
+      'x-forwarded-prefix': '/a',
     })
   })
 
@@ -86,19 +103,15 @@ describe('forwarding', () => {
 
   it('removes identity headers of the client, also with underscores', () => {
     const spoofed = [
-      ...[
-        'X-Consumer-ID',
-        'x-consumer-username',
-        'X-Consumer-Custom-ID',
-        'X-Consumer-Groups',
-        'X_Consumer_Id',
-      ],
-      ...[
-        'X-Credential-Username',
-        'X-Authenticated-Scope',
-        'X-Authenticated-Userid',
-        'x-authenticated_userid',
-      ],
+      'X-Consumer-ID',
+      'x-consumer-username',
+      'X-Consumer-Custom-ID',
+      'X-Consumer-Groups',
+      'X_Consumer_Id',
+      'X-Credential-Username',
+      'X-Authenticated-Scope',
+      'X-Authenticated-Userid',
+      'x-authenticated_userid',
     ]
     const headers = sent(spoofed.flatMap((name) => [name, 'spoofed']))
     expect(headers.raw()).not.include('spoofed')
@@ -111,8 +124,16 @@ describe('forwarding', () => {
 
   it('replaces address and scheme that the client claims', () => {
     const headers = sent([
-      ...['X-Forwarded-For', '9.9.9.9', 'x-forwarded-for', '8.8.8.8', 'X-Real-IP', '7.7.7.7'],
-      ...['X-Forwarded-Proto', 'https', 'X-Forwarded-Prefix', '/spoofed'],
+      'X-Forwarded-For',
+      '9.9.9.9',
+      'x-forwarded-for',
+      '8.8.8.8',
+      'X-Real-IP',
+      '7.7.7.7',
+      'X-Forwarded-Proto',
+      'https',
+      'X-Forwarded-Prefix',
+      '/spoofed',
     ])
     expect(headers.all('x-forwarded-for')).deep.equal(['9.9.9.9, 8.8.8.8, 1.2.3.4'])
     expect(headers.all('x-real-ip')).deep.equal(['1.2.3.4'])
@@ -142,8 +163,14 @@ describe('forwarding', () => {
 
   it('accepts forwarding headers from trusted peers only', () => {
     const claims = [
-      ...['Forwarded', 'for=10.0.0.1;proto=https', 'X-Forwarded-Ssl', 'on'],
-      ...['X-Forwarded-Scheme', 'https', 'X-Forwarded-Protocol', 'ssl'],
+      'Forwarded',
+      'for=10.0.0.1;proto=https',
+      'X-Forwarded-Ssl',
+      'on',
+      'X-Forwarded-Scheme',
+      'https',
+      'X-Forwarded-Protocol',
+      'ssl',
     ]
     const raw = [...claims, 'X-Forwarded-Proto', 'HTTPS']
     const trusted = opened(raw, {}, {}, ({ remoteAddress }) => remoteAddress === '1.2.3.4')
@@ -187,11 +214,26 @@ describe('forwarding', () => {
 
   it('removes hop-by-hop fields and Alt-Svc from responses, and the length of a 204', () => {
     const raw = Headers.from([
-      ...['Alt-Svc', 'h3=":443"; ma=86400'],
-      ...['Connection', 'X-A', 'X-A', '1', 'Set-Cookie', 'a', 'Set-Cookie', 'b', 'Content-Length', '3'],
+      'Alt-Svc',
+      'h3=":443"; ma=86400',
+      'Connection',
+      'X-A',
+      'X-A',
+      '1',
+      'Set-Cookie',
+      'a',
+      'Set-Cookie',
+      'b',
+      'Content-Length',
+      '3',
     ])
     expect(upstreamResponseHeaders(200, raw).raw()).deep.equal([
-      ...['Set-Cookie', 'a', 'Set-Cookie', 'b', 'Content-Length', '3'],
+      'Set-Cookie',
+      'a',
+      'Set-Cookie',
+      'b',
+      'Content-Length',
+      '3',
     ])
     expect(upstreamResponseHeaders(204, raw).has('content-length')).equal(false)
   })

@@ -196,7 +196,14 @@ describe('router', () => {
 
   it('reads hosts from Host, then X-Host-Override, without port and white space [contract 95, 97, 485]', () => {
     const headers = Headers.from([
-      ...['X-Host-Override', 'over.com:1', 'host', '  a.com:8000 ', 'Host', 'b.com', 'HOST', '[::1]:80'],
+      'X-Host-Override',
+      'over.com:1',
+      'host',
+      '  a.com:8000 ',
+      'Host',
+      'b.com',
+      'HOST',
+      '[::1]:80',
     ])
     expect(hostsOf(headers)).deep.equal(['a.com', 'b.com', '[::1]', 'over.com'])
   })

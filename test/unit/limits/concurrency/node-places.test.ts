@@ -102,7 +102,10 @@ describe('the places of a node', () => {
     expect(calls).within(2, 9)
   })
 
-  /** Joins `node` and a second one. Calls are lost in silence while `isCut` is set, and the members stay the same. */
+  /**
+   * Joins `node` and a second one. Calls are lost in silence while `isCut` is set, and the members stay the
+   * same.
+   */
   function startPair() {
     const wire = { isCut: false }
     const to = (name: string, target: () => NodePlaces) => ({

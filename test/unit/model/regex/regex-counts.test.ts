@@ -59,7 +59,7 @@ describe('a regular expression with large counts', () => {
         expect(regex.matches(path)).to.equal(expected !== null)
         if (expected)
           expect({ ...regex.match(path).captures }).to.deep.equal(
-            withoutAbsent({ ...[...expected], ...expected.groups }),
+            withoutAbsent({ ...Array.from(expected), ...expected.groups }),
           )
       },
     )

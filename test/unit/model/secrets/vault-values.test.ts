@@ -64,7 +64,11 @@ describe('withVaultValues', () => {
       map: { c: known },
     }
     expect(withVaultValues({ ...row, unknown: known }, fields, read)).to.deep.equal({
-      ...{ secret: 'a', plain: known, inner: { secret: 'a' }, list: ['b', 'a'], map: { c: 'a' } },
+      secret: 'a',
+      plain: known,
+      inner: { secret: 'a' },
+      list: ['b', 'a'],
+      map: { c: 'a' },
       unknown: known,
     })
   })

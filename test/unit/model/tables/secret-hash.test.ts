@@ -16,7 +16,9 @@ describe('hashes of client secrets', () => {
     expect(one).to.not.equal(two)
     expect(isSecretHash(one)).to.equal(true)
     expect([await isSecret('s', one), await isSecret('', one), await isSecret(one, one)]).to.deep.equal([
-      ...[true, false, false],
+      true,
+      false,
+      false,
     ])
   })
 

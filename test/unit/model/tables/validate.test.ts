@@ -265,7 +265,11 @@ describe('validate', () => {
       },
     }
     const current: Row = {
-      ...{ id, created_at: 1000, name: 'n', note: 'x', enabled: false },
+      id,
+      created_at: 1000,
+      name: 'n',
+      note: 'x',
+      enabled: false,
       config: { keys: ['a'], hide: true, add: { headers: ['h'], form: ['f'] }, free: { a: { n: 1 } } },
     }
     const patch = (input: JsonObject) => check(shape, input, { mode: 'patch', current })
@@ -283,7 +287,9 @@ describe('validate', () => {
 
     it('replaces lists and tables of free keys', () => {
       expect(patch({ config: { keys: [], free: { b: { n: '2' } } } }).config).to.deep.equal({
-        ...{ keys: [], hide: true, add: { headers: ['h'], form: ['f'] } },
+        keys: [],
+        hide: true,
+        add: { headers: ['h'], form: ['f'] },
         free: { b: { n: 2 } },
       })
     })
@@ -291,7 +297,9 @@ describe('validate', () => {
     it('resets attributes to their default or unsets them on null', () => {
       expect(patch({ note: null, enabled: null })).to.deep.equal({ ...current, note: null, enabled: true })
       expect(patch({ config: { keys: null, add: null } }).config).to.deep.equal({
-        ...{ keys: ['k'], hide: true, free: { a: { n: 1 } } },
+        keys: ['k'],
+        hide: true,
+        free: { a: { n: 1 } },
       })
       expect(errorsOf(shape, { name: null }, { mode: 'patch', current })).to.deep.include({
         name: 'name is required',

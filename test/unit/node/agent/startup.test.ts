@@ -14,7 +14,10 @@ describe('Startup', () => {
   const refused = (sqlState: string) => new DatastoreError('the datastore refused', undefined, sqlState)
   const migration = (cause: unknown) => new MigrationFailed('migrating core failed', { cause })
 
-  /** Starts a node without a copy whose `step` fails once. Returns the codes of the errors for which it has waited. */
+  /**
+   * Starts a node without a copy whose `step` fails once. Returns the codes of the errors for which it has
+   * waited.
+   */
   async function start(step: 'prepare' | 'register', error: unknown): Promise<unknown[]> {
     const failures = [error]
     const failAt = (name: typeof step) => async () => {

@@ -36,12 +36,24 @@ const positions: ClusterPositions = {
   digest: 'ab',
   members: [
     {
-      ...{ name: 'a', address: '10.0.0.1:7946', status: 'alive', applied: 9, lag: 0 },
-      ...{ freshnessMs: 40.5, silentMs: 3200, propagationMs: { write: 1.5 } },
+      name: 'a',
+      address: '10.0.0.1:7946',
+      status: 'alive',
+      applied: 9,
+      lag: 0,
+      freshnessMs: 40.5,
+      silentMs: 3200,
+      propagationMs: { write: 1.5 },
     },
     {
-      ...{ name: 'b', address: '10.0.0.2:7946', status: 'failed', applied: null, lag: null },
-      ...{ freshnessMs: null, silentMs: null, propagationMs: {} },
+      name: 'b',
+      address: '10.0.0.2:7946',
+      status: 'failed',
+      applied: null,
+      lag: null,
+      freshnessMs: null,
+      silentMs: null,
+      propagationMs: {},
     },
   ],
 }
@@ -49,13 +61,18 @@ const positions: ClusterPositions = {
 /** Enough for a reply of more than 1 MB. */
 const names = Array.from({ length: 150 }, (_, i) => `gateway-${i}_10.0.0.1:7946_${'0'.repeat(32)}`)
 const reaches: readonly NodeReachability[] = names.map((name) => ({
-  ...{ name, address: '10.0.0.1:7946' },
+  name,
+  address: '10.0.0.1:7946',
   links: names.map((to) => ({ to, roundTripMs: null, error: 'not connected' })),
 }))
 
 const audit: ConsistencyReport = {
-  ...{ position: 1, digest: 'ab', checked: { entries: 1, workerEntries: 2, rows: 3 } },
-  ...{ wrong: [{ where: 'node', family: 'apis', count: 1 }], repaired: 1, digests: { apis: 'cd' } },
+  position: 1,
+  digest: 'ab',
+  checked: { entries: 1, workerEntries: 2, rows: 3 },
+  wrong: [{ where: 'node', family: 'apis', count: 1 }],
+  repaired: 1,
+  digests: { apis: 'cd' },
 }
 
 describe('the control port', () => {

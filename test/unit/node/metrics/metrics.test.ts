@@ -53,7 +53,10 @@ const snapshot: MetricsSnapshot = {
   head: 9,
   freshnessMs: 250,
   propagation: {
-    ...{ write: histogram(), notify: histogram(), pull: histogram(), peer: histogram() },
+    write: histogram(),
+    notify: histogram(),
+    pull: histogram(),
+    peer: histogram(),
     push: histogram(5, 6, 7, 1000),
   },
   followed: { events: 6, transactions: 5, pulls: 4, loads: { start: 1 } },
@@ -160,7 +163,9 @@ describe('the metrics of a node', () => {
 
   it('show a node on its copy, and no lag while that is unknown', async () => {
     const metrics = await shown({
-      ...{ applied: 9, freshnessMs: 45_000, datastore: { reachable: false, pools: {} } },
+      applied: 9,
+      freshnessMs: 45_000,
+      datastore: { reachable: false, pools: {} },
       copy: { state: 'complete', resumedMs: 0 },
     })
     expect(metrics.families.get('troop_log_lag_events')?.samples).to.deep.equal([])

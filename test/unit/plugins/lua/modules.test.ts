@@ -59,7 +59,11 @@ describe('the modules of Lua', () => {
         return token.claims.name, token:verify_signature(key), token:verify_signature("other"),
           (token:check_maximum_expiration(60)), token:verify_registered_claims { "exp", "nbf" }`
       expect(await lua.run(source, await tokenOf({ name: 'Zoë', exp: nowSeconds }), secret)).to.deep.equal([
-        ...['Zoë', true, false, true, false],
+        'Zoë',
+        true,
+        false,
+        true,
+        false,
         { exp: 'token expired', nbf: 'must be a number' },
       ])
     })

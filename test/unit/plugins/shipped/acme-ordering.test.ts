@@ -12,7 +12,10 @@ describe('an order of acme', () => {
     challenges: [{ type: 'http-01', url: 'challenge', token: 'token', status, ...more }],
   })
 
-  /** Resumes an order that never changes at the issuer. Returns its error, and the tokens that the nodes were given. */
+  /**
+   * Resumes an order that never changes at the issuer. Returns its error, and the tokens that the nodes were
+   * given.
+   */
   async function resume(status: string, authorization: object) {
     const resources: Record<string, object> = {
       order: { status, authorizations: ['authorization'] },

@@ -99,14 +99,12 @@ describe('the keeper of acme', () => {
     const stopping = new AbortController()
     clock.sleep = async () => stopping.abort()
     const tools = {
-      ...{
-        plugin,
-        config: plugin.config,
-        signal: stopping.signal,
-        watch() {},
-        report() {},
-        rows: () => served,
-      },
+      plugin,
+      config: plugin.config,
+      signal: stopping.signal,
+      watch() {},
+      report() {},
+      rows: () => served,
       datastoreTime: async () => dayMs,
       list: async () => [order],
       async transact(subject: string) {

@@ -116,7 +116,8 @@ describe('PasswordVerifier', () => {
     }
     const host = { clock, logger: collect(lines), random: systemRandom, counters: testCounters(), writer }
     passwords = new PasswordVerifier(host, {
-      ...{ entity: basicauthCredential, owner: 'consumer_id' },
+      entity: basicauthCredential,
+      owner: 'consumer_id',
       rehash: (password) => hashPassword(password, systemRandom),
     })
   })

@@ -2,7 +2,10 @@ import { expect } from 'chai'
 import { HashRing, type RingEntry } from '../../../../src/proxy/balancing/hash-ring.ts'
 
 const entry = (address: string, port: number, weight = 100, host = address): RingEntry => ({
-  ...{ host, address, port, weight },
+  host,
+  address,
+  port,
+  weight,
 })
 const ringOf = (entries: readonly RingEntry[], targets = entries.length, slots = 10_000) =>
   new HashRing(entries, targets, slots)

@@ -7,10 +7,19 @@ import { upstreamRow } from '../../../support/proxy/balanced.ts'
 describe('the hashed value of a request', () => {
   const headers = Headers.from(['X-Session', 'a', 'x-session', 'b', 'Cookie', 'other=1; sid=abc'])
   const request: HashedRequest = {
-    ...{ consumer: null, credential: null, clientAddress: '10.1.1.1' },
+    consumer: null,
+    credential: null,
+    clientAddress: '10.1.1.1',
     incoming: { headers, target: '/a%2Fb/c?x=2&flag&x=%31&empty=' },
     headers: Headers.from([
-      ...['X-Session', 'a', 'x-session', 'b', 'X-Team', 'set', 'x_team', 'sent'],
+      'X-Session',
+      'a',
+      'x-session',
+      'b',
+      'X-Team',
+      'set',
+      'x_team',
+      'sent',
       'X-Consumer-Username',
       'kim',
       'Cookie',

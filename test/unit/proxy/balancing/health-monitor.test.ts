@@ -139,7 +139,9 @@ describe('HealthMonitor', () => {
     update('a', { '10.0.0.1:80': 1 })
     update('b', { '10.0.0.2:80': 1 })
     const rows = (id: string, name: string, target: string) => ({
-      ...{ upstream: { ...upstreamRow(name), id }, targets: targetRows({ [target]: 1 }), certificate: null },
+      upstream: { ...upstreamRow(name), id },
+      targets: targetRows({ [target]: 1 }),
+      certificate: null,
     })
     monitor.update([rows('a', 'b', '10.0.0.1:80'), rows('b', 'a', '10.0.0.2:80')], [])
     expect(choose(balancing, 'a').target.address).to.equal('10.0.0.2')
@@ -223,7 +225,10 @@ describe('HealthMonitor', () => {
     const never = () => new Promise<never>(() => {})
     monitor = new HealthMonitor({
       resolver: { resolve: never, resolveServices: never },
-      ...{ workers: 2, clock, logger: collect(lines), tlsFor: () => ({}) },
+      workers: 2,
+      clock,
+      logger: collect(lines),
+      tlsFor: () => ({}),
     })
     update('a', { 'a.test:80': 1 })
     expect(monitor.settle()).to.be.a('promise')

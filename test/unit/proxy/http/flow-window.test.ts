@@ -6,7 +6,12 @@ const mebibyte = 1024 * 1024
 describe('flow window', () => {
   it('is 2 MiB, or a share of 128 MiB for twice as many streams, and never below the default of HTTP/2', () => {
     expect([1, 32, 64, 512, 1024, 100_000].map((streams) => streamWindow(streams))).deep.equal([
-      ...[2 * mebibyte, 2 * mebibyte, mebibyte, 128 * 1024, 65_536, 65_535],
+      2 * mebibyte,
+      2 * mebibyte,
+      mebibyte,
+      128 * 1024,
+      65_536,
+      65_535,
     ])
   })
 

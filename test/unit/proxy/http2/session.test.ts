@@ -1,4 +1,5 @@
-// The rules of RFC 9113 that h2spec cannot see, above all those for clients, and the budget. Numbers in names are its sections.
+// The rules of RFC 9113 that h2spec cannot see, above all those for clients, and the budget. Numbers in names
+// are its sections.
 import { expect } from 'chai'
 import { makeHeaderField, rawOf } from '../../../../src/proxy/http/header-field.ts'
 import { StreamError } from '../../../../src/proxy/http2/errors.ts'

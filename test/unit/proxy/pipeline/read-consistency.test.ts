@@ -27,9 +27,17 @@ const waitMs = 700
 function asking(position: string | undefined, headers: readonly string[] = []): IncomingRequest {
   const own = position === undefined ? [] : ['x-troop-min-position', position]
   return {
-    ...{ method: 'GET', target: '/', httpVersion: '1.1', body: null, trailers: () => [], receivedAt: 0 },
+    method: 'GET',
+    target: '/',
+    httpVersion: '1.1',
+    body: null,
+    trailers: () => [],
+    receivedAt: 0,
     headers: Headers.read(['Host', 'a.com', ...own, ...headers]),
-    ...{ remoteAddress: '10.0.0.1', localPort: 8000, encrypted: false, upgrade: null },
+    remoteAddress: '10.0.0.1',
+    localPort: 8000,
+    encrypted: false,
+    upgrade: null,
   }
 }
 
@@ -56,10 +64,17 @@ describe('request with X-Troop-Min-Position', () => {
     const logger = collect(lines)
     const clientAddress = clientAddressRule(trustedIps)
     return new RequestResolver({
-      ...{ catalog, clientAddress, logger },
+      catalog,
+      clientAddress,
+      logger,
       routing: routingOf(router, logger, clock),
       readConsistency: new ReadConsistency({
-        ...{ catalog, clientAddress, trustedIps, minPositionWaitMs: waitMs, freshness, clock },
+        catalog,
+        clientAddress,
+        trustedIps,
+        minPositionWaitMs: waitMs,
+        freshness,
+        clock,
       }),
       logThrottle: new LogThrottle(clock),
     })

@@ -31,9 +31,17 @@ function configured(name: string, config: JsonObject = {}, more: JsonObject = {}
 
 function incoming(target = '/', headers: string[] = []): IncomingRequest {
   return {
-    ...{ method: 'GET', target, httpVersion: '1.1', body: null, trailers: () => [], receivedAt: 0 },
+    method: 'GET',
+    target,
+    httpVersion: '1.1',
+    body: null,
+    trailers: () => [],
+    receivedAt: 0,
     headers: Headers.from(['Host', 'a.com', ...headers]),
-    ...{ remoteAddress: '1.2.3.4', localPort: 8000, encrypted: false, upgrade: null },
+    remoteAddress: '1.2.3.4',
+    localPort: 8000,
+    encrypted: false,
+    upgrade: null,
   }
 }
 
@@ -66,7 +74,12 @@ describe('RequestResolver', () => {
     })
     const clientAddress = clientAddressRule([])
     const readConsistency = new ReadConsistency({
-      ...{ catalog, clientAddress, trustedIps: [], minPositionWaitMs: 1000, freshness: undefined, clock },
+      catalog,
+      clientAddress,
+      trustedIps: [],
+      minPositionWaitMs: 1000,
+      freshness: undefined,
+      clock,
     })
     const logThrottle = new LogThrottle(clock)
     const resolver = new RequestResolver({
@@ -214,7 +227,8 @@ describe('RequestResolver', () => {
     it('applies the configuration of the consumer that the last authentication plugin identified', async () => {
       const eve: Row = { id: 'eve', created_at: 1, username: 'eve', custom_id: null }
       const setEve = definePlugin({
-        ...{ name: 'set-eve', priority: 999 },
+        name: 'set-eve',
+        priority: 999,
         phases: {
           access(request) {
             request.consumer = eve

@@ -51,7 +51,10 @@ describe('the router, beside the manual', () => {
 const words = (...values: string[]) => fc.constantFrom(...values)
 const some = <T>(value: fc.Arbitrary<T>) => fc.option(fc.uniqueArray(value, { maxLength: 3 }), { freq: 3 })
 
-/** Pieces whose combinations have literal beginnings, alternatives, repetitions above RE2's limit, and syntax errors. */
+/**
+ * Pieces whose combinations have literal beginnings, alternatives, repetitions above RE2's limit, and syntax
+ * errors.
+ */
 const regexPieces = [
   's',
   'hop',

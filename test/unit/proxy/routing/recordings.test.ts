@@ -17,7 +17,13 @@ interface Exchange {
 
 /** The `path` of each service. */
 const services: Readonly<Record<string, string | undefined>> = {
-  ...{ A: '/A', B: '/B', C: '/C', D: '/D', slashes: '/s/', deep: '/v1/x%20y', echo: undefined },
+  A: '/A',
+  B: '/B',
+  C: '/C',
+  D: '/D',
+  slashes: '/s/',
+  deep: '/v1/x%20y',
+  echo: undefined,
 }
 
 /** As they were set up, in this order. */
@@ -69,7 +75,10 @@ const routes: readonly (readonly [service: string, fields: Omit<Route, 'id'>])[]
 /** Cases about other things: upstream entities, and routes that are asked without TLS. */
 const others = /^host: host_header/
 
-/** Kong finds no route for these, so a route without `hosts` would get them past the plugins of the one for the host. */
+/**
+ * Kong finds no route for these, so a route without `hosts` would get them past the plugins of the one for
+ * the host.
+ */
 const otherSpellings = [
   'match: host in upper case',
   'match: host with a dot at the end',

@@ -143,7 +143,11 @@ function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) 
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
     clientAddress: clientAddressRule([]),
-    ...{ tables, kong08, chains, peerTrust: undefined, random: systemRandom },
+    tables,
+    kong08,
+    chains,
+    peerTrust: undefined,
+    random: systemRandom,
     headers: gatewayHeaders('troop/1', { portMaps }),
     expectsRoutes,
   })
@@ -184,8 +188,17 @@ const request = fc.record({
 function requestOf(host: string, path: string): RoutedRequest {
   const headers = Headers.from(['Host', host])
   const incoming: RoutedRequest['incoming'] = {
-    ...{ method: 'GET', target: path, httpVersion: '1.1', headers, body: null, trailers: () => [] },
-    ...{ remoteAddress: '1.2.3.4', localPort: 8000, encrypted: false, upgrade: null, receivedAt: 0 },
+    method: 'GET',
+    target: path,
+    httpVersion: '1.1',
+    headers,
+    body: null,
+    trailers: () => [],
+    remoteAddress: '1.2.3.4',
+    localPort: 8000,
+    encrypted: false,
+    upgrade: null,
+    receivedAt: 0,
   }
   return { incoming, target: { path, query: undefined, authority: undefined }, headers }
 }

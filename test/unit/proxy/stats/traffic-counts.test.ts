@@ -12,8 +12,11 @@ describe('counts of routes', () => {
     const counts = new BusiestCounts()
     for (const status of [200, 399, 400, 499, 500]) counts.count('a', status, 15)
     expect(figuresOf(counts.get('a') ?? [], routeBoundsMs)).to.deep.equal({
-      ...{ requests: 5, errors: 1, client_errors: 2 },
-      ...{ p50_ms: 17.5, p99_ms: 24.9 },
+      requests: 5,
+      errors: 1,
+      client_errors: 2,
+      p50_ms: 17.5,
+      p99_ms: 24.9,
     })
   })
 

@@ -6,7 +6,10 @@ type Outcome = Partial<Pick<HostileRequest, 'statuses' | 'passed'>>
 const gets = (status: number): Outcome => ({ statuses: [status], passed: [] })
 const arrivesAs = (path: string): Outcome => ({ statuses: [200], passed: [{ line: `GET ${path}` }] })
 
-/** By the name of the request. Most differ because a route normalizes the path, and matches any path with its prefix. */
+/**
+ * By the name of the request. Most differ because a route normalizes the path, and matches any path with its
+ * prefix.
+ */
 const outcomes: Readonly<Record<string, Outcome>> = {
   CONNECT: gets(400),
   TE: { passed: [{ line: 'GET /', has: ['TE: trailers'] }] },
@@ -41,22 +44,30 @@ const outcomes: Readonly<Record<string, Outcome>> = {
 
 /** A route refuses these transfer codings with 501 instead of 400. */
 const unknownCodings = [
-  ...['two fields, identity then chunked (TE.TE)', 'two fields, junk then chunked (TE.TE)'],
-  ...['two fields, gzip then chunked', 'identity', 'identity, chunked', 'xchunked', 'chunkedx', 'gzip'],
-  ...[
-    'unknown, chunked',
-    'a comma before',
-    'quotes',
-    'single quotes',
-    'a parameter',
-    'a byte of 8 bits before',
-  ],
+  'two fields, identity then chunked (TE.TE)',
+  'two fields, junk then chunked (TE.TE)',
+  'two fields, gzip then chunked',
+  'identity',
+  'identity, chunked',
+  'xchunked',
+  'chunkedx',
+  'gzip',
+  'unknown, chunked',
+  'a comma before',
+  'quotes',
+  'single quotes',
+  'a parameter',
+  'a byte of 8 bits before',
 ]
 
 /** A route reads these chunked bodies ahead, and sends them with their length. */
 const bufferedBodies = [
-  ...['an extension', 'an extension in quotes', 'an extension for each of many chunks'],
-  ...['zeros before the size', 'zeros for the last size', 'capitals'],
+  'an extension',
+  'an extension in quotes',
+  'an extension for each of many chunks',
+  'zeros before the size',
+  'zeros for the last size',
+  'capitals',
 ]
 
 /** Returns the request with the outcome that a route gives it. */

@@ -1,4 +1,5 @@
-// Heads beyond the bounds of `proxy.head_bytes_max` and so on, at their defaults; and requests behind each other.
+// Heads beyond the bounds of `proxy.head_bytes_max` and so on, at their defaults; and requests behind each
+// other.
 import { answered, closing, get, type HostileClass, head, passes, post, refused } from './hostile-request.ts'
 
 const lines = (count: number, bytes = 1) =>

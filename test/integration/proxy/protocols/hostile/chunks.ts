@@ -1,4 +1,5 @@
-// Bodies in chunks that are not as RFC 9112, 7.1, says. Their heads are fine, so they have begun to go upstream.
+// Bodies in chunks that are not as RFC 9112, 7.1, says. Their heads are fine, so they have begun to go
+// upstream.
 import { brokenOff, chunked, closing, type HostileClass, passes } from './hostile-request.ts'
 
 const none = '0\r\n\r\n'
@@ -58,7 +59,8 @@ export const chunks: HostileClass = {
       'Host, Authorization and X-Consumer-ID in the trailers',
       chunked('0\r\nHost: b\r\nAuthorization: x\r\nX-Consumer-ID: 1\r\nX-Sum: 1\r\n\r\n'),
       {
-        ...{ line: 'POST /', body: '' },
+        line: 'POST /',
+        body: '',
       },
     ),
     closing({

@@ -67,7 +67,9 @@ export const lengths: HostileClass = {
     }),
     passes('only zeros', post(length(' 000')), { line: 'POST /', body: '', has: ['Content-Length: 0'] }),
     passes('Content_Length beside', post(['Content-Length: 5', 'Content_Length: 0'], 'hello'), {
-      ...{ line: 'POST /', body: 'hello', lacks: ['content_length'] },
+      line: 'POST /',
+      body: 'hello',
+      lacks: ['content_length'],
     }),
     passes('a body of GET', `${get('Content-Length: 5')}hello`, { line: 'GET /', body: 'hello' }),
     passes('a POST without any', post([]), { line: 'POST /', body: '', has: ['Content-Length: 0'] }),
@@ -140,7 +142,9 @@ export const codings: HostileClass = {
     passes('a tab before', post(coding('\tchunked'), none), { line: 'POST /', body: '' }),
     passes('blanks around', post(coding('  chunked  '), none), { line: 'POST /', body: '' }),
     passes('Transfer_Encoding beside', post(['Content-Length: 2', 'Transfer_Encoding: chunked'], 'hi'), {
-      ...{ line: 'POST /', body: 'hi', lacks: ['transfer_encoding', 'transfer-encoding'] },
+      line: 'POST /',
+      body: 'hi',
+      lacks: ['transfer_encoding', 'transfer-encoding'],
     }),
     passes('in a GET', `${get('Transfer-Encoding: chunked')}2\r\nhi\r\n${none}`, {
       line: 'GET /',
@@ -169,10 +173,12 @@ export const smuggling: HostileClass = {
       post(['Transfer-Encoding:\tchunked', 'Transfer-Encoding:\x0bchunked'], none),
     ),
     passes('in the body of a GET (CL.0)', get(`Content-Length: ${smuggled.length}`) + smuggled, {
-      ...{ line: 'GET /', body: smuggled },
+      line: 'GET /',
+      body: smuggled,
     }),
     passes('in the body of a POST (CL.0)', post([`Content-Length: ${smuggled.length}`], smuggled), {
-      ...{ line: 'POST /', body: smuggled },
+      line: 'POST /',
+      body: smuggled,
     }),
     passes(
       'behind a length of nothing (0.CL)',

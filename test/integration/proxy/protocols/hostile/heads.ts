@@ -88,11 +88,13 @@ export const hosts: HostileClass = {
       'an override twice',
       host('Host: nobody.example', 'X-Host-Override: none', 'X-Host-Override: test'),
       {
-        ...{ line: 'GET /', has: ['X-Forwarded-Host: test'] },
+        line: 'GET /',
+        has: ['X-Forwarded-Host: test'],
       },
     ),
     passes('a target with another host counts', host('Host: nobody.example').replace('/ ', 'http://test/ '), {
-      ...{ line: 'GET /', has: ['X-Forwarded-Host: test'] },
+      line: 'GET /',
+      has: ['X-Forwarded-Host: test'],
     }),
   ],
 }

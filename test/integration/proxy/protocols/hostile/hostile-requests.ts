@@ -7,6 +7,18 @@ import type { HostileClass } from './hostile-request.ts'
 import { claims, hops, methods, switches, targets, versions } from './targets.ts'
 
 export const hostileRequests: readonly HostileClass[] = [
-  ...[lengths, codings, smuggling, chunks, fields, hosts, targets, methods, versions],
-  ...[claims, hops, switches, bounds, pipelines],
+  lengths,
+  codings,
+  smuggling,
+  chunks,
+  fields,
+  hosts,
+  targets,
+  methods,
+  versions,
+  claims,
+  hops,
+  switches,
+  bounds,
+  pipelines,
 ]

@@ -1,4 +1,5 @@
-// Request lines: targets that mean one thing here and another there, methods, versions, and what is no HTTP at all.
+// Request lines: targets that mean one thing here and another there, methods, versions, and what is no HTTP
+// at all.
 import {
   answered,
   closing,

@@ -199,7 +199,9 @@ describe('plan', () => {
     const [consumer] = entriesOf({ consumers: [{ fields: { username: 'bob' } }] }) as [Entry]
     const secrets = [{}, { key: 'given' }].map((fields) => ({
       ...consumer,
-      ...{ entity, fields, references: new Map([['consumer', consumer]]) },
+      entity,
+      fields,
+      references: new Map([['consumer', consumer]]),
     }))
     const { changes, nameOf } = plan([consumer, ...secrets], new Map())
     for (const change of changes.slice(1)) {

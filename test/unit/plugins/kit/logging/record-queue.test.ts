@@ -1,4 +1,5 @@
-// The queue in front of a receiver, with a receiver that does what the test says and a clock that the test moves.
+// The queue in front of a receiver, with a receiver that does what the test says and a clock that the test
+// moves.
 import { expect } from 'chai'
 import type { LogFields } from '../../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
@@ -90,7 +91,10 @@ describe('RecordQueue', () => {
     carrier = new ScriptedCarrier(options)
     pluginCounters = new PluginCounters()
     queue = new RecordQueue(carrier, {
-      ...{ clock, logger: collect(lines), random: systemRandom, counters: testCounters() },
+      clock,
+      logger: collect(lines),
+      random: systemRandom,
+      counters: testCounters(),
       writer: noWriter,
       pluginCounters,
     })
@@ -147,7 +151,11 @@ describe('RecordQueue', () => {
     append('a', 'b', 'c', 'd', 'e', long, long, long)
     for (let i = 0; i < 6; i++) await carrier.settle()
     expect(carrier.carried.map((records) => records.map(({ length }) => length))).deep.equal([
-      ...[[1], [1, 1, 1], [1, 40_000], [40_000], [40_000]],
+      [1],
+      [1, 1, 1],
+      [1, 40_000],
+      [40_000],
+      [40_000],
     ])
   })
 
@@ -155,9 +163,7 @@ describe('RecordQueue', () => {
     start({ recordsAtOnce: 100, charsAtOnce: 10 })
     queue.append('aaaa', 'bbbbb', 'cccc', 'ddddd', 'e', 'x'.repeat(11), 'f')
     for (let i = 0; i < 5; i++) await carrier.settle()
-    expect(carrier.carried).deep.equal([
-      ...[['aaaa', 'bbbbb'], ['cccc', 'ddddd'], ['e'], ['x'.repeat(11)], ['f']],
-    ])
+    expect(carrier.carried).deep.equal([['aaaa', 'bbbbb'], ['cccc', 'ddddd'], ['e'], ['x'.repeat(11)], ['f']])
   })
 
   it('queues no more text than the sender allows', async () => {
@@ -236,7 +242,10 @@ describe('RecordQueue', () => {
 
   describe('with configured limits', () => {
     const policy: QueuePolicy = {
-      ...{ recordsMax: 1000, batch: 1, gatherMs: 0, retryMs: 60_000 },
+      recordsMax: 1000,
+      batch: 1,
+      gatherMs: 0,
+      retryMs: 60_000,
       pause: { initialMs: 10, maxMs: 1000 },
     }
     /** Lets the receiver fail until the queue gives the batch up. Returns the time that took. */

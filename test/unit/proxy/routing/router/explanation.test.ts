@@ -45,7 +45,11 @@ describe('Explanation', () => {
     expect(
       Object.fromEntries(nearMisses.map(({ route, unmet }) => [Number(route.id.slice(-2)), unmet])),
     ).deep.equal({
-      ...{ 0: 'methods', 1: 'hosts', 2: 'headers', 3: 'paths', 4: 'service' },
+      0: 'methods',
+      1: 'hosts',
+      2: 'headers',
+      3: 'paths',
+      4: 'service',
     })
   })
 
@@ -82,7 +86,9 @@ describe('Explanation', () => {
     const paths = ['/s', '/', '/shop', '/sho', '/sh'].map((path) => ({ paths: [path] }))
     const { winner, losers } = explain(paths, { listMax: 2 })
     expect([winner, ...losers.map(({ route }) => route)].map((route) => route?.paths?.[0])).deep.equal([
-      ...['/shop', '/sho', '/sh'],
+      '/shop',
+      '/sho',
+      '/sh',
     ])
   })
 })

@@ -139,7 +139,10 @@ describe('RouteIndex', () => {
     const routes = [makeRoute('1', { hosts: ['*.a.test', 'b.*'] })]
     const hostOf = (host: string) => match(routes, { host })?.host
     expect(['x.a.test', 'x.y.a.test', 'b.org', 'b.co.uk'].map(hostOf)).deep.equal([
-      ...['*.a.test', '*.a.test', 'b.*', 'b.*'],
+      '*.a.test',
+      '*.a.test',
+      'b.*',
+      'b.*',
     ])
     expect(['a.test', 'xa.test', 'a.b.org'].map(hostOf)).deep.equal([undefined, undefined, undefined])
   })
