@@ -5,7 +5,7 @@ import type { Logger } from '../base/logs/logger.ts'
 import { systemRandom } from '../base/random.ts'
 import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
-import { NodePlaces } from '../limits/concurrency/node-places.ts'
+import { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { LocalCounters, localCountersBuffer } from '../limits/counters/local-counters.ts'
 import { routePlugins } from '../node/host/plugins.ts'
 import { SeriesTable } from '../node/workers/series-table.ts'
@@ -31,7 +31,7 @@ import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
 import { RecentRefusals } from '../proxy/stats/recent-refusals.ts'
 import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
-import { loneNode, singleThreadPlaces } from './single-thread-places.ts'
+import { loneNode, singleThreadPermits } from './single-thread-permits.ts'
 
 export interface DataPlaneOptions {
   /** All plugins, including the shipped ones. */
@@ -99,7 +99,7 @@ export class DataPlane {
   readonly subjects = forEachKind(() => new SubjectCounters())
   readonly connectionLimit: ConnectionLimit
   /** Of limit-conn. */
-  readonly places: NodePlaces
+  readonly permits: NodePermits
   readonly pluginCounters = new PluginCounters()
   readonly inbound: HttpInbound
   readonly tlsInbound: HttpInbound | undefined
@@ -134,7 +134,7 @@ export class DataPlane {
       clock,
       logger,
     })
-    this.places = new NodePlaces(loneNode, pluginClock)
+    this.permits = new NodePermits(loneNode, pluginClock)
     this.gateway = createProxy({
       subjects,
       fairShare: new FairShare({
@@ -156,7 +156,7 @@ export class DataPlane {
         windowCounters: ownCounters,
         writer: options.writer ?? noWriter,
         series: this.series,
-        places: singleThreadPlaces(this.places),
+        permits: singleThreadPermits(this.permits),
         pluginCounters: this.pluginCounters,
         calls: new CallBudget({
           callsMax: options.callsMax ?? Infinity,

@@ -1,14 +1,14 @@
-// Connects a `PlaceState` to the members and the connections of the cluster.
+// Connects a `PermitState` to the members and the connections of the cluster.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import type { Peer } from '../../cluster/transport/transport.ts'
-import type { PlaceAsk } from '../../plugins/api/shipped.ts'
-import { type PlaceBatch, type PlaceMessage, placesMethod } from './message.ts'
+import type { PermitAsk } from '../../plugins/api/shipped.ts'
+import { type PermitBatch, type PermitMessage, permitsMethod } from './message.ts'
 import { PeerOutbox } from './peer-outbox.ts'
-import { type PlaceEffects, PlaceState } from './place-state.ts'
+import { type PermitEffects, PermitState } from './permit-state.ts'
 import { View } from './view.ts'
 
-export interface PlaceCluster {
+export interface PermitCluster {
   readonly name: string
   members(): readonly Pick<Member, 'name' | 'status'>[]
   peer(name: string): Pick<Peer, 'call'> | undefined
@@ -26,8 +26,8 @@ const callLimitMs = 5000
 const tickMs = 250
 
 export class ClusterLink {
-  readonly state: PlaceState
-  readonly #cluster: PlaceCluster
+  readonly state: PermitState
+  readonly #cluster: PermitCluster
   readonly #clock: Clock
   readonly #watches: readonly { end(): void }[]
   /** These two last as long as the connection to their node. */
@@ -36,22 +36,22 @@ export class ClusterLink {
   #lastSent = 0
   #timer: Timer | undefined
 
-  constructor(cluster: PlaceCluster, clock: Clock, onVerdict: PlaceEffects['onVerdict']) {
+  constructor(cluster: PermitCluster, clock: Clock, onVerdict: PermitEffects['onVerdict']) {
     this.#cluster = cluster
     this.#clock = clock
-    this.state = new PlaceState(this.#view(), { send: (to, message) => this.#send(to, message), onVerdict })
+    this.state = new PermitState(this.#view(), { send: (to, message) => this.#send(to, message), onVerdict })
     this.#watches = [
       cluster.watchMembers(() => this.#update()),
       cluster.watchPeers((name) => this.#onPeerChanged(name)),
     ]
   }
 
-  claim(id: number, ask: PlaceAsk): void {
+  claim(id: number, ask: PermitAsk): void {
     this.state.claim(id, ask)
     if (this.state.dependsOnOthers) this.#tickSoon()
   }
 
-  receive({ from, number, messages }: PlaceBatch): void {
+  receive({ from, number, messages }: PermitBatch): void {
     if (number <= (this.#lastReceived.get(from) ?? 0)) return
     this.#lastReceived.set(from, number)
     for (const message of messages) this.state.receive(from, message)
@@ -84,7 +84,7 @@ export class ClusterLink {
   }
 
   /** Without a connection the message is dropped, since the next connection begins new sessions. */
-  #send(to: string, message: PlaceMessage): void {
+  #send(to: string, message: PermitMessage): void {
     // Every session ends with one of these messages.
     if (message.kind === 'hello' || message.kind === 'ask' || message.kind === 'differs') this.#tickSoon()
     this.#outboxTo(to)?.send(message)
@@ -99,8 +99,8 @@ export class ClusterLink {
     if (!peer) return undefined
     const outbox = new PeerOutbox({
       call: (messages) => {
-        const batch: PlaceBatch = { from: this.#cluster.name, number: ++this.#lastSent, messages }
-        return peer.call(placesMethod, batch, callLimitMs)
+        const batch: PermitBatch = { from: this.#cluster.name, number: ++this.#lastSent, messages }
+        return peer.call(permitsMethod, batch, callLimitMs)
       },
       onFailure: () => this.state.reset(to),
       clock: this.#clock,

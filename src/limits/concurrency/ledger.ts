@@ -1,21 +1,23 @@
-// The held places and the queue of each key.
-import type { PlaceLimits } from '../../plugins/api/shipped.ts'
+// The held permits and the queue of each key.
+import type { PermitLimits } from '../../plugins/api/shipped.ts'
 
 /** `timeout` is for a claim that has waited, `full` for one that the queue had no room for. */
 export type Verdict = 'granted' | 'full' | 'timeout'
 
-export interface Claim extends PlaceLimits {
+export interface Claim extends PermitLimits {
   /** Unique on the node that holds it. */
   readonly id: number
   readonly key: string
   isHeld: boolean
-  /** True once its time to wait is over. It can still get a place that is free when it is first looked at. */
+  /**
+   * True once its time to wait is over. It can still get a permit that is free when it is first looked at.
+   */
   isLate: boolean
 }
 
 export interface LedgerRules<C extends Claim> {
   /** Returns the limits that apply to the claim; undefined while nothing can be decided. */
-  limitsOf(claim: C): PlaceLimits | undefined
+  limitsOf(claim: C): PermitLimits | undefined
   /** The ledger has set `isHeld` of a granted claim, and has removed a refused one. */
   onVerdict(claim: C, verdict: Verdict): void
 }
@@ -67,13 +69,13 @@ export class Ledger<C extends Claim> {
     if (this.#lines.get(claim.key)?.waiting.has(claim)) this.#refuseIfOver(claim, 0)
   }
 
-  /** Gives a held place to the next claim. */
+  /** Gives a held permit to the next claim. */
   remove(claim: C): void {
     const line = this.#lines.get(claim.key)
     if (line?.held.delete(claim) || line?.waiting.delete(claim)) this.#grant(claim.key, line)
   }
 
-  /** Removes claims without passing their places on. */
+  /** Removes claims without passing their permits on. */
   forget(claims: Iterable<C>): void {
     for (const claim of claims) {
       const line = this.#lines.get(claim.key)

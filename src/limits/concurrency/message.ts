@@ -1,4 +1,5 @@
-// The messages between the holders and the owners of places. Wire format: kinds and fields may only be added.
+// The messages between the holders and the owners of permits. Wire format: kinds and fields may only be
+// added.
 import { z } from 'zod'
 
 const session = z.int()
@@ -33,14 +34,14 @@ const toHolder = z.discriminatedUnion('kind', [
 
 export type ToOwner = z.output<typeof toOwner>
 export type ToHolder = z.output<typeof toHolder>
-export type PlaceMessage = ToOwner | ToHolder
+export type PermitMessage = ToOwner | ToHolder
 
-export const placesMethod = 'places'
+export const permitsMethod = 'places'
 
-export const placeBatch = z.object({
+export const permitBatch = z.object({
   from: z.string().max(255),
   /** Rises with each call. A call that has failed for its sender can still arrive after the next one. */
   number: z.int(),
   messages: z.array(z.discriminatedUnion('kind', [...toOwner.options, ...toHolder.options])),
 })
-export type PlaceBatch = z.output<typeof placeBatch>
+export type PermitBatch = z.output<typeof permitBatch>

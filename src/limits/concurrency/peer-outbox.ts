@@ -1,10 +1,10 @@
 // Sends the messages for one node in order: in batches, one call at a time.
 import type { Clock } from '../../base/clock.ts'
 import { nextTurn } from '../../base/event-loop.ts'
-import type { PlaceMessage } from './message.ts'
+import type { PermitMessage } from './message.ts'
 
 export interface PeerOutboxDeps {
-  readonly call: (messages: PlaceMessage[]) => Promise<unknown>
+  readonly call: (messages: PermitMessage[]) => Promise<unknown>
   /** Messages were lost. The outbox is empty, and takes new ones. */
   readonly onFailure: () => void
   readonly clock: Clock
@@ -20,9 +20,9 @@ const probeIntervalMs = 1000
 export class PeerOutbox {
   readonly #deps: PeerOutboxDeps
   /** In the order of sending. */
-  readonly #messages = new Set<PlaceMessage>()
+  readonly #messages = new Set<PermitMessage>()
   /** By its id, the messages about each claim that the other node has not been sent yet. */
-  readonly #unsentClaims = new Map<number, PlaceMessage[]>()
+  readonly #unsentClaims = new Map<number, PermitMessage[]>()
   #calledAtMs = Number.NEGATIVE_INFINITY
   #isSending = false
   #isFailing = false
@@ -37,7 +37,7 @@ export class PeerOutbox {
     return this.#isFailing
   }
 
-  send(message: PlaceMessage): void {
+  send(message: PermitMessage): void {
     if (message.kind === 'release' && this.#withdraw(message.id)) return
     if (message.kind === 'claim') this.#unsentClaims.set(message.claim.id, [message])
     if (message.kind === 'expire') this.#unsentClaims.get(message.id)?.push(message)
@@ -74,7 +74,7 @@ export class PeerOutbox {
     this.#isSending = false
   }
 
-  #takeBatch(): PlaceMessage[] {
+  #takeBatch(): PermitMessage[] {
     const batch = this.#messages.values().take(batchMessagesMax).toArray()
     for (const message of batch) {
       this.#messages.delete(message)
@@ -83,7 +83,7 @@ export class PeerOutbox {
     return batch
   }
 
-  async #call(batch: PlaceMessage[]): Promise<void> {
+  async #call(batch: PermitMessage[]): Promise<void> {
     this.#calledAtMs = this.#deps.clock.monotonic()
     try {
       await this.#deps.call(batch)

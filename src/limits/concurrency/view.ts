@@ -1,4 +1,4 @@
-// The members that share the places, and how keys are spread over them: by rendezvous hashing (Thaler and
+// The members that share the permits, and how keys are spread over them: by rendezvous hashing (Thaler and
 // Ravishankar, 1998). All versions must compute the same owners and ids.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'

@@ -155,22 +155,22 @@ export const familyGroups: readonly FamilyGroup[] = [
   {
     title: 'Places of limit-conn',
     families: [
-      gauge('limit_conn_held', 'Requests of this node that hold a place.', ({ places }) => places.held),
+      gauge('limit_conn_held', 'Requests of this node that hold a place.', ({ permits }) => permits.held),
       gauge(
         'limit_conn_waiting',
         'Requests of this node that wait for a place.',
-        ({ places }) => places.waiting,
+        ({ permits }) => permits.waiting,
       ),
       counters(
         ['reason'],
         'limit_conn_refused_total',
         'Requests that got no place. `full`: the queue had no room. `timeout`: `queue_timeout` passed. `unanswered`: the deciding node did not answer.',
-        ({ places }) => by('reason', places.refused),
+        ({ permits }) => by('reason', permits.refused),
       ),
       counter(
         'limit_conn_fallbacks_total',
         'Places that this node granted from its share, because it was cut off from the deciding node.',
-        ({ places }) => places.fallbacks,
+        ({ permits }) => permits.fallbacks,
       ),
     ],
   },

@@ -10,7 +10,7 @@ import type { TransportStats } from '../../cluster/transport/transport.ts'
 import type { PoolUse } from '../../datastore/postgres/connection-pool.ts'
 import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
-import type { PlaceCounts } from '../../limits/concurrency/node-places.ts'
+import type { PermitCounts } from '../../limits/concurrency/node-permits.ts'
 import type { JobFailure } from '../../plugins/api/job.ts'
 import type { PluginCounter } from '../../plugins/api/plugin-counters.ts'
 import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
@@ -40,7 +40,7 @@ export interface MetricsSnapshot {
   /** Of the access logs and of file-log. */
   readonly droppedLines: number
   /** Of limit-conn. */
-  readonly places: PlaceCounts
+  readonly permits: PermitCounts
   readonly plugins: Readonly<Record<PluginCounter, number>>
   /** Counted by plugins. */
   readonly series: Pick<SeriesTable, 'read' | 'summed'>

@@ -26,7 +26,7 @@ export interface MetricsDeps {
   readonly agent: Agent
   readonly database: Database
   readonly workers: WorkerPool
-  readonly places: { readonly counts: MetricsSnapshot['places'] }
+  readonly permits: { readonly counts: MetricsSnapshot['permits'] }
   readonly logs: { readonly dropped: number }
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly targetLookups: MetricsSnapshot['targetLookups']
@@ -99,7 +99,7 @@ export class Metrics {
       jobFailures: this.#deps.jobFailures(),
       plugins: pluginCountsOf(workers.pluginCounters(), this.#deps.pluginCounters),
       series: this.#series,
-      places: this.#deps.places.counts,
+      permits: this.#deps.permits.counts,
       droppedLines: this.#deps.logs.dropped,
       cacheBytesMax,
       workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },

@@ -34,7 +34,7 @@ export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
 function createMetrics(node: WithJobs): Metrics {
   const { agent, database, workers, version, upstreams, problems, logs, setup } = node
   return new Metrics({
-    places: node.places,
+    permits: node.permits,
     agent,
     database,
     workers,

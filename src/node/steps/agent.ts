@@ -6,8 +6,8 @@ import { deadlineBuffer } from '../../base/threads/deadline.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
-import { placesMethod } from '../../limits/concurrency/message.ts'
-import { NodePlaces } from '../../limits/concurrency/node-places.ts'
+import { permitsMethod } from '../../limits/concurrency/message.ts'
+import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
@@ -36,7 +36,7 @@ export interface WithAgent extends WithDatabase {
   /** Resolves the names of targets. Each worker has a resolver of its own for services. */
   readonly resolver: HostResolver
   readonly targetMarks: TargetMarks
-  readonly places: NodePlaces
+  readonly permits: NodePermits
   readonly lostChanges: LostChangesFiles
   readonly staleness: ClusterOptions['staleness']
 }
@@ -67,7 +67,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
       answers: {
         ...targetMarks.answers,
         ...endAnswers,
-        [placesMethod]: (params) => places.receive(params),
+        [permitsMethod]: (params) => permits.receive(params),
         ...laterAnswers(later),
       },
       load: () => later.activity?.load(),
@@ -82,10 +82,13 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   })
   later.cluster = agent.cluster
   const ackTimeoutMs = () => setup.config['cluster.ack_timeout']
-  const places: NodePlaces = life.resources.use('places', new NodePlaces(agent.cluster, clock, ackTimeoutMs))
+  const permits: NodePermits = life.resources.use(
+    'places',
+    new NodePermits(agent.cluster, clock, ackTimeoutMs),
+  )
   const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
   agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
-  return { ...node, agent, upstreams, resolver, targetMarks, places, lostChanges, staleness }
+  return { ...node, agent, upstreams, resolver, targetMarks, permits, lostChanges, staleness }
 }
 
 function createMonitor(

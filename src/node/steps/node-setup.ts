@@ -38,10 +38,12 @@ interface SetupContext {
  * Reads the files that the settings name.
  * @throws {CertificateUnusable}
  */
-export async function readListenerSetup(config: Config, place: SetupContext): Promise<ListenerSetup> {
-  const proxy = await readProxySetup(config, place)
+export async function readListenerSetup(config: Config, context: SetupContext): Promise<ListenerSetup> {
+  const proxy = await readProxySetup(config, context)
   const hasHttps = [...adminListeners(config), ...(config.status_listen ?? [])].some(({ ssl }) => ssl)
-  const adminPair = hasHttps ? await loadPair('admin_api_ssl', config, place.dir, place.services) : undefined
+  const adminPair = hasHttps
+    ? await loadPair('admin_api_ssl', config, context.dir, context.services)
+    : undefined
   return { config, proxy, adminPair }
 }
 

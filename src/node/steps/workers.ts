@@ -32,7 +32,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     streamListen: config.stream_listen ?? [],
     catalog: agent.catalog,
     balancing: node.upstreams,
-    places: node.places,
+    permits: node.permits,
     countBatch: new UsedUpLimits((asks) => counters.count(asks), services.clock).count,
     stallLimitMs: config.worker_timeout,
     answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),

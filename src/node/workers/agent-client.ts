@@ -3,7 +3,7 @@
 
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
-import type { PlaceOrder } from '../../limits/concurrency/place-client.ts'
+import type { PermitOrder } from '../../limits/concurrency/permit-client.ts'
 import type { Writer } from '../../plugins/api/host.ts'
 import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
@@ -14,7 +14,7 @@ import type { WorkerLogLine } from './worker-protocol.ts'
 export interface AgentMethods extends RowWriter {
   readonly count: CountBatch
   readonly writeLines: WriteLines
-  orderPlaces(orders: readonly PlaceOrder[]): void
+  orderPermits(orders: readonly PermitOrder[]): void
   log(line: WorkerLogLine): void
 }
 
@@ -24,7 +24,7 @@ export interface AgentClient {
   readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
   readonly writer: Writer
-  readonly orderPlaces: (orders: readonly PlaceOrder[]) => void
+  readonly orderPermits: (orders: readonly PermitOrder[]) => void
   /** @throws if a field can't be cloned */
   log(line: WorkerLogLine): void
 }
@@ -35,7 +35,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
   return {
     count: (requests) => agent.call('count', requests),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
-    orderPlaces: (orders) => agent.notify('orderPlaces', orders),
+    orderPermits: (orders) => agent.notify('orderPermits', orders),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),

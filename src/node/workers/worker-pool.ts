@@ -14,7 +14,7 @@ import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { type CacheCounters, cacheCounterNames } from '../../catalog/cache/cache.ts'
 import type { AnswerLimits } from '../../cluster/answer-limits.ts'
 import { api } from '../../kong08/entities/api.ts'
-import type { NodePlaces } from '../../limits/concurrency/node-places.ts'
+import type { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import { localCountersBuffer, releaseLocks } from '../../limits/counters/local-counters.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { PluginCounters, pluginCounterNames } from '../../plugins/api/plugin-counters.ts'
@@ -50,7 +50,7 @@ export interface WorkerPoolOptions {
   readonly streamListen?: readonly Listener[]
   readonly catalog: AgentCatalog
   readonly balancing: Pick<HealthMonitor, 'connect' | 'disconnect'>
-  readonly places: NodePlaces
+  readonly permits: NodePermits
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
   /** Takes the lines of the access log and of file-log. */
@@ -343,7 +343,7 @@ export class WorkerPool {
         responseCache: this.#responseCache,
         luaMemory: this.#luaMemory,
       },
-      places: this.#options.places,
+      permits: this.#options.permits,
       countBatch,
       rowWriter,
       writeLines,

@@ -4,7 +4,7 @@ import type { ErrorTemplateOptions } from '../../base/http/error-templates.ts'
 import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
-import type { PlaceReply } from '../../limits/concurrency/place-client.ts'
+import type { PermitReply } from '../../limits/concurrency/permit-client.ts'
 import type { OutgoingProxyOptions } from '../../plugins/api/host.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
@@ -106,7 +106,7 @@ export interface WorkerMethods {
   /** Returns the series that plugins have counted since the last call. */
   takeSeries(): readonly SeriesGrowth[]
   takeActivity(): WorkerActivity
-  answerPlaces(replies: readonly PlaceReply[]): void
+  answerPermits(replies: readonly PermitReply[]): void
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void
   /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */

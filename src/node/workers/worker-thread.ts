@@ -11,7 +11,7 @@ import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../catalog/worker-link.ts'
-import type { NodePlaces } from '../../limits/concurrency/node-places.ts'
+import type { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
 import {
   type PluginActivity,
@@ -34,7 +34,7 @@ import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './w
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
   readonly setup: Omit<WorkerSetup, 'catalog' | 'pluginActivity'>
-  readonly places: NodePlaces
+  readonly permits: NodePermits
   readonly countBatch: CountBatch
   readonly rowWriter: RowWriter
   readonly writeLines: WriteLines
@@ -75,7 +75,7 @@ export class WorkerThread implements WatchedThread {
   constructor({
     catalog,
     setup,
-    places,
+    permits,
     countBatch,
     rowWriter,
     writeLines,
@@ -96,11 +96,11 @@ export class WorkerThread implements WatchedThread {
       name: 'troop worker',
     })
     const { threadId } = this.#thread
-    const ownPlaces = places.connect((replies) => this.#worker.notify('answerPlaces', replies))
+    const ownPermits = permits.connect((replies) => this.#worker.notify('answerPermits', replies))
     const methods: AgentMethods = {
       ...rowWriter,
       count: countBatch,
-      orderPlaces: ownPlaces.order,
+      orderPermits: ownPermits.order,
       writeLines,
       log: ({ level, scope, sentence, fields }) =>
         logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
@@ -113,7 +113,7 @@ export class WorkerThread implements WatchedThread {
     )
     this.ended = this.#waitForExit()
     // Only the end of the thread closes its upstream requests.
-    void this.ended.then(ownPlaces.close)
+    void this.ended.then(ownPermits.close)
     this.#prepared = this.#worker.call('prepare')
     // A rejection before `prepare` is called must not end the process.
     this.#prepared.catch(() => undefined)

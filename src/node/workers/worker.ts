@@ -19,7 +19,7 @@ import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
 import { Router } from '../../kong08/routing/router.ts'
-import { PlaceClient, type PlaceReply } from '../../limits/concurrency/place-client.ts'
+import { PermitClient, type PermitReply } from '../../limits/concurrency/permit-client.ts'
 import { LocalCounters } from '../../limits/counters/local-counters.ts'
 import { CallBudget } from '../../plugins/api/call-budget.ts'
 import type { Writer } from '../../plugins/api/host.ts'
@@ -88,7 +88,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #pluginCounters: PluginCounters
   readonly #calls: CallBudget
   readonly #writer: Writer
-  readonly #places: PlaceClient
+  readonly #permits: PermitClient
   readonly #writeLines: WriteLines
   readonly #accessLog: AccessLog | undefined
   readonly #series = new SeriesTable(systemClock)
@@ -159,7 +159,7 @@ class ProxyWorker implements WorkerMethods {
       cluster: new ClusterCounters({ count: agent.count, pluginCounters, ...common }),
     }
     this.#writer = agent.writer
-    this.#places = new PlaceClient(agent.orderPlaces)
+    this.#permits = new PermitClient(agent.orderPermits)
     this.#writeLines = lineRelay(agent, common)
     this.#accessLog = this.#openAccessLog(config)
     const projections = { [api.name]: this.#router, ...this.#routes.projections }
@@ -256,8 +256,8 @@ class ProxyWorker implements WorkerMethods {
     }
   }
 
-  answerPlaces(replies: readonly PlaceReply[]): void {
-    this.#places.receive(replies)
+  answerPermits(replies: readonly PermitReply[]): void {
+    this.#permits.receive(replies)
   }
 
   endKeepAlive(): void {
@@ -316,7 +316,7 @@ class ProxyWorker implements WorkerMethods {
         counters: this.#counting,
         windowCounters: this.#counting,
         writer: this.#writer,
-        places: this.#places,
+        permits: this.#permits,
         writeLines: this.#writeLines,
         series: this.#series,
         pluginCounters: this.#pluginCounters,

@@ -111,7 +111,7 @@ export interface NodeHost extends PluginHost {
   /** Undefined if errors have their usual bodies. Plugins need it only for errors in the phase `headers`. */
   readonly errorTemplates?: ErrorTemplates | undefined
   /** For limit-conn; undefined outside of a node. */
-  readonly places?: Places
+  readonly permits?: Permits
   /** The stores of `counters`, for windows of any size; undefined outside of a node. */
   readonly windowCounters?: { readonly local: LocalWindowCounting; readonly cluster: WindowCounting }
 }
@@ -145,18 +145,18 @@ export interface LocalWindowCounting extends WindowCounting {
 }
 
 /** Bounds the requests that are open at once, for each key. */
-export interface Places {
-  claim(ask: PlaceAsk): RequestPermit
+export interface Permits {
+  claim(ask: PermitAsk): RequestPermit
 }
 
-export interface PlaceLimits {
-  /** Claims that may hold a place. */
+export interface PermitLimits {
+  /** Claims that may hold a permit. */
   readonly conn: number
   /** Claims that may wait for one. */
   readonly burst: number
 }
 
-export interface PlaceAsk extends PlaceLimits {
+export interface PermitAsk extends PermitLimits {
   /** At most 64 characters. */
   readonly key: string
   readonly policy: 'local' | 'cluster'
@@ -168,12 +168,12 @@ export interface PlaceAsk extends PlaceLimits {
  * `unanswered`: the node that owns the key gave no verdict in time. `withdrawn`: the claim was released
  * before its verdict.
  */
-export type PlaceOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
+export type PermitOutcome = 'granted' | 'full' | 'timeout' | 'unanswered' | 'withdrawn'
 
 export interface RequestPermit {
   /** Never rejects. */
-  readonly outcome: Promise<PlaceOutcome>
-  /** Gives the place back, or leaves the queue. Further calls change nothing. */
+  readonly outcome: Promise<PermitOutcome>
+  /** Gives the permit back, or leaves the queue. Further calls change nothing. */
   readonly release: () => void
 }
 

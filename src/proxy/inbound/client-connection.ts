@@ -32,7 +32,7 @@ export interface ClientReply extends Reply {
 const idleExtraMs = 1000
 
 export class ClientConnection extends SocketOccupant {
-  readonly place: ConnectionSlot
+  readonly slot: ConnectionSlot
   state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
   /**
    * The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2).
@@ -71,7 +71,7 @@ export class ClientConnection extends SocketOccupant {
     super(socket)
     this.#headSince = now
     this.#bytesBeforeHead = socket.bytesRead
-    this.place = limit.admit(this)
+    this.slot = limit.admit(this)
   }
 
   get activity(): Occupant['activity'] {
@@ -82,14 +82,14 @@ export class ClientConnection extends SocketOccupant {
   /** The head of a request is complete. */
   begin(reply: ClientReply): void {
     this.reply = reply
-    this.place.markBusy()
+    this.slot.markBusy()
     this.#isHeadBegun = false
     this.#isNew = true
   }
 
   /** The next bytes begin a head. */
   expectHead(): void {
-    this.place.markIdle()
+    this.slot.markIdle()
     this.#headSince = undefined
     this.#idleSince = undefined
     if (!this.isFast) this.#bytesBeforeHead = this.#isHeadBegun ? -1 : this.socket.bytesRead
@@ -108,7 +108,7 @@ export class ClientConnection extends SocketOccupant {
    */
   endWith(text: string, now: number): void {
     this.#endedSince = now
-    this.place.markLingering()
+    this.slot.markLingering()
     this.socket.end(text, 'latin1')
     this.socket.resume()
   }

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
-import { ConnectionSlot, type Occupant, PlaceQueue, type Places } from './connection-slot.ts'
+import { ConnectionSlot, type Occupant, SlotQueue, type Slots } from './connection-slot.ts'
 import { connectionsRemedy } from './limits.ts'
 
 export interface ConnectionLimitOptions {
@@ -39,7 +39,7 @@ export const evictionSweepMs = 50
 
 export class ConnectionLimit {
   readonly #options: ConnectionLimitOptions
-  readonly #places: Places
+  readonly #slots: Slots
   readonly #counters: ProxyCounters
   readonly #logThrottle: LogThrottle
   #isSweepScheduled = false
@@ -47,28 +47,28 @@ export class ConnectionLimit {
   constructor(options: ConnectionLimitOptions) {
     const { clock } = options
     this.#options = options
-    this.#places = {
+    this.#slots = {
       clock,
       taken: 0,
-      opening: new PlaceQueue(),
-      idle: new PlaceQueue(),
-      lingering: new PlaceQueue(),
+      opening: new SlotQueue(),
+      idle: new SlotQueue(),
+      lingering: new SlotQueue(),
     }
     this.#counters = new ProxyCounters(options.counters)
     this.#logThrottle = new LogThrottle(clock)
   }
 
   /**
-   * Returns the place of a connection that has sent no request yet. If the reserve is used up, that
+   * Returns the slot of a connection that has sent no request yet. If the reserve is used up, that
    * connection may be closed.
    */
   admit(occupant: Occupant): ConnectionSlot {
     const { connectionsMax, reserve = 0, clock } = this.#options
-    const place = new ConnectionSlot(this.#places, occupant)
-    while (this.#places.taken > connectionsMax + reserve)
+    const slot = new ConnectionSlot(this.#slots, occupant)
+    while (this.#slots.taken > connectionsMax + reserve)
       if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
     this.#scheduleSweep()
-    return place
+    return slot
   }
 
   get reserve(): number {
@@ -76,20 +76,20 @@ export class ConnectionLimit {
   }
 
   get isExceeded(): boolean {
-    return this.#places.taken > this.#options.connectionsMax
+    return this.#slots.taken > this.#options.connectionsMax
   }
 
   /**
    * False if a connection has to close after its response, because no other connection can make room for it.
    */
   get hasRoomToStay(): boolean {
-    const { idle, clock } = this.#places
+    const { idle, clock } = this.#slots
     return !this.#isCrowded || idle.oldestSince <= clock.monotonic() - idleAfterMs
   }
 
   /** True if the connections with a request and those between two requests exceed the limit by themselves. */
   get #isCrowded(): boolean {
-    const { taken, opening, lingering } = this.#places
+    const { taken, opening, lingering } = this.#slots
     return taken - opening.size - lingering.size > this.#options.connectionsMax
   }
 
@@ -110,7 +110,7 @@ export class ConnectionLimit {
   }
 
   #sweep(now: number): void {
-    const { idle } = this.#places
+    const { idle } = this.#slots
     while (this.isExceeded) {
       if (this.#evictUnused(now, patientIdleAfterMs)) continue
       if (!this.#isCrowded || idle.oldestSince > now - idleAfterMs) return
@@ -123,7 +123,7 @@ export class ConnectionLimit {
    * connection.
    */
   #evictUnused(now: number, idleMsMin: number): boolean {
-    const { opening, idle, lingering } = this.#places
+    const { opening, idle, lingering } = this.#slots
     const longestIdle = opening.oldestSince < idle.oldestSince ? opening : idle
     if (lingering.oldestSince <= now) this.#evict(lingering)
     else if (longestIdle.oldestSince <= now - idleMsMin) this.#evict(longestIdle)
@@ -136,31 +136,31 @@ export class ConnectionLimit {
    * ones.
    */
   #evictEarly(reserve: number): void {
-    const { opening, idle } = this.#places
+    const { opening, idle } = this.#slots
     if (opening.size <= reserve / 2 && idle.size > 0) {
       this.#evict(idle)
       return
     }
-    const place = opening.oldest as ConnectionSlot
-    this.#logRefusal(place.occupant.peer)
-    place.evict()
+    const slot = opening.oldest as ConnectionSlot
+    this.#logRefusal(slot.occupant.peer)
+    slot.evict()
   }
 
-  #evict(queue: PlaceQueue): void {
-    const place = queue.oldest as ConnectionSlot
-    const activity = queue === this.#places.idle ? place.occupant.activity : undefined
-    if (activity === 'sends-head') place.markOpening()
+  #evict(queue: SlotQueue): void {
+    const slot = queue.oldest as ConnectionSlot
+    const activity = queue === this.#slots.idle ? slot.occupant.activity : undefined
+    if (activity === 'sends-head') slot.markOpening()
     // The end of the response is lost if the connection closes. Its timeouts bound it from now on.
-    else if (activity === 'reads-response') place.markBusy()
+    else if (activity === 'reads-response') slot.markBusy()
     else {
       this.#counters.add('evicted', 1)
-      place.evict()
+      slot.evict()
     }
   }
 
   #logRefusal(peer: string | undefined): void {
     const logger = this.#options.logger.scope('proxy')
-    const fields = { reason: 'connections', peer, open: this.#places.taken, remedy: connectionsRemedy }
+    const fields = { reason: 'connections', peer, open: this.#slots.taken, remedy: connectionsRemedy }
     this.#counters.countRefusal('connections')
     this.#logThrottle.log('refused', (keptBack) =>
       logger.warn('a client was refused', { ...fields, keptBack }),

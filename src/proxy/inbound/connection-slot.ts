@@ -1,4 +1,4 @@
-// The place that a client's connection takes in a worker, and the queues of the connections that could give
+// The slot that a client's connection takes in a worker, and the queues of the connections that could give
 // theirs up. connection-limit.ts decides when they do.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
@@ -11,38 +11,38 @@ export interface Occupant {
   readonly activity?: 'sends-head' | 'reads-response' | undefined
 }
 
-/** All places of a worker. A connection with a request is in no queue. */
-export interface Places {
+/** All slots of a worker. A connection with a request is in no queue. */
+export interface Slots {
   readonly clock: Clock
   taken: number
   /** Connections that have not completed their PROXY header, their TLS handshake or the head of a request. */
-  readonly opening: PlaceQueue
+  readonly opening: SlotQueue
   /** Connections between two requests. */
-  readonly idle: PlaceQueue
+  readonly idle: SlotQueue
   /** Connections whose client has its response, and may still be sending. */
-  readonly lingering: PlaceQueue
+  readonly lingering: SlotQueue
 }
 
 export class ConnectionSlot {
   readonly occupant: Occupant
-  /** When the place joined its queue, on the monotonic clock. */
+  /** When the slot joined its queue, on the monotonic clock. */
   since = 0
   /** The neighbours in that queue. */
   older: ConnectionSlot | undefined = undefined
   newer: ConnectionSlot | undefined = undefined
-  readonly #places: Places
-  #queue: PlaceQueue | undefined
+  readonly #slots: Slots
+  #queue: SlotQueue | undefined
   #isReleased = false
 
-  constructor(places: Places, occupant: Occupant) {
+  constructor(slots: Slots, occupant: Occupant) {
     this.occupant = occupant
-    this.#places = places
-    places.taken++
+    this.#slots = slots
+    slots.taken++
     this.markOpening()
   }
 
   markOpening(): void {
-    this.#moveTo(this.#places.opening)
+    this.#moveTo(this.#slots.opening)
   }
 
   markBusy(): void {
@@ -50,11 +50,11 @@ export class ConnectionSlot {
   }
 
   markIdle(): void {
-    this.#moveTo(this.#places.idle)
+    this.#moveTo(this.#slots.idle)
   }
 
   markLingering(): void {
-    this.#moveTo(this.#places.lingering)
+    this.#moveTo(this.#slots.lingering)
   }
 
   evict(): void {
@@ -62,26 +62,26 @@ export class ConnectionSlot {
     this.occupant.close()
   }
 
-  /** Later calls of any method leave the place free. */
+  /** Later calls of any method leave the slot free. */
   release(): void {
     if (this.#isReleased) return
     this.#moveTo(undefined)
     this.#isReleased = true
-    this.#places.taken--
+    this.#slots.taken--
   }
 
-  #moveTo(queue: PlaceQueue | undefined): void {
+  #moveTo(queue: SlotQueue | undefined): void {
     if (this.#isReleased) return
     this.#queue?.remove(this)
     this.#queue = queue
     if (!queue) return
-    this.since = this.#places.clock.monotonic()
+    this.since = this.#slots.clock.monotonic()
     queue.append(this)
   }
 }
 
-/** A linked list, since each request moves its place twice and a Set would allocate for that. */
-export class PlaceQueue {
+/** A linked list, since each request moves its slot twice and a Set would allocate for that. */
+export class SlotQueue {
   size = 0
   oldest: ConnectionSlot | undefined = undefined
   #newest: ConnectionSlot | undefined = undefined
@@ -91,22 +91,22 @@ export class PlaceQueue {
     return this.oldest?.since ?? Number.POSITIVE_INFINITY
   }
 
-  append(place: ConnectionSlot): void {
-    place.older = this.#newest
-    if (this.#newest) this.#newest.newer = place
-    else this.oldest = place
-    this.#newest = place
+  append(slot: ConnectionSlot): void {
+    slot.older = this.#newest
+    if (this.#newest) this.#newest.newer = slot
+    else this.oldest = slot
+    this.#newest = slot
     this.size++
   }
 
-  remove(place: ConnectionSlot): void {
-    const { older, newer } = place
+  remove(slot: ConnectionSlot): void {
+    const { older, newer } = slot
     if (older) older.newer = newer
     else this.oldest = newer
     if (newer) newer.older = older
     else this.#newest = older
-    place.older = undefined
-    place.newer = undefined
+    slot.older = undefined
+    slot.newer = undefined
     this.size--
   }
 }

@@ -1,5 +1,5 @@
 // Parses plain request heads from bytes. It refuses nothing: an unusual head is left to node:http. Each head
-// that it accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes.ts).
+// that it accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes).
 
 import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
 import { type HeaderField, sliceHeaderField } from '../http/header-field.ts'

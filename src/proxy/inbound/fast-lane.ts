@@ -120,7 +120,7 @@ export class FastLane {
     }
     // The client's body is read to the end: a close before that could lose the response.
     reply.lingersSince = Math.min(reply.lingersSince, this.#deps.clock.monotonic())
-    this.#connection.place.markLingering()
+    this.#connection.slot.markLingering()
     this.#body.resume()
   }
 

@@ -99,7 +99,7 @@ export class HttpInbound implements Inbound {
   readonly #connections = new Map<Socket, ClientConnection>()
   /** All TCP connections. */
   readonly #sockets = new Set<Socket>()
-  /** The places of TCP connections during their TLS handshake. */
+  /** The slots of TCP connections during their TLS handshake. */
   readonly #handshakes = new WeakMap<Socket, ConnectionSlot>()
   readonly #handshakeQueue: HandshakeQueue
   readonly #connectionLimit: ConnectionLimit
@@ -241,12 +241,12 @@ export class HttpInbound implements Inbound {
     const listeners = this.#server.listeners('connection')
     this.#server.removeAllListeners('connection')
     this.#server.on('connection', (socket: Socket) => {
-      const place = this.#connectionLimit.admit(new SocketOccupant(socket))
+      const slot = this.#connectionLimit.admit(new SocketOccupant(socket))
       if (socket.destroyed) return
-      this.#handshakes.set(socket, place)
-      socket.once('close', () => place.release())
+      this.#handshakes.set(socket, slot)
+      socket.once('close', () => slot.release())
       const start = () => {
-        place.markOpening()
+        slot.markOpening()
         for (const listener of listeners) listener.call(this.#server, socket)
         this.#onAccept(socket)
       }
@@ -267,7 +267,7 @@ export class HttpInbound implements Inbound {
     this.#connections.set(socket, connection)
     socket.once('close', () => {
       this.#connections.delete(socket)
-      connection.place.release()
+      connection.slot.release()
       this.#counters.add('active', -1)
       this.#counters.add(connection.state, -1)
     })
@@ -354,12 +354,12 @@ export class HttpInbound implements Inbound {
   }
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {
-    const reply = new HttpReply(request, response, this.#replyContext, connection.place)
+    const reply = new HttpReply(request, response, this.#replyContext, connection.slot)
     response.once('close', () => {
       // The client's body is read to the end: a close before that could lose the response.
       if (!reply.isRequestComplete && !connection.socket.destroyed) {
         reply.lingersSince = this.#clock.monotonic()
-        connection.place.markLingering()
+        connection.slot.markLingering()
         request.once('close', () => this.#onReplyComplete(connection))
       } else this.#onReplyComplete(connection)
     })

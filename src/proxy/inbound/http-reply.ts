@@ -12,7 +12,7 @@ import { type ReplyContext, SocketReply } from './socket-reply.ts'
 export class HttpReply extends SocketReply implements Reply {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
-  readonly #place: ConnectionSlot
+  readonly #slot: ConnectionSlot
   readonly #writtenBefore: number
   /** The headers as sent. */
   #headers = new Headers()
@@ -28,12 +28,12 @@ export class HttpReply extends SocketReply implements Reply {
     request: IncomingMessage,
     response: ServerResponse,
     context: ReplyContext,
-    place: ConnectionSlot,
+    slot: ConnectionSlot,
   ) {
     super(request.socket, context)
     this.#request = request
     this.#response = response
-    this.#place = place
+    this.#slot = slot
     this.#writtenBefore = request.socket.bytesWritten
     response.on('drain', () => this.observer.onDrain())
     response.on('error', () => response.destroy())
@@ -181,7 +181,7 @@ export class HttpReply extends SocketReply implements Reply {
     this.#request.resume()
     if (this.socket instanceof SharedBufferSocket && !this.socket.writableNeedDrain) this.socket.dropInput()
     this.socket.end(() => {
-      this.#place.markLingering()
+      this.#slot.markLingering()
       this.#close(this.socket.writableFinished)
     })
   }

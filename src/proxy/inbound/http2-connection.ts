@@ -68,7 +68,7 @@ export class Http2Connection implements SessionOwner, Occupant {
   readonly #socket: Socket
   readonly #io: SessionSocket
   readonly #session: Session
-  readonly #place: ConnectionSlot
+  readonly #slot: ConnectionSlot
   readonly #replyContext: Http2ReplyContext
   readonly #download = new DataRateMonitor()
   /** Requests begin after the read that brought them, which may also have their body or their reset. */
@@ -97,7 +97,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     this.#replyContext = { clock, date, onFinish: (reply) => this.#onReplyFinish(reply) }
     this.#io = new SessionSocket(socket, sessionOptions(deps), this)
     this.#session = this.#io.session
-    this.#place = deps.connectionLimit.admit(this)
+    this.#slot = deps.connectionLimit.admit(this)
     // An error is followed by `close`.
     socket.on('error', () => {})
     socket.once('finish', () => this.#linger(deps.limits.download.graceMs / 2))
@@ -112,7 +112,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     return this.#socket.writableLength > 0 ? 'reads-response' : undefined
   }
 
-  /** Gives up the place. GOAWAY tells the client that it can repeat a request that was on the way. */
+  /** Gives up the slot. GOAWAY tells the client that it can repeat a request that was on the way. */
   close(): void {
     this.#io.destroy()
   }
@@ -210,7 +210,7 @@ export class Http2Connection implements SessionOwner, Occupant {
   #begin(request: Http2Request): Http2Reply {
     const reply = new Http2Reply(this.#replyContext, request)
     if (this.#replies.push(reply) === 1) {
-      this.#place.markBusy()
+      this.#slot.markBusy()
       this.#enter('writing')
     }
     return reply
@@ -224,7 +224,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     if (this.#waiting.length > 0) this.#io.flushSoon()
     if (this.#replies.length > 0) return
     this.#idleSince = this.#deps.clock.monotonic()
-    this.#place.markIdle()
+    this.#slot.markIdle()
     this.#enter('waiting')
   }
 
@@ -302,7 +302,7 @@ export class Http2Connection implements SessionOwner, Occupant {
 
   #onClose(): void {
     this.#isClosed = true
-    this.#place.release()
+    this.#slot.release()
     this.#uploadTimer?.cancel()
     this.#drainTimer?.cancel()
     this.#closeTimer?.cancel()

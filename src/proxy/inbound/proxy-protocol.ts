@@ -17,7 +17,7 @@ export interface ProxyProtocolOptions {
   readonly unknownClient?: Address
   /** Time for the whole header. */
   readonly timeoutMs: number
-  /** A connection takes a place there until its header is complete. Default: no limit. */
+  /** A connection takes a slot there until its header is complete. Default: no limit. */
   readonly connectionLimit?: ConnectionLimit
   readonly clock: Clock
   readonly logger: Logger
@@ -87,7 +87,7 @@ export class ProxyProtocol {
   #readHeader(socket: Socket): Promise<ProxyHeader | undefined> {
     const { clock, timeoutMs, connectionLimit } = this.#options
     const { promise, resolve } = Promise.withResolvers<ProxyHeader | undefined>()
-    const place = connectionLimit?.admit(new SocketOccupant(socket))
+    const slot = connectionLimit?.admit(new SocketOccupant(socket))
     let bytes: Buffer = Buffer.alloc(0)
     const timer = clock.after(timeoutMs, () => refuse('slow'))
     const refuse = (problem: keyof typeof problems) => {
@@ -108,7 +108,7 @@ export class ProxyProtocol {
     }
     const finish = (header: ProxyHeader | undefined) => {
       timer.cancel()
-      place?.release()
+      slot?.release()
       this.#waiting.delete(socket)
       socket.off('data', onData).off('end', onEnd).off('close', onEnd)
       resolve(header)

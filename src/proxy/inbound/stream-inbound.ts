@@ -130,52 +130,52 @@ export class StreamInbound implements Inbound {
   #onAccept(socket: Socket): void {
     // An error is followed by `close`.
     socket.on('error', () => {})
-    const place = this.#connectionLimit.admit(new SocketOccupant(socket))
+    const slot = this.#connectionLimit.admit(new SocketOccupant(socket))
     if (socket.destroyed) return
-    this.#count(socket, place)
+    this.#count(socket, slot)
     const { clock, tls } = this.#options
-    if (!tls) this.#serve(socket, place, undefined)
+    if (!tls) this.#serve(socket, slot, undefined)
     else
       readServerName(socket, clock, tls.handshakeTimeoutMs ?? defaultHandshakeTimeoutMs).then(
-        (serverName) => this.#serve(socket, place, serverName),
+        (serverName) => this.#serve(socket, slot, serverName),
         (error) => this.#onHandshakeError(error, socket),
       )
   }
 
-  #count(socket: Socket, place: ConnectionSlot): void {
+  #count(socket: Socket, slot: ConnectionSlot): void {
     this.#sockets.add(socket)
     for (const counter of ['accepted', 'handled', 'active', 'writing'] as const)
       this.#counters.add(counter, 1)
     socket.once('close', () => {
       this.#sockets.delete(socket)
-      place.release()
+      slot.release()
       this.#counters.add('active', -1)
       this.#counters.add('writing', -1)
     })
   }
 
-  #serve(socket: Socket, place: ConnectionSlot, serverName: string | undefined): void {
+  #serve(socket: Socket, slot: ConnectionSlot, serverName: string | undefined): void {
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
     // A connection that its client has reset has no address any more.
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
     // The gateway does not know the protocol, so it can't tell whether the connection is idle.
-    place.markBusy()
+    slot.markBusy()
     this.#options.handler({
       socket,
       headerBytes: socket.bytesRead - socket.readableLength,
       source: { host: plainAddress(remoteAddress), port: remotePort },
       destination: { host: plainAddress(localAddress), port: localPort },
       serverName,
-      decrypt: this.#tlsServer && (() => this.#decrypt(socket, place)),
+      decrypt: this.#tlsServer && (() => this.#decrypt(socket, slot)),
     })
   }
 
-  #decrypt(socket: Socket, place: ConnectionSlot): Promise<TLSSocket | undefined> {
+  #decrypt(socket: Socket, slot: ConnectionSlot): Promise<TLSSocket | undefined> {
     return new Promise((resolve) => {
       if (socket.destroyed) return resolve(undefined)
-      place.markOpening()
+      slot.markOpening()
       this.#handshakes.set(socket, (decrypted) => {
-        place.markBusy()
+        slot.markBusy()
         resolve(decrypted)
       })
       socket.once('close', () => resolve(undefined))

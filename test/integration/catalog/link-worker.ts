@@ -1,5 +1,5 @@
 // A worker thread that looks things up as fast as it can, and counts answers older than what its agent has
-// said to be applied. Started by link.test.ts.
+// said to be applied. Started by worker-link.test.ts.
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'

@@ -9,8 +9,8 @@ import {
   abortSignalOf,
   defineShippedPlugin,
   endOnHalfClose,
-  type PlaceAsk,
-  type Places,
+  type PermitAsk,
+  type Permits,
   type RequestPermit,
 } from '../../api/shipped.ts'
 import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
@@ -21,7 +21,7 @@ const usualMessage = 'Too many concurrent requests'
 const requestsMax = 10_000_000
 
 /**
- * Time for the release of a place to reach the deciding node. A longer one delays the refusals of a plugin
+ * Time for the release of a permit to reach the deciding node. A longer one delays the refusals of a plugin
  * without `burst`.
  */
 const releaseMs = 50
@@ -74,7 +74,7 @@ export const limitConn = defineShippedPlugin({
     },
     entity_checks: [when('config.limit_by', { eq: 'header' }, 'config.header_name', required)],
   },
-  open: ({ places }) => ({
+  open: ({ permits }) => ({
     access(request, config, tools) {
       const { conn, policy } = config
       if (tools.explain) {
@@ -82,10 +82,10 @@ export const limitConn = defineShippedPlugin({
         tools.explain(`needs one of ${conn} places for its ${config.limit_by} ${where}`, 'unknown')
         return undefined
       }
-      if (!places) throw new TypeError('limit-conn runs only in a node')
+      if (!permits) throw new TypeError('limit-conn runs only in a node')
       const key = keyOf(tools.plugin, subjectOf(request, config.limit_by, config.header_name))
       const queue = queueOf(conn, config.burst, config.queue_timeout)
-      const { outcome } = claimOnce(places, { key, conn, policy, ...queue }, request, tools)
+      const { outcome } = claimOnce(permits, { key, conn, policy, ...queue }, request, tools)
       return outcome.then((outcome) => {
         if (outcome === 'granted') return undefined
         throw new Refusal(config.rejected_code, config.rejected_msg ?? usualMessage, { 'Retry-After': '1' })
@@ -95,14 +95,14 @@ export const limitConn = defineShippedPlugin({
 })
 
 /**
- * A client's next request can overtake the release of its last place. So there is a short queue even without
+ * A client's next request can overtake the release of its last permit. So there is a short queue even without
  * `burst`.
  */
-function queueOf(conn: number, burst: number, waitMs: number): Pick<PlaceAsk, 'burst' | 'waitMs'> {
+function queueOf(conn: number, burst: number, waitMs: number): Pick<PermitAsk, 'burst' | 'waitMs'> {
   return burst > 0 ? { burst, waitMs } : { burst: conn, waitMs: Math.min(waitMs, releaseMs) }
 }
 
-/** The prefix of a header keeps its sender from taking the places of an address. */
+/** The prefix of a header keeps its sender from taking the permits of an address. */
 function subjectOf(
   request: PluginRequest,
   by: Subject | 'service' | 'header',
@@ -115,7 +115,7 @@ function subjectOf(
 }
 
 /**
- * The key has the plugin's scope instead of its id, so that places survive when a file replaces the row. It
+ * The key has the plugin's scope instead of its id, so that permits survive when a file replaces the row. It
  * is hashed, since a header can be long or secret.
  */
 function keyOf(plugin: Row, subject: string): string {
@@ -124,21 +124,21 @@ function keyOf(plugin: Row, subject: string): string {
 
 /** Returns the claim of an earlier run of `access` if it was for the same key, and releases it otherwise. */
 function claimOnce(
-  places: Places,
-  ask: PlaceAsk,
+  permits: Permits,
+  ask: PermitAsk,
   request: PluginRequest,
   { once }: AccessTools,
 ): RequestPermit {
-  const last = once('place', (): { key?: string; place?: RequestPermit } => ({}))
-  if (last.place && last.key === ask.key) return last.place
-  last.place?.release()
-  const place = places.claim(ask)
-  Object.assign(last, { key: ask.key, place })
+  const last = once('permit', (): { key?: string; permit?: RequestPermit } => ({}))
+  if (last.permit && last.key === ask.key) return last.permit
+  last.permit?.release()
+  const permit = permits.claim(ask)
+  Object.assign(last, { key: ask.key, permit })
   endOnHalfClose(request)
   // The signal aborts after the upstream request was closed. `request.cleanups` would wait for `access`, and
   // so for the queue.
   const ended = abortSignalOf(request)
-  if (ended.aborted) place.release()
-  else ended.addEventListener('abort', place.release, { once: true })
-  return place
+  if (ended.aborted) permit.release()
+  else ended.addEventListener('abort', permit.release, { once: true })
+  return permit
 }

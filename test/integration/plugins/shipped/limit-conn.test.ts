@@ -52,7 +52,7 @@ describe('limit-conn', () => {
     return { end: () => kept.get(path)?.end() && answer }
   }
   const statusOf = async (headers: string[] = []) => (await plugin.send('/', headers)).status
-  const waiting = (count: number) => until(() => plugin.gateway.places.counts.waiting === count)
+  const waiting = (count: number) => until(() => plugin.gateway.permits.counts.waiting === count)
 
   async function sendAndStay(path: string, headerLines = '') {
     const socket = await connect(plugin.gateway.port)
@@ -90,7 +90,7 @@ describe('limit-conn', () => {
     await plugin.configure({ conn: 1 })
     await hold()
     expect(await statusOf()).equal(503)
-    expect(plugin.gateway.places.counts.refused).include({ timeout: 1, full: 0 })
+    expect(plugin.gateway.permits.counts.refused).include({ timeout: 1, full: 0 })
   })
 
   it('ends a wait with the configured refusal', async () => {
@@ -98,7 +98,7 @@ describe('limit-conn', () => {
     await hold()
     const { status, body } = await plugin.send('/')
     expect([status, JSON.parse(body).message]).deep.equal([429, 'Busy'])
-    expect(plugin.gateway.places.counts.refused).include({ timeout: 1, full: 0 })
+    expect(plugin.gateway.permits.counts.refused).include({ timeout: 1, full: 0 })
   })
 
   it('takes a client that has left out of the queue, and closes the upstream request of one that held a place', async () => {
@@ -121,7 +121,7 @@ describe('limit-conn', () => {
     await waiting(1)
     waiter.end()
     await waiting(0)
-    expect(plugin.gateway.places.counts.refused).include({ timeout: 0 })
+    expect(plugin.gateway.permits.counts.refused).include({ timeout: 0 })
   })
 
   it('limits the values of a header apart, also long ones and those that look like an address', async () => {
@@ -147,9 +147,9 @@ describe('limit-conn', () => {
       await plugin.configure({ conn: 1 })
       meanwhile = () => plugin.configure({ conn: 1, ...change })
       const { end } = await hold()
-      expect([accessRuns, plugin.gateway.places.counts.held]).deep.equal([2, 1])
+      expect([accessRuns, plugin.gateway.permits.counts.held]).deep.equal([2, 1])
       await end()
-      await until(() => plugin.gateway.places.counts.held === 0)
+      await until(() => plugin.gateway.permits.counts.held === 0)
     })
 
   it('shows in an explanation, and takes no place', async () => {

@@ -38,7 +38,7 @@ const snapshot: MetricsSnapshot = {
   history: { oldestAtMs: 5000, limit: null },
   jobFailures: [],
   droppedLines: 0,
-  places: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },
+  permits: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },
   plugins: new PluginCounters().all(),
   certificates: [{ entity: 'certificates', id: 'c', name: null, field: 'cert', endsAtMs: 1000 }],
   proxy: new ProxyCounters(),

@@ -4,7 +4,7 @@ import type { ToHolder, ToOwner } from './message.ts'
 import { Separation } from './separation.ts'
 import type { View } from './view.ts'
 
-export interface PlaceHolderDeps {
+export interface PermitHolderDeps {
   send(to: string, message: ToOwner): void
   onVerdict(claim: Claim, verdict: Verdict, isFromShare: boolean): void
 }
@@ -18,8 +18,8 @@ interface Link {
   separation: Separation
 }
 
-export class PlaceHolder {
-  readonly #deps: PlaceHolderDeps
+export class PermitHolder {
+  readonly #deps: PermitHolderDeps
   readonly #links = new Map<string, Link>()
   /** Has the claims of the links that have been apart for too long. */
   readonly #shares = new Ledger<Claim>({
@@ -31,7 +31,7 @@ export class PlaceHolder {
   })
   #view: View
 
-  constructor(view: View, deps: PlaceHolderDeps) {
+  constructor(view: View, deps: PermitHolderDeps) {
     this.#view = view
     this.#deps = deps
   }

@@ -1,31 +1,31 @@
-// All decisions of one node about places, without sockets and timers. DESIGN.md has the invariant.
-import type { PlaceAsk } from '../../plugins/api/shipped.ts'
+// All decisions of one node about permits, without sockets and timers. DESIGN.md has the invariant.
+import type { PermitAsk } from '../../plugins/api/shipped.ts'
 import { type Claim, Ledger, type Verdict } from './ledger.ts'
-import type { PlaceMessage } from './message.ts'
-import { PlaceHolder } from './place-holder.ts'
-import { PlaceOwner } from './place-owner.ts'
+import type { PermitMessage } from './message.ts'
+import { PermitHolder } from './permit-holder.ts'
+import { PermitOwner } from './permit-owner.ts'
 import type { View } from './view.ts'
 
 /** Neither function may call the state back. */
-export interface PlaceEffects {
+export interface PermitEffects {
   /** Messages to one node must arrive in order. If one may be lost, the caller must call `reset`. */
-  send(to: string, message: PlaceMessage): void
+  send(to: string, message: PermitMessage): void
   /** Called at most once for a claim. */
   onVerdict(id: number, verdict: Verdict, isFromShare: boolean): void
 }
 
-export class PlaceState {
+export class PermitState {
   readonly #claims = new Map<number, Claim & { readonly isLocal: boolean }>()
   readonly #local: Ledger<Claim>
-  readonly #holder: PlaceHolder
-  readonly #owner: PlaceOwner
+  readonly #holder: PermitHolder
+  readonly #owner: PermitOwner
   /** Messages between the two roles of this node. They wait until the sender has finished its step. */
-  #ownMessages: PlaceMessage[] = []
+  #ownMessages: PermitMessage[] = []
   #view: View
 
-  constructor(view: View, effects: PlaceEffects) {
+  constructor(view: View, effects: PermitEffects) {
     this.#view = view
-    const send = (to: string, message: PlaceMessage) => {
+    const send = (to: string, message: PermitMessage) => {
       if (to === this.#view.self) this.#ownMessages.push(message)
       else effects.send(to, message)
     }
@@ -34,11 +34,11 @@ export class PlaceState {
       effects.onVerdict(id, verdict, isFromShare)
     }
     this.#local = new Ledger({ limitsOf: (claim) => claim, onVerdict })
-    this.#holder = new PlaceHolder(view, { send, onVerdict })
-    this.#owner = new PlaceOwner(view, send)
+    this.#holder = new PermitHolder(view, { send, onVerdict })
+    this.#owner = new PermitOwner(view, send)
   }
 
-  /** Keys for which this node keeps places or a queue. */
+  /** Keys for which this node keeps permits or a queue. */
   get keyCount(): number {
     return this.#local.keyCount + this.#owner.keyCount
   }
@@ -48,7 +48,7 @@ export class PlaceState {
     return this.#holder.isSettled && this.#owner.isSettled
   }
 
-  /** True while this node decides about a key for which other members can hold places, or take a share. */
+  /** True while this node decides about a key for which other members can hold permits, or take a share. */
   get dependsOnOthers(): boolean {
     return this.#owner.keyCount > 0 && this.#view.members.length > 1
   }
@@ -58,7 +58,7 @@ export class PlaceState {
   }
 
   /** @param id  higher than all before */
-  claim(id: number, { key, conn, burst, policy }: Omit<PlaceAsk, 'waitMs'>): void {
+  claim(id: number, { key, conn, burst, policy }: Omit<PermitAsk, 'waitMs'>): void {
     const claim = { id, key, conn, burst, isHeld: false, isLate: false, isLocal: policy === 'local' }
     this.#claims.set(id, claim)
     this.#pass(id, 'add')
@@ -69,7 +69,7 @@ export class PlaceState {
     this.#pass(id, 'expire')
   }
 
-  /** Gives a place back, or withdraws a claim. */
+  /** Gives a permit back, or withdraws a claim. */
   release(id: number): void {
     this.#pass(id, 'remove')
     this.#claims.delete(id)
@@ -89,7 +89,7 @@ export class PlaceState {
     this.#owner.reset(member)
   }
 
-  receive(from: string, message: PlaceMessage): void {
+  receive(from: string, message: PermitMessage): void {
     this.#dispatch(from, message)
     this.#deliverOwn()
   }
@@ -108,7 +108,7 @@ export class PlaceState {
     this.#deliverOwn()
   }
 
-  #dispatch(from: string, message: PlaceMessage): void {
+  #dispatch(from: string, message: PermitMessage): void {
     if (message.kind === 'ask' || message.kind === 'verdict') this.#holder.receive(from, message)
     else this.#owner.receive(from, message)
   }

@@ -1,26 +1,26 @@
 import { expect } from 'chai'
 import { nextTurn } from '../../../../src/base/event-loop.ts'
-import type { PlaceCluster } from '../../../../src/limits/concurrency/cluster-link.ts'
-import type { PlaceBatch, PlaceMessage } from '../../../../src/limits/concurrency/message.ts'
-import { NodePlaces } from '../../../../src/limits/concurrency/node-places.ts'
+import type { PermitCluster } from '../../../../src/limits/concurrency/cluster-link.ts'
+import type { PermitBatch, PermitMessage } from '../../../../src/limits/concurrency/message.ts'
+import { NodePermits } from '../../../../src/limits/concurrency/node-permits.ts'
 import { View } from '../../../../src/limits/concurrency/view.ts'
-import type { PlaceAsk, Places } from '../../../../src/plugins/api/shipped.ts'
-import { loneNode, singleThreadPlaces } from '../../../../src/testing/single-thread-places.ts'
+import type { PermitAsk, Permits } from '../../../../src/plugins/api/shipped.ts'
+import { loneNode, singleThreadPermits } from '../../../../src/testing/single-thread-permits.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const key = [...'abcdefgh'].find((key) => new View('self', ['other']).ownerOf(key) === 'other') as string
-const ask: PlaceAsk = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }
+const ask: PermitAsk = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }
 
 describe('the places of a node', () => {
   let clock: ManualClock
-  let node: NodePlaces
-  let worker: Places
-  const start = (cluster: PlaceCluster) => {
+  let node: NodePermits
+  let worker: Permits
+  const start = (cluster: PermitCluster) => {
     clock = new ManualClock()
-    node = new NodePlaces(cluster, clock)
-    worker = singleThreadPlaces(node)
+    node = new NodePermits(cluster, clock)
+    worker = singleThreadPermits(node)
   }
-  const beside = (call: (method: string, batch: unknown) => Promise<unknown>): PlaceCluster => ({
+  const beside = (call: (method: string, batch: unknown) => Promise<unknown>): PermitCluster => ({
     ...loneNode,
     members: () => [{ name: 'other', status: 'alive' }],
     peer: () => ({ call }),
@@ -34,13 +34,13 @@ describe('the places of a node', () => {
 
   it('count claims and refusals, and keep no timer afterwards', async () => {
     start(loneNode)
-    const places = [1, 2, 3, 4].map(() => worker.claim(ask))
+    const permits = [1, 2, 3, 4].map(() => worker.claim(ask))
     await pass(450)
     expect(node.counts).include({ held: 2, waiting: 1 })
     await pass(50)
-    const outcomes = await Promise.all(places.map(({ outcome }) => outcome))
+    const outcomes = await Promise.all(permits.map(({ outcome }) => outcome))
     expect(outcomes).deep.equal(['granted', 'granted', 'timeout', 'full'])
-    for (const { release } of [...places, ...places]) release()
+    for (const { release } of [...permits, ...permits]) release()
     await nextTurn()
     const refused = { full: 1, timeout: 1, unanswered: 0 }
     expect(node.counts).deep.equal({ held: 0, waiting: 0, fallbacks: 0, refused })
@@ -69,11 +69,11 @@ describe('the places of a node', () => {
   })
 
   it('keep no messages for a slow owner about claims that have ended', async () => {
-    const sent: PlaceMessage[] = []
+    const sent: PermitMessage[] = []
     const answer = Promise.withResolvers()
     start(
       beside((_method, batch) => {
-        sent.push(...(batch as PlaceBatch).messages)
+        sent.push(...(batch as PermitBatch).messages)
         return answer.promise
       }),
     )
@@ -108,7 +108,7 @@ describe('the places of a node', () => {
    */
   function startPair() {
     const wire = { isCut: false }
-    const to = (name: string, target: () => NodePlaces) => ({
+    const to = (name: string, target: () => NodePermits) => ({
       members: () => [{ name, status: 'alive' } as const],
       peer: () => ({
         call: (_method: string, batch: unknown, limitMs: number) =>
@@ -119,8 +119,11 @@ describe('the places of a node', () => {
       }),
     })
     start({ ...loneNode, ...to('other', () => owner) })
-    const owner: NodePlaces = new NodePlaces({ ...loneNode, name: 'other', ...to('self', () => node) }, clock)
-    return { wire, owner, ownersWorker: singleThreadPlaces(owner) }
+    const owner: NodePermits = new NodePermits(
+      { ...loneNode, name: 'other', ...to('self', () => node) },
+      clock,
+    )
+    return { wire, owner, ownersWorker: singleThreadPermits(owner) }
   }
 
   it('come from the shares on both ends of a connection that has gone silent', async () => {

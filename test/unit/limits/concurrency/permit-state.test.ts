@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { View } from '../../../../src/limits/concurrency/view.ts'
 import { pick, seededRandom, whole } from '../../../simulation/chance.ts'
-import { PlaceNetwork, type TestClaim } from '../../../support/limits/place-network.ts'
+import { PermitNetwork, type TestClaim } from '../../../support/limits/permit-network.ts'
 import { itHolds } from '../../../support/property.ts'
 
 const names = ['a', 'b', 'c']
@@ -27,10 +27,10 @@ describe('the view of places', () => {
 })
 
 describe('the places of a cluster', () => {
-  let network: PlaceNetwork
+  let network: PermitNetwork
   const key = keyOwnedBy('a')
   beforeEach(() => {
-    network = new PlaceNetwork(names)
+    network = new PermitNetwork(names)
   })
   const claim = (node: string, ask: Partial<TestClaim> = {}) => {
     const made = network.claim(node, { key, ...ask })
@@ -172,7 +172,7 @@ describe('the places of a cluster', () => {
 
 function simulate(seed: number, { hasPartitions }: { hasPartitions: boolean }): void {
   const random = seededRandom(seed)
-  const network = new PlaceNetwork(names)
+  const network = new PermitNetwork(names)
   const limits = { conn: 1 + whole(random, 4), burst: whole(random, 3) }
   const used = keys.slice(seed, seed + 2)
   if (!hasPartitions)

@@ -1,26 +1,26 @@
-// The places of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts
+// The permits of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts
 // them.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { answerLimits } from '../../cluster/answer-limits.ts'
-import type { PlaceAsk, PlaceOutcome } from '../../plugins/api/shipped.ts'
+import type { PermitAsk, PermitOutcome } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
-import { ClusterLink, type PlaceCluster } from './cluster-link.ts'
-import { placeBatch } from './message.ts'
-import type { PlaceOrder, PlaceReply } from './place-client.ts'
+import { ClusterLink, type PermitCluster } from './cluster-link.ts'
+import { permitBatch } from './message.ts'
+import type { PermitOrder, PermitReply } from './permit-client.ts'
 
-type RefusalReason = Exclude<PlaceOutcome, 'granted' | 'withdrawn'>
+type RefusalReason = Exclude<PermitOutcome, 'granted' | 'withdrawn'>
 
-export interface PlaceCounts {
+export interface PermitCounts {
   held: number
   waiting: number
-  /** Places that this node has granted from its share. */
+  /** Permits that this node has granted from its share. */
   fallbacks: number
   readonly refused: Record<RefusalReason, number>
 }
 
-/** The agent's end of a `PlaceClient`. */
-export interface WorkerPlaces {
-  order(orders: readonly PlaceOrder[]): void
+/** The agent's end of a `PermitClient`. */
+export interface WorkerPermits {
+  order(orders: readonly PermitOrder[]): void
   /** Releases all claims of a worker that has ended. */
   close(): void
 }
@@ -28,7 +28,7 @@ export interface WorkerPlaces {
 interface WorkerEnd {
   /** The node's id of each open claim, by the worker's. */
   readonly ids: Map<number, number>
-  readonly reply: (reply: PlaceReply) => void
+  readonly reply: (reply: PermitReply) => void
 }
 
 interface OpenClaim {
@@ -38,14 +38,14 @@ interface OpenClaim {
   timer: Timer | undefined
 }
 
-export class NodePlaces {
-  readonly counts: PlaceCounts = {
+export class NodePermits {
+  readonly counts: PermitCounts = {
     held: 0,
     waiting: 0,
     fallbacks: 0,
     refused: { full: 0, timeout: 0, unanswered: 0 },
   }
-  readonly #cluster: PlaceCluster
+  readonly #cluster: PermitCluster
   readonly #clock: Clock
   readonly #ackTimeoutMs: () => number
   readonly #claims = new Map<number, OpenClaim>()
@@ -54,13 +54,13 @@ export class NodePlaces {
   #lastId = 0
 
   /** @param ackTimeoutMs  returns `cluster.ack_timeout`; without it, a verdict gets the shortest time */
-  constructor(cluster: PlaceCluster, clock: Clock, ackTimeoutMs = () => 0) {
+  constructor(cluster: PermitCluster, clock: Clock, ackTimeoutMs = () => 0) {
     this.#cluster = cluster
     this.#clock = clock
     this.#ackTimeoutMs = ackTimeoutMs
   }
 
-  connect(send: (replies: readonly PlaceReply[]) => void): WorkerPlaces {
+  connect(send: (replies: readonly PermitReply[]) => void): WorkerPermits {
     const worker: WorkerEnd = { ids: new Map(), reply: batcher(send) }
     return {
       order: (orders) => {
@@ -70,7 +70,7 @@ export class NodePlaces {
         }
       },
       close: () => {
-        // The newest go first, so that no place passes to a waiting claim of the same worker.
+        // The newest go first, so that no permit passes to a waiting claim of the same worker.
         for (const id of [...worker.ids.values()].reverse()) this.#release(id)
       },
     }
@@ -81,7 +81,7 @@ export class NodePlaces {
    * @throws if it is invalid
    */
   receive(params: unknown): null {
-    this.#link.receive(placeBatch.parse(params))
+    this.#link.receive(permitBatch.parse(params))
     return null
   }
 
@@ -97,7 +97,7 @@ export class NodePlaces {
     return this.#openLink
   }
 
-  #claim(worker: WorkerEnd, workerId: number, ask: PlaceAsk): void {
+  #claim(worker: WorkerEnd, workerId: number, ask: PermitAsk): void {
     const id = ++this.#lastId
     const claim: OpenClaim = { worker, workerId, isHeld: false, timer: undefined }
     this.#claims.set(id, claim)

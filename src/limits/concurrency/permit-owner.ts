@@ -1,5 +1,5 @@
 // Decides about the claims of all nodes for the keys that this node owns.
-import type { PlaceLimits } from '../../plugins/api/shipped.ts'
+import type { PermitLimits } from '../../plugins/api/shipped.ts'
 import { type Claim, Ledger } from './ledger.ts'
 import type { ToHolder, ToOwner } from './message.ts'
 import { Separation } from './separation.ts'
@@ -18,7 +18,7 @@ interface SessionClaim extends Claim {
   readonly session: HolderSession
 }
 
-export class PlaceOwner {
+export class PermitOwner {
   readonly #send: (to: string, message: ToHolder) => void
   /** By holder. Empty until a holder has said hello; from then on, every member has one. */
   readonly #sessions = new Map<string, HolderSession>()
@@ -119,7 +119,7 @@ export class PlaceOwner {
   }
 
   /** Sets aside the shares of the members that are apart. */
-  #limitsOf({ key, conn, burst }: Claim): PlaceLimits | undefined {
+  #limitsOf({ key, conn, burst }: Claim): PermitLimits | undefined {
     const limits = { conn, burst }
     for (const { holder, separation } of this.#unreported) {
       if (!separation.isLasting) return undefined

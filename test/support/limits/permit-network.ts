@@ -1,24 +1,24 @@
-// The `PlaceState`s of several nodes, with a network whose every step the test chooses.
+// The `PermitState`s of several nodes, with a network whose every step the test chooses.
 import type { Verdict } from '../../../src/limits/concurrency/ledger.ts'
-import type { PlaceMessage } from '../../../src/limits/concurrency/message.ts'
-import { PlaceState } from '../../../src/limits/concurrency/place-state.ts'
+import type { PermitMessage } from '../../../src/limits/concurrency/message.ts'
+import { PermitState } from '../../../src/limits/concurrency/permit-state.ts'
 import { View } from '../../../src/limits/concurrency/view.ts'
-import type { PlaceAsk } from '../../../src/plugins/api/shipped.ts'
+import type { PermitAsk } from '../../../src/plugins/api/shipped.ts'
 
-export interface TestClaim extends Omit<PlaceAsk, 'waitMs'> {
+export interface TestClaim extends Omit<PermitAsk, 'waitMs'> {
   readonly id: number
   readonly node: string
   status: Verdict | 'waiting' | 'released'
   isFromShare?: boolean
 }
 
-export class PlaceNetwork {
-  readonly nodes = new Map<string, PlaceState>()
+export class PermitNetwork {
+  readonly nodes = new Map<string, PermitState>()
   readonly claims: TestClaim[] = []
   /** Called before a grant counts. */
   onGrant: (claim: TestClaim) => void = () => {}
   /** Messages under way, by `from>to`. */
-  readonly #wires = new Map<string, PlaceMessage[]>()
+  readonly #wires = new Map<string, PermitMessage[]>()
   readonly #cut = new Set<string>()
   #nowMs = 0
 
@@ -34,8 +34,8 @@ export class PlaceNetwork {
     return [...this.#wires].filter(([, messages]) => messages.length > 0).map(([wire]) => wire)
   }
 
-  node(name: string): PlaceState {
-    return this.nodes.get(name) as PlaceState
+  node(name: string): PermitState {
+    return this.nodes.get(name) as PermitState
   }
 
   /** The others learn of the node with `learn`. */
@@ -63,7 +63,7 @@ export class PlaceNetwork {
     this.#setConnection(one, other, 'delete')
   }
 
-  claim(node: string, ask: Partial<PlaceAsk> = {}): TestClaim {
+  claim(node: string, ask: Partial<PermitAsk> = {}): TestClaim {
     const usual = { key: 'key', conn: 1, burst: 0, policy: 'cluster', status: 'waiting' } as const
     const claim: TestClaim = { ...usual, ...ask, id: this.claims.length, node }
     this.claims.push(claim)
@@ -82,7 +82,7 @@ export class PlaceNetwork {
 
   deliverOne(wire: string): void {
     const [from, to] = wire.split('>') as [string, string]
-    this.node(to).receive(from, this.#wires.get(wire)?.shift() as PlaceMessage)
+    this.node(to).receive(from, this.#wires.get(wire)?.shift() as PermitMessage)
   }
 
   /** @param slow  a node that reads nothing */
@@ -110,7 +110,7 @@ export class PlaceNetwork {
   }
 
   #start(name: string, members: readonly string[]): void {
-    const state = new PlaceState(new View(name, members), {
+    const state = new PermitState(new View(name, members), {
       send: (to, message) => {
         const wire = `${name}>${to}`
         if (this.#cut.has(wire) || !this.nodes.has(to)) return
