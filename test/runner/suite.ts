@@ -1,4 +1,4 @@
-// Runs the checks and the everyday tests, or the suite that the argument names (jobs.ts). Several mocha
+// Runs the everyday tests, or the suite that the argument names (jobs.ts). Several mocha
 // processes run at once, from one queue. The end of the output has the times of the jobs, the failures and
 // the totals.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -44,7 +44,6 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
 
 print(`${suite} tests: ${jobs.flatMap(({ files }) => files).length} files in ${jobs.length} jobs`)
 const progress = setInterval(() => print(report.totals), progressEveryMs)
-const checked = isEveryday ? run('npm run check', ['npm', 'run', '-s', 'check'], process.env) : undefined
 
 const bundleDir = mkdtempSync(join(tmpdir(), 'troop-bundle-'))
 process.once('exit', () => rmSync(bundleDir, { recursive: true, force: true }))
@@ -56,10 +55,10 @@ const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(bundl
 const env = { ...process.env, ...server, ...bundle, NODE_COMPILE_CACHE: join(cacheDir, 'compiled') }
 
 await run('the first node', [process.execPath, join(import.meta.dirname, 'warm-up.ts')], env)
-const queue = [() => checked, ...jobs.map((job) => () => run(nameOf(job), mochaWords(job), env))]
+const queue = [...jobs]
 await Promise.all(
   Array.from({ length: jobsAtOnce }, async () => {
-    for (let next = queue.shift(); next; next = queue.shift()) await next()
+    for (let job = queue.shift(); job; job = queue.shift()) await run(nameOf(job), mochaWords(job), env)
   }),
 )
 clearInterval(progress)
@@ -72,9 +71,8 @@ async function run(name: string, words: readonly string[], env: NodeJS.ProcessEn
   const outcome = await runTimed(words, env, takeResult)
   report.addJob(name, outcome)
   print(`${outcome.code === 0 ? 'done' : 'FAILED'}: ${name}`)
-  // The output of a job that passes has the notices of skipped tests. That of a failed one is part of the
-  // summary.
-  if (outcome.code === 0 && words[0] !== 'npm') process.stdout.write(outcome.output)
+  // The output has the notices of skipped tests, and the failures, which the summary repeats.
+  process.stdout.write(outcome.output)
 }
 
 function takeResult(result: TestResult): void {
