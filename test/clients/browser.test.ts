@@ -9,7 +9,7 @@ import type { Row } from '../../src/base/json.ts'
 import { Browser } from '../support/programs/browser.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
-import { until } from '../support/wait.ts'
+import { eventually } from '../support/wait.ts'
 
 // What a page has; functions that are given to `browser.run` may use it.
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -152,7 +152,7 @@ describe('browser as client', () => {
           return [heard[0], heard[1], heard[2]?.length, code]
         })
         expect(told).deep.equal(['told one', 'told two', 1_000_005, 4001])
-        await until(() => sockets.clients.size === 0)
+        await eventually(() => expect(sockets.clients.size).equal(0))
       })
 
       it('receives server-sent events, and reconnects with the last event id after an aborted stream', async () => {
@@ -172,7 +172,7 @@ describe('browser as client', () => {
           return heard
         })
         expect(await hearing).deep.equal(['after nothing', 'after 7'])
-        await until(() => streams.size === 0)
+        await eventually(() => expect(streams.size).equal(0))
       })
 
       it('uploads a form with a file of several MB', async () => {

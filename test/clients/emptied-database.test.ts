@@ -5,7 +5,7 @@ import { expectRight, KeyedCluster } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
-import { until } from '../support/wait.ts'
+import { eventually, until } from '../support/wait.ts'
 
 describe('a new node beside the nodes of another cluster, behind PgBouncer', () => {
   let cluster: KeyedCluster
@@ -85,7 +85,7 @@ describe('a new node beside the nodes of another cluster, behind PgBouncer', () 
     await added.launch()
     expect(await readinessOf(added)).to.equal(200)
     await old.launch()
-    await until(async () => (await readinessOf(added)) === 503)
+    await eventually(async () => expect(await readinessOf(added)).to.equal(503))
 
     await cluster.client(
       'pg_restore',

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
-import { until } from '../support/wait.ts'
+import { eventually } from '../support/wait.ts'
 
 const keys = 'gateway_keyauth_credentials'
 
@@ -54,7 +54,9 @@ describe('the former local copy', () => {
     })
     expectRight(await cluster.visit(node))
     expect(await statusOf('key-998')).to.equal(401)
-    await until(async () => (await node.askGateway('GET', '/health')).body.copy === 'failed')
+    await eventually(async () =>
+      expect((await node.askGateway('GET', '/health')).body.copy).to.equal('failed'),
+    )
     await restart()
     expectRight(await cluster.visit(node))
     expect(await exported())

@@ -15,7 +15,7 @@ import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { exchange } from '../support/proxy/raw-http.ts'
-import { until } from '../support/wait.ts'
+import { eventually } from '../support/wait.ts'
 
 const words = 'a text of some length, that is worth to be compressed. '.repeat(2000)
 
@@ -357,7 +357,7 @@ describe('nginx in front of the gateway', () => {
     expect(String((await once(socket, 'message'))[0])).equal('told hello')
     socket.close(4001)
     expect((await once(socket, 'close'))[0]).equal(4001)
-    await until(() => sockets.clients.size === 0)
+    await eventually(() => expect(sockets.clients.size).equal(0))
     server.close()
   })
 })

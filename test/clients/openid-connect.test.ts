@@ -13,7 +13,7 @@ import type { NodeProcess } from '../support/node/node-process.ts'
 import { Browser } from '../support/programs/browser.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
-import { until } from '../support/wait.ts'
+import { eventually } from '../support/wait.ts'
 
 const realm = '/realms/company'
 const secret = 'the-secret-from-keycloak'
@@ -59,7 +59,9 @@ describe('openid-connect with oidc-provider', () => {
     const { body } = await first.askGateway('POST', '/config/apply', { files: [{ name: 'kong.yml', text }] })
     expect(body.outcome, JSON.stringify(body)).equal('saved')
     for (const node of nodes)
-      await until(async () => (await fetch(`${node.proxy}/wiki`, { redirect: 'manual' })).status === 302)
+      await eventually(async () =>
+        expect((await fetch(`${node.proxy}/wiki`, { redirect: 'manual' })).status).equal(302),
+      )
     browser = await Browser.start(chromium)
     resources.defer('browser', () => browser.stop())
   })
@@ -173,7 +175,7 @@ describe('openid-connect with oidc-provider', () => {
     const { access_token } = (await response.json()) as JsonObject
     const statusFor = async (token: unknown) =>
       (await nodes[0].call('/api', { headers: { authorization: `Bearer ${token}` } })).status
-    await until(async () => (await statusFor('other')) === 401)
+    await eventually(async () => expect(await statusFor('other')).equal(401))
     expect(await statusFor(access_token)).equal(200)
   })
 })

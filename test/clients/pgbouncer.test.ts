@@ -20,7 +20,7 @@ import { type Answer, NodeProcess, patientCluster } from '../support/node/node-p
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { Traffic } from '../support/proxy/traffic.ts'
-import { until } from '../support/wait.ts'
+import { eventually } from '../support/wait.ts'
 
 describe('a connection through PgBouncer', () => {
   let program: string
@@ -252,7 +252,8 @@ describe('nodes behind PgBouncer in transaction mode', function () {
 
   it('find a change by psql without notifications', async () => {
     await test.query(`update gateway_routes set paths = '["/moved"]' where name = 'open'`)
-    for (const node of [first, second]) await until(async () => (await node.call('/moved')).status === 200)
+    for (const node of [first, second])
+      await eventually(async () => expect((await node.call('/moved')).status).to.equal(200))
   })
 
   it('restart without the lock for migrations', async () => {
@@ -282,7 +283,7 @@ describe('nodes behind PgBouncer in transaction mode', function () {
     await pooler.command('resume')
     expect(refused.status).to.equal(503)
     const write = () => first.askGateway('PUT', '/consumers/resumed', {})
-    await until(async () => appliedBy(await write()) === '2/2')
+    await eventually(async () => expect(appliedBy(await write())).to.equal('2/2'))
     const counts = (await Promise.all(traffic.map((one) => one.stop()))).flatMap((one) => [...one.values()])
     expect(counts.flatMap(Object.keys)).to.deep.equal(Array(4).fill('200'))
     expect(await test.query(`select from consumers where username = 'paused'`)).to.deep.equal([])

@@ -5,7 +5,7 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
-import { until } from '../support/wait.ts'
+import { eventually, until } from '../support/wait.ts'
 
 const unused = { host: '', port: 0, user: '', password: '', database: '' }
 
@@ -50,7 +50,7 @@ describe('nodes on a primary and a standby', () => {
       })
     }
     const listeners = `select from pg_stat_activity where application_name = 'troop listener'`
-    await until(async () => (await primary.query(listeners)).length === nodes.length)
+    await eventually(async () => expect((await primary.query(listeners)).length).to.equal(nodes.length))
   }
 
   /** Returns keys that no node has looked up. */

@@ -19,7 +19,7 @@ import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../support/proxy/models.ts'
 import { ask, type RawResponse } from '../support/proxy/raw-http.ts'
-import { until } from '../support/wait.ts'
+import { eventually, until } from '../support/wait.ts'
 
 const nowhere = '00000000-0000-0000-0000-000000000000'
 /** Monday, 12:34:56; the hour began at `hourStart`. */
@@ -128,7 +128,7 @@ describe('policy redis', () => {
       expect(told(await get(1))).deep.equal([200, '2'])
       clock.advance(5000)
       const [key] = await redis.keys('*')
-      while ((await redis.get(key as string)) !== '4');
+      await until(async () => (await redis.get(key as string)) === '4')
       clock.advance(10_000)
       expect(told(await get(1))).deep.equal([429, '0'])
     })
@@ -142,9 +142,9 @@ describe('policy redis', () => {
     try {
       const left = async (node: number) => (await get(node)).headers['x-ratelimit-remaining-video-hour']
       expect(await left(0)).equal('1')
-      await until(async () => (await redis.get(key)) === '4')
+      await eventually(async () => expect(await redis.get(key)).equal('4'))
       expect(await left(1)).equal('0')
-      await until(async () => (await redis.get(key)) === '6')
+      await eventually(async () => expect(await redis.get(key)).equal('6'))
       expect((await get(0)).status).equal(429)
     } finally {
       upstream.answer = undefined

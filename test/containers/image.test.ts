@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { packageVersion } from '../../src/base/os/version.ts'
 import { sitesCertificate, sitesCertificateKey } from '../support/network/certificate.ts'
+import { until } from '../support/wait.ts'
 import type { Container } from './support/container.ts'
 import { imageLabels } from './support/dockerfile.ts'
 import { Engine, type Reply } from './support/engine.ts'
@@ -289,7 +290,9 @@ describe('the image', () => {
     await backend.waitForOutput(/holding/)
     const stopped = gateway.stop()
     // The request is still open when the gateway has closed its port.
-    while (await engine.curl(orders).catch(() => undefined)) await systemClock.sleep(pollMs)
+    await until(async () => !(await engine.curl(orders).catch(() => undefined)), {
+      pause: () => systemClock.sleep(pollMs),
+    })
     await engine.curl('http://127.0.0.1:3000/release')
     expect((await open).status).to.equal(200)
     expect(await stopped).to.equal(0)
@@ -358,8 +361,9 @@ describe('the image', () => {
 
   /** A changed file and `kong config db_import` take effect a moment later. */
   async function waitForKey(): Promise<void> {
-    while ((await engine.curl(orders, '--header', `apikey: ${key}`)).status !== 200)
-      await systemClock.sleep(pollMs)
+    await until(async () => (await engine.curl(orders, '--header', `apikey: ${key}`)).status === 200, {
+      pause: () => systemClock.sleep(pollMs),
+    })
   }
 
   /** Checks that the file's route reaches the backend with the file's key, and only with it. */

@@ -1,8 +1,14 @@
 // Mocha loads this file with every run (.mocharc.json).
 import fc from 'fast-check'
+import { fairClock } from './base/fair-clock.ts'
 import { removeServers } from './datastore/postgres.ts'
+import { tieWaitsTo } from './wait.ts'
 
-export function mochaGlobalSetup(): void {
+export function mochaGlobalSetup(this: Mocha.Runner): void {
+  tieWaitsTo(this)
+  this.on('suite end', (suite) => {
+    if (suite.parent?.root) fairClock.stopTicking()
+  })
   // Fixed seeds: a failure comes from the change at hand. `npm run fuzz` tries new cases.
   if (process.env.FUZZ === undefined) fc.configureGlobal({ seed: 1 })
   // Mocha ignores unhandled rejections. Thrown, they become uncaught exceptions, which fail the running test.

@@ -1,24 +1,126 @@
-// Waits for conditions that no event announces.
+// Waits for conditions. Each wait has a limit, says what it saw when it fails, and ends with its test.
+import { inspect } from 'node:util'
 import { systemClock } from '../../src/base/clock.ts'
 
+export interface WaitOptions {
+  /** Says in a failure what was awaited. Default: the source text of the condition. */
+  readonly claim?: string
+  /** Resolves when the next check is due, for example at an event. Default: after 5 to 50 ms. */
+  readonly pause?: () => Promise<unknown>
+  /** Returns what a failure shows in place of the last result. */
+  readonly seen?: () => string
+}
+
+/** A running process whose last lines explain a failed wait. */
+export interface OutputSource {
+  readonly pid: number
+  readonly output: string
+}
+
+/** Share of the timeout of its test or hook that one wait may take. */
+const timeoutShare = 1 / 3
+/** The limit where mocha sets none, as in a benchmark that waits for a million rows. */
+const defaultLimitMs = 3_600_000
+const shownLinesMax = 15
+
+export const runningNodes = new Set<OutputSource>()
+const openWaits = new Set<AbortController>()
+let runner: Mocha.Runner | undefined
+
 /**
- * Waits until `condition` holds, up to the test's own timeout. The pauses grow with the wait, since a
- * condition that sends requests would otherwise take a core from the nodes that it waits for.
+ * Takes the limits from mocha's timeouts, and abandons the waits that are open when a test or suite ends.
+ * An abandoned wait never settles, because a rejection that nobody awaits would fail a later test.
  */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const startMs = systemClock.monotonic()
-  while (!(await condition())) {
-    const waitedMs = systemClock.monotonic() - startMs
-    await systemClock.sleep(Math.min(5 + Math.floor(waitedMs / 20), 50))
+export function tieWaitsTo(mochaRunner: Mocha.Runner): void {
+  runner = mochaRunner
+  const abandon = () => {
+    for (const wait of openWaits) wait.abort()
   }
+  runner.on('test end', abandon).on('suite end', abandon)
+}
+
+/** Waits until `condition` holds. For a comparison use `eventually`, whose failure shows the value. */
+export async function until(
+  condition: () => boolean | Promise<boolean>,
+  options?: WaitOptions,
+): Promise<void> {
+  await askUntil(condition, Boolean, { claim: String(condition), ...options })
+}
+
+/** Waits until the expectations in `check` hold. Any other error ends the wait at once. */
+export async function eventually(check: () => unknown): Promise<void> {
+  let failure = 'no result'
+  const passes = async () => {
+    try {
+      await check()
+      return true
+    } catch (error) {
+      if (!(error instanceof Error) || error.name !== 'AssertionError') throw error
+      failure = error.message
+      return false
+    }
+  }
+  await until(passes, { claim: String(check), seen: () => failure })
 }
 
 /** Repeats a request, and returns the first result that `isFinal` accepts. */
-export async function askUntil<T>(ask: () => Promise<T>, isFinal: (result: T) => boolean): Promise<T> {
-  let result: T | undefined
-  await until(async () => {
-    result = await ask()
-    return isFinal(result)
+export function askUntil<T>(
+  ask: () => T | Promise<T>,
+  isFinal: (result: T) => boolean,
+  { claim = `${ask}, until ${isFinal}`, pause = growingPause(), seen }: WaitOptions = {},
+): Promise<T> {
+  let last: { result: T } | undefined
+  let isAsking = false
+
+  async function repeat(signal: AbortSignal): Promise<T> {
+    for (;;) {
+      isAsking = true
+      const asked = ask()
+      // After a synchronous check the pause begins at once, so that it misses no event.
+      last = { result: asked instanceof Promise ? await asked : asked }
+      isAsking = false
+      if (isFinal(last.result)) return last.result
+      signal.throwIfAborted()
+      await pause()
+      signal.throwIfAborted()
+    }
+  }
+
+  return withinLimit(repeat, () => {
+    const result = seen?.() ?? (last ? inspect(last.result, { depth: 4 }) : 'no result')
+    return `${claim}\nLast seen: ${result}${isAsking ? '\nThe latest check has not returned.' : ''}`
   })
-  return result as T
+}
+
+export function lastLines(output: string): string {
+  return output.trimEnd().split('\n').slice(-shownLinesMax).join('\n')
+}
+
+function withinLimit<T>(work: (signal: AbortSignal) => Promise<T>, describe: () => string): Promise<T> {
+  const limitMs = Math.ceil((runner?.currentRunnable?.timeout() ?? 0) * timeoutShare) || defaultLimitMs
+  // The stack of an error that is made in the timer lacks the caller.
+  const caller = new Error()
+  const wait = new AbortController()
+  const expiry = Promise.withResolvers<never>()
+  const timer = systemClock.after(limitMs, () => {
+    const outputs = [...runningNodes].map(({ pid, output }) => `Node with pid ${pid}:\n${lastLines(output)}`)
+    const error = new Error([`Waited ${limitMs} ms for ${describe()}`, ...outputs].join('\n\n'))
+    error.stack = `${error}${caller.stack?.slice(caller.name.length)}`
+    expiry.reject(error)
+  })
+  openWaits.add(wait)
+  wait.signal.addEventListener('abort', () => {
+    timer.cancel()
+    openWaits.delete(wait)
+  })
+  return Promise.race([work(wait.signal), expiry.promise]).finally(() => {
+    const isAbandoned = wait.signal.aborted
+    return isAbandoned ? new Promise(() => {}) : wait.abort()
+  })
+}
+
+/** Without growing pauses, a condition that sends requests would take a core from the nodes. */
+function growingPause(): () => Promise<void> {
+  const startMs = systemClock.monotonic()
+  return () => systemClock.sleep(Math.min(5 + Math.floor((systemClock.monotonic() - startMs) / 20), 50))
 }

@@ -4,6 +4,7 @@ import { chmod, mkdir, mkdtemp, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
 import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
+import { lastLines, until } from '../../support/wait.ts'
 import { imageEnvironment } from './dockerfile.ts'
 import type { Sandbox } from './sandbox.ts'
 
@@ -138,9 +139,10 @@ export class ContainerNode {
   }
 
   async #until(condition: () => boolean | Promise<boolean>): Promise<void> {
-    while (!(await condition())) {
+    const pause = () => {
       if (this.#exitCode !== undefined) throw new Error(`the node has ended:\n${this.#output}`)
-      await systemClock.sleep(200)
+      return systemClock.sleep(200)
     }
+    await until(condition, { pause, seen: () => lastLines(this.#output) })
   }
 }

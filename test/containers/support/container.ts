@@ -1,6 +1,7 @@
 // A running container. Its health check and its stop signal are the image's.
 import { EventEmitter, once } from 'node:events'
 import { basename, join } from 'node:path'
+import { lastLines, until } from '../../support/wait.ts'
 import type { ImageConfig } from './image-store.ts'
 import type { Sandbox } from './sandbox.ts'
 
@@ -41,10 +42,15 @@ export class Container {
 
   /** Resolves when the output matches. Rejects if the container exits first. */
   async waitForOutput(pattern: RegExp): Promise<void> {
-    while (!pattern.test(this.#output)) {
+    const pause = () => {
       if (this.#hasExited) throw new Error(`the container exited without ${pattern}:\n${this.#output}`)
-      await once(this.#events, 'change')
+      return once(this.#events, 'change')
     }
+    await until(() => pattern.test(this.#output), {
+      claim: String(pattern),
+      pause,
+      seen: () => lastLines(this.#output),
+    })
   }
 
   /** Runs a command as `docker exec` does, and resolves with its output. Rejects if it fails. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { until } from '../../support/wait.ts'
 import { type Manifest, writeJson } from './chart.ts'
 import { outerAddress, type Sandbox } from './sandbox.ts'
 
@@ -61,10 +62,11 @@ export class ControlPlane {
 
   /** Waits until `condition` holds. Rejects if a server has ended for good. */
   async until(condition: () => Promise<boolean>): Promise<void> {
-    while (!(await condition())) {
+    const pause = () => {
       if (this.#failure) throw new Error(this.#failure)
-      await systemClock.sleep(500)
+      return systemClock.sleep(500)
     }
+    await until(condition, { pause })
   }
 
   async #writeCredentials(): Promise<void> {

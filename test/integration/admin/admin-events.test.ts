@@ -15,7 +15,7 @@ import { EventClient } from '../../support/admin/event-client.ts'
 import { type EventNode, startEventNode } from '../../support/admin/event-node.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const upstream_url = 'http://a.com'
 
@@ -329,7 +329,7 @@ describe('/cluster/events', () => {
         delete from events where position = (select max(position) from events);
         alter table events enable always trigger refuse_hole;
         insert into consumers (username) values ('another'); commit`)
-      await until(() => client.events.length === 2)
+      await eventually(() => expect(client.events.length).to.equal(2))
       expect(client.events[1]).to.deep.equal({
         id: base + 1,
         name: 'reset',

@@ -15,7 +15,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('rights at the Admin API', () => {
   let server: Server
@@ -115,7 +115,7 @@ describe('rights at the Admin API', () => {
     })
 
     async function timeOut(count: number): Promise<void> {
-      await until(() => processes.length === count)
+      await eventually(() => expect(processes.length).to.equal(count))
       clock.advance(120_000)
     }
 
@@ -129,7 +129,7 @@ describe('rights at the Admin API', () => {
 
     it('goes on after a client has left the queue', async () => {
       const first = plan()
-      await until(() => processes.length === 1)
+      await eventually(() => expect(processes.length).to.equal(1))
       const { port } = server.address() as AddressInfo
       const leaving = request({ host: '127.0.0.1', port, path: '/config/plan', method: 'POST', headers })
       leaving.on('error', () => {}).end(body)

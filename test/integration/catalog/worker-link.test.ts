@@ -5,6 +5,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
+import { until } from '../../support/wait.ts'
 import {
   api,
   create,
@@ -105,7 +106,7 @@ describe('catalog of worker threads', () => {
     )
     world.datastore.commit(...before)
     await world.follower.load('start')
-    while (!world.catalog.filter.inUse) await settle()
+    await until(() => world.catalog.filter.inUse, { pause: settle })
     for (const { stale, absences } of await amongChanges(world, false)) {
       expect(stale).to.equal(0)
       expect(absences, 'by the filter').to.be.above(0)
@@ -150,7 +151,7 @@ describe('catalog of worker threads', () => {
     const second = await run(catalog, shared, 2)
     try {
       const report = reportOf(second)
-      while (second.lookups() < 10) await settle()
+      await until(() => second.lookups() >= 10, { pause: settle })
       Atomics.store(applied, 0, -1)
       expect((await report).stale).to.equal(0)
     } finally {

@@ -26,6 +26,7 @@ import {
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { root } from '../../support/sources.ts'
+import { until } from '../../support/wait.ts'
 
 const limitMs = 60_000
 const key = () => makeKey(systemRandom)
@@ -56,16 +57,8 @@ function sockets(differently: Partial<TlsTransportOptions> = {}): TransportWorld
     },
     // Reserved, and never bound by a service.
     nowhere: { host: '127.0.0.1', port: 1 },
-    until,
+    until: (isTrue, claim) => until(isTrue, { claim }),
     outcome: (promise) => promise,
-  }
-}
-
-async function until(isTrue: () => boolean, claim: string): Promise<void> {
-  const end = performance.now() + limitMs
-  while (!isTrue()) {
-    if (performance.now() > end) throw new Error(`not within ${limitMs} ms: ${claim}`)
-    await new Promise((resolve) => setTimeout(resolve, 2))
   }
 }
 
@@ -85,7 +78,7 @@ describe('TLS transport', () => {
   const refusedBy = (node: TestNode) =>
     Object.fromEntries(Object.entries(node.transport.counts().refused).filter(([, count]) => count > 0))
   const refusal = (node: TestNode, reason: keyof TransportStats['refused'], count = 1) =>
-    until(() => node.transport.counts().refused[reason] === count, `${count} refused: ${reason}`)
+    until(() => node.transport.counts().refused[reason] === count, { claim: `${count} refused: ${reason}` })
   /** Other nodes still get in, and nobody who should not has a place. */
   const lives = async (node: TestNode) => {
     const friend = await start('friend')
@@ -291,7 +284,7 @@ describe('TLS transport', () => {
     const withKey = connectPsk(a.address, keys[0])
     withKey.on('error', () => {})
     await once(withKey, 'secureConnect')
-    await until(() => a.transport.counts().strangers === 3, 'three wait')
+    await until(() => a.transport.counts().strangers === 3, { claim: 'three wait' })
     clock.elapse(29_999)
     await new Promise(setImmediate)
     expect(a.transport.counts().strangers).to.equal(3)
@@ -306,7 +299,7 @@ describe('TLS transport', () => {
     const a = await start('a')
     const strangers: Socket[] = []
     for (let i = 0; i < 100; i++) strangers.push(await knock(a.address))
-    await until(() => a.transport.counts().refused['too-many'] === 36, 'the oldest have gone')
+    await until(() => a.transport.counts().refused['too-many'] === 36, { claim: 'the oldest have gone' })
     expect(a.transport.counts().strangers).to.equal(64)
     const friend = await start('friend')
     const peer = await friend.dial(a)
@@ -361,7 +354,7 @@ describe('TLS transport', () => {
         socket.write(bytes)
         await gone(socket)
       }
-      await until(() => a.transport.counts().strangers === 0, 'all have gone')
+      await until(() => a.transport.counts().strangers === 0, { claim: 'all have gone' })
       expect(a.peers).to.deep.equal([])
       expect(refusedBy(a)).to.deep.equal({ 'no-handshake': 4, 'no-common-protocol': 1 })
       await lives(a)
@@ -388,7 +381,7 @@ describe('TLS transport', () => {
       for (const [i, bytes] of bad.entries()) {
         const socket = await intruder(a)
         socket.write(greeting(a))
-        await until(() => a.peers.length === i + 1, 'it is let in')
+        await until(() => a.peers.length === i + 1, { claim: 'it is let in' })
         socket.write(bytes)
         await gone(socket)
         expect((await (a.peers[i] as Peer).closed).reason).to.equal('protocol')
@@ -460,7 +453,7 @@ describe('TLS transport during failures', () => {
     for (let i = 0; i < 8; i++) expect(peer.notify('big', text)).to.equal(true)
     peer.notify('small', null)
     peer.notify('probe', null)
-    await until(() => b.heard.length === 10, 'all arrive')
+    await until(() => b.heard.length === 10, { claim: 'all arrive' })
     const order = b.heard.map((line) => line.split(' ')[1])
     expect(order.indexOf('probe')).to.be.lessThan(8)
     expect(order.filter((method) => method !== 'probe')).to.deep.equal([...Array(8).fill('big'), 'small'])
@@ -471,11 +464,13 @@ describe('TLS transport during failures', () => {
     const [a, b] = [await startNode(world, 'a'), await startNode(world, 'b')]
     const { proxy, address } = await through(b)
     const peer = await a.transport.dial(address, limitMs)
-    await until(() => b.peers.length === 1, 'b has met a')
+    await until(() => b.peers.length === 1, { claim: 'b has met a' })
     proxy.blackHole()
     // The connection that a has dialled is the one that stays of two, and neither side knows that it is dead.
     await b.dial(a)
-    await until(() => [a, b].every(({ transport }) => transport.counts().connections === 1), 'one is left')
+    await until(() => [a, b].every(({ transport }) => transport.counts().connections === 1), {
+      claim: 'one is left',
+    })
     expect(await peer.call('echo', 'well', limitMs)).to.equal('well')
     expect(await (b.peers[0] as Peer).call('echo', 'well', limitMs)).to.equal('well')
     expect([...a.ends, ...b.ends, ...a.peers.slice(1), ...b.peers.slice(1)]).to.deep.equal([])

@@ -16,7 +16,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { openDatabase } from '../../support/event-log/log.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('Postgres database', () => {
   let test: TestDatabase
@@ -265,7 +265,7 @@ describe('Postgres database', () => {
     // The limit begins only now, since a busy server could exceed it. pg reads it for each statement.
     for (const session of sessions) Reflect.get(session, 'connectionParameters').query_timeout = 500
     proxy.blackHole()
-    await until(() => pool.size === 0)
+    await eventually(() => expect(pool.size).to.equal(0))
     await pool.end()
   })
 

@@ -32,7 +32,7 @@ async function postgres(): Promise<DatastoreWorld> {
       expect(broken).to.not.deep.equal([])
     },
     outcome: (promise) => promise,
-    until: (isTrue) => until(isTrue),
+    until: (isTrue, claim) => until(isTrue, { claim }),
     async stop() {
       for (const database of databases) await database.stop()
       await test.drop()

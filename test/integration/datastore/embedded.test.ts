@@ -41,7 +41,7 @@ import {
   serverPlace,
 } from '../../support/datastore/postgres.ts'
 import { requireProgram } from '../../support/programs/program.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const speed = { settings: { fsync: 'off', shared_buffers: '16MB' }, durable: false }
 const asRoot = process.getuid?.() === 0
@@ -353,10 +353,6 @@ describe('embedded Postgres', () => {
       await appendFile(join(dir, 'data', 'postgresql.auto.conf'), `restore_command = 'sleep 300; false'\n`)
     }
 
-    async function until(condition: () => Promise<boolean>): Promise<void> {
-      while (!(await condition())) await systemClock.sleep(10)
-    }
-
     const isStarting = async () => (await postmaster())?.state === 'starting'
 
     it('removes an incomplete initialisation @slow', async () => {
@@ -562,11 +558,7 @@ function pidFile(pid: number, dir: string): string {
 /** Resolves once `count` leases are held. */
 async function leasesOf(address: ServerAddress, count: number): Promise<void> {
   const leases = `select count(*)::int as leases from pg_stat_activity where application_name = 'troop lease'`
-  for (;;) {
-    const [row] = (await query(address, leases)) as { leases: number }[]
-    if (row?.leases === count) return
-    await systemClock.sleep(20)
-  }
+  await eventually(async () => expect(await query(address, leases)).to.deep.equal([{ leases: count }]))
 }
 
 /** A logger that can be waited on. */

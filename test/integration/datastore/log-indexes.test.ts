@@ -9,7 +9,7 @@ import { buildLogIndexes, lacksLogIndex } from '../../../src/datastore/postgres/
 import { migrateUp, ownModules, resetDatabase } from '../../../src/datastore/postgres/migrate.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('the indexes of the log', () => {
   let test: TestDatabase
@@ -80,7 +80,7 @@ describe('the indexes of the log', () => {
     const builds = [1, 2, 3, 4].map(async () => {
       outcomes.push(await buildLogIndexes(database, { clock, onBuilding: (name) => built.push(name) }))
     })
-    await until(() => outcomes.length === 3)
+    await eventually(() => expect(outcomes.length).to.equal(3))
     await buildWaits()
     expect(await buildLogIndexes(database, { clock })).to.equal('busy')
     await write()

@@ -10,7 +10,7 @@ import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('one connection of a node', () => {
   let test: TestDatabase
@@ -36,7 +36,7 @@ describe('one connection of a node', () => {
   afterEach(async () => {
     await subscription?.close()
     await database.stop()
-    await until(async () => (await backends()).length === 0)
+    await eventually(async () => expect((await backends()).length).to.equal(0))
   })
 
   async function listen(connectionsMax: number, connectTimeoutMs = 60_000): Promise<void> {
@@ -123,11 +123,11 @@ describe('one connection of a node', () => {
       await listen(connectionsMax)
       const commits: (() => Promise<unknown>)[] = []
       const writes = Array.from({ length: 6 }, async () => commits.push(await hold()))
-      await until(() => commits.length >= writesMax)
+      await eventually(() => expect(commits.length).to.be.at.least(writesMax))
       expect(await readPid()).to.be.a('number')
       expect(commits).to.have.length(writesMax)
       for (const i of writes.keys()) {
-        await until(() => commits.length > i)
+        await eventually(() => expect(commits.length).to.be.above(i))
         await commits[i]?.()
       }
     })
@@ -213,7 +213,7 @@ describe('one connection of a node', () => {
     database.keepOne()
     const [pid, commit] = [await readPid(), await hold()]
     const waiting = readPid()
-    await until(() => proxy.connections > 1)
+    await eventually(() => expect(proxy.connections).to.be.above(1))
     await commit()
     await waiting
     await until(async () => isTested || (await backends()).length === 0)

@@ -15,6 +15,7 @@ import { tableOf } from '../../../src/model/stored.ts'
 import { configuration, entriesOf, kinds, model } from '../../support/admin/gateway-entries.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('many rows in one transaction', () => {
   let test: TestDatabase
@@ -146,7 +147,7 @@ describe('many rows in one transaction', () => {
         refused = failure(changes, since)
         const waiting =
           "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
-        while ((await test.query(waiting)).length === 0) {}
+        await until(async () => (await test.query(waiting)).length > 0)
       }),
     )
     expect(await refused).to.deep.include({ code: 'rows-changed' })

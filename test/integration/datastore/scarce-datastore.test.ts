@@ -16,7 +16,7 @@ import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 /** Its comment makes the file large enough for a process of its own. */
 const largeFile = `_format_version: "3.0"\nservices: [{name: one, url: "http://one.test"}]\n# ${'x'.repeat(50_000)}\n`
@@ -127,7 +127,7 @@ describe('a scarce datastore @slow', () => {
       if (data.includes('application_name')) logins++
     }
     const exported = createProcesses({ port: proxy.port }).run((service) => service.export([], 'kong'))
-    await Promise.race([exported, until(() => logins > 1)])
+    await Promise.race([exported, eventually(() => expect(logins).to.be.above(1))])
     await allow(2)
     expect(await exported).to.include('_format_version')
   })

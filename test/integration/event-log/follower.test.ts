@@ -8,7 +8,7 @@ import {
   testServer,
 } from '../../support/datastore/postgres.ts'
 import { atHead, type LogNode, startNode } from '../../support/event-log/log-node.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
   test.query('insert into consumers (username) select unnest($1::text[])', [names])
@@ -72,7 +72,7 @@ describe('log follower on Postgres', () => {
     await test.query(`begin; alter table events disable trigger refuse_hole;
       delete from events where position = (select max(position) from events);
       alter table events enable always trigger refuse_hole; commit`)
-    await until(() => node.follower.counts().loads['other-history'] === 1)
+    await eventually(() => expect(node.follower.counts().loads['other-history']).to.equal(1))
     await atHead(node, test)
     expect(node.subscriber.loads).to.deep.equal(['start', 'other-history'])
   })
@@ -85,7 +85,7 @@ describe('log follower on Postgres', () => {
       delete from events where position = (select max(position) from events);
       alter table events enable always trigger refuse_hole;
       insert into consumers (username) values ('another'); commit`)
-    await until(() => node.follower.counts().loads['other-history'] === 1)
+    await eventually(() => expect(node.follower.counts().loads['other-history']).to.equal(1))
     await atHead(node, test)
     expect(node.subscriber.loads).to.deep.equal(['start', 'other-history'])
   })

@@ -8,7 +8,7 @@ import { PostgresEventLog, pageLimits } from '../../../src/event-log/postgres-ev
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { atHead, startNode } from '../../support/event-log/log-node.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 /** Lets nothing go that the tests write. */
 const everything: Retention = { keepDays: 90, keepEvents: 1_000_000 }
@@ -206,7 +206,7 @@ describe('log pruner', () => {
     await holder.query('begin; select from events where position = 0 for update')
     const pruning = log.prune(nothing, stepEvents)
     const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
-    await until(async () => (await test.query(waiting)).length === 1)
+    await eventually(async () => expect((await test.query(waiting)).length).to.equal(1))
     expect(await log.prune(nothing, stepEvents), 'the second').to.equal(0)
     const writer = await connect()
     await writer.query(`set lock_timeout = '2s'; insert into consumers (username) values ('meanwhile')`)

@@ -9,7 +9,7 @@ import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('event log', () => {
   let test: TestDatabase
@@ -340,7 +340,7 @@ describe('event log', () => {
     const before = await head()
     await test.query(`insert into consumers (username) select 'n' || n from generate_series(1, 20) n`)
     await test.query(`insert into consumers (username) values ('one')`)
-    await until(() => heard.length >= 2)
+    await eventually(() => expect(heard.length).to.be.at.least(2))
     await listener.query('select 1')
     expect(heard).to.deep.equal([String(before + 1), String(before + 21)])
   })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { atHead, type LogNode, startNode } from '../../support/event-log/log-node.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const insert = (test: TestDatabase, ...names: string[]) =>
   test.query('insert into consumers (username) select unnest($1::text[])', [names])
@@ -56,7 +56,7 @@ describe('notification listener', () => {
   it('leaves no Postgres session behind', async () => {
     expect(await backends()).to.have.length(1)
     await node.stop()
-    await until(async () => (await backends()).length === 0)
+    await eventually(async () => expect((await backends()).length).to.equal(0))
   })
   it('detects a silent connection, and misses no change meanwhile @slow', async () => {
     proxy.blackHole()

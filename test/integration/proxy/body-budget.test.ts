@@ -20,7 +20,7 @@ import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { answeredTo, type PendingExchange, type RawRequest } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 /** A route has room for two bodies, and a third one overdraws. */
 const budgetBytes = 600_000
@@ -133,7 +133,7 @@ forEachProtocol('the budget for bodies', (way) => {
     while (stalled.length < uploads) {
       const bytes = count('heldBodyBytes') + body.length
       stalled.push(beginUpload(path))
-      await until(() => count('heldBodyBytes') === bytes)
+      await eventually(() => expect(count('heldBodyBytes')).equal(bytes))
     }
     return stalled
   }
@@ -145,7 +145,7 @@ forEachProtocol('the budget for bodies', (way) => {
   }
 
   async function afterTheWait<T>(answer: Promise<T>): Promise<T> {
-    await until(() => count('bodiesWaiting') === 1)
+    await eventually(() => expect(count('bodiesWaiting')).equal(1))
     clock.advance(standstillMs)
     return answer
   }
@@ -178,7 +178,7 @@ forEachProtocol('the budget for bodies', (way) => {
   it('passes a waiting body when another request ends', async () => {
     const [first] = (await addFullRoute()) as [PendingExchange]
     const waiting = post('/full')
-    await until(() => count('bodiesWaiting') === 1)
+    await eventually(() => expect(count('bodiesWaiting')).equal(1))
     first.body.end()
     await answeredTo(first)
     expect(await waiting).include({ status: 200 })
@@ -188,7 +188,7 @@ forEachProtocol('the budget for bodies', (way) => {
     await addFullRoute()
     await addRoute('/healthy', { reads: {} })
     beginUpload('/full')
-    await until(() => count('bodiesWaiting') === 1)
+    await eventually(() => expect(count('bodiesWaiting')).equal(1))
     const responses = [await post('/healthy', 'x'.repeat(100_000)), await post('/full', 'small')]
     expect(responses.map(({ status }) => status)).deep.equal([200, 200])
   })
@@ -199,7 +199,7 @@ forEachProtocol('the budget for bodies', (way) => {
     for (const path of ['/plain', '/both']) {
       expect(await post(path, Array(5).fill(body))).include({ status: 200 })
       expect(upstream.seen.at(-1)?.headers).include({ 'content-length': '1000000' })
-      await until(() => count('open') === 0)
+      await eventually(() => expect(count('open')).equal(0))
     }
   })
 
@@ -239,7 +239,7 @@ forEachProtocol('the budget for bodies', (way) => {
       await addRoute(`/${name}`, { [name]: config })
       for (const bytes of [1, 2, 3].map((uploads) => uploads * body.length)) {
         begin(`/${name}`, { ...asked, isOpen: true })
-        await until(() => count('heldBodyBytes') === bytes)
+        await eventually(() => expect(count('heldBodyBytes')).equal(bytes))
       }
       expect(await afterTheWait(ask(`/${name}`, asked)), name).include({ status: 503 })
       await abandonAll()
@@ -256,7 +256,7 @@ forEachProtocol('the budget for bodies', (way) => {
       return upstream.requests - before
     }
     expect(await attempts()).equal(2)
-    await until(() => count('open') === 0)
+    await eventually(() => expect(count('open')).equal(0))
     await stall('/plain', 1)
     expect(await attempts()).equal(1)
   })
@@ -279,7 +279,7 @@ forEachProtocol('the budget for bodies', (way) => {
     respondWith(body)
     expect(await afterTheWait(ask('/full'))).include({ status: 503 })
     const waiting = ask('/full')
-    await until(() => count('bodiesWaiting') === 1)
+    await eventually(() => expect(count('bodiesWaiting')).equal(1))
     first?.abandon()
     expect((await waiting).body === body).equal(true)
   })
@@ -296,7 +296,7 @@ forEachProtocol('the budget for bodies', (way) => {
     const response = await begin('/large').answer
     expect(count('heldBodyBytes')).equal(heldBytesMax)
     response.body.resume()
-    await until(() => count('heldBodyBytes') === 0)
+    await eventually(() => expect(count('heldBodyBytes')).equal(0))
   })
 
   it('counts a body that was read ahead until the service has taken it @slow', async () => {
@@ -307,7 +307,7 @@ forEachProtocol('the budget for bodies', (way) => {
     const request = await arrived
     expect(count('heldBodyBytes')).equal(heldBytesMax)
     request.resume()
-    await until(() => count('heldBodyBytes') === 0)
+    await eventually(() => expect(count('heldBodyBytes')).equal(0))
     expect(count('open')).equal(1)
   })
 
@@ -371,7 +371,7 @@ forEachProtocol('the budget for bodies', (way) => {
         await addRoute('/cached', { 'proxy-cache': { strategy: 'memory', request_method: ['GET'] } })
         for (const { path, ending, asked } of requests)
           answeredTo(begin(`/${path}/${ending}`, asked)).catch(() => undefined)
-        await until(() => count('requests') === requests.length)
+        await eventually(() => expect(count('requests')).equal(requests.length))
         if (timesOut)
           await until(() => {
             clock.advance(700_000)

@@ -13,7 +13,7 @@ import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
 import { connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 const nothing = { requests: 0, websockets: 0, connections: 0 }
 const oneRequest = { ...nothing, requests: 1 }
@@ -148,7 +148,7 @@ describe('ending open requests', () => {
       await start(route, { lane })
       const client = await connect(gateway.port)
       client.on('error', () => {}).write('GET / HTTP/1.1\r\nHost: test\r\napikey: a\r\n\r\n'.repeat(3))
-      await until(() => open.length === 1)
+      await eventually(() => expect(open.length).to.equal(1))
       const closed = closeOf(client.resume())
       expect(await endAlice()).to.deep.equal(oneRequest)
       await closed
@@ -159,7 +159,7 @@ describe('ending open requests', () => {
     it(`answers 503 to a request without a response head, in the ${lane} lane`, async () => {
       await start(route, { lane })
       const answer = askAs('a')
-      await until(() => open.length === 1)
+      await eventually(() => expect(open.length).to.equal(1))
       const closed = closeOf(open[0] as never)
       expect(await endAlice()).to.deep.equal(oneRequest)
       expect((await answer).status).to.equal(503)
@@ -174,7 +174,7 @@ describe('ending open requests', () => {
     const config = { strategy: 'memory', content_type: ['text/plain'] }
     subject.addPlugin('proxy-cache', await route.complete('proxy-cache', config))
     const respond = async (index: number) => {
-      await until(() => open.length > index)
+      await eventually(() => expect(open.length).to.be.above(index))
       return (open[index] as ServerResponse).setHeader('Content-Type', 'text/plain')
     }
     const begun = begin(await connect(gateway.port), '/', 'a')
@@ -191,7 +191,7 @@ describe('ending open requests', () => {
     await start()
     subject.addPlugin('late-gate')
     const answer = askAs('a')
-    await until(() => gated.length === 1)
+    await eventually(() => expect(gated.length).to.equal(1))
     expect(await endAlice()).to.deep.equal(oneRequest)
     expect((await answer).status).to.equal(503)
     gated[0]?.()
@@ -204,13 +204,13 @@ describe('ending open requests', () => {
       await start()
       subject.addPlugin('early-gate')
       const [ofAlice, ofBob] = [askAs('a'), askAs('b')]
-      await until(() => gated.length === 2)
+      await eventually(() => expect(gated.length).to.equal(2))
       const ended = endAlice()
       if (isLate) await ended
       for (const release of gated) release()
       expect(await ended).to.deep.equal(isLate ? nothing : oneRequest)
       expect((await ofAlice).status).to.equal(503)
-      await until(() => open.length === 1)
+      await eventually(() => expect(open.length).to.equal(1))
       open[0]?.end()
       expect((await ofBob).status).to.equal(200)
     })
@@ -238,7 +238,7 @@ describe('ending open requests', () => {
     await new Promise((resolve) => session.settings({ initialWindowSize: 0 }, resolve))
     const stream = session.request({ ':path': '/', ':authority': 'test', apikey: 'a' })
     const failed = once(stream, 'error')
-    await until(() => open.length === 1)
+    await eventually(() => expect(open.length).to.equal(1))
     expect(await endAlice()).to.deep.equal(oneRequest)
     await failed
     session.destroy()
@@ -256,11 +256,11 @@ describe('ending open requests', () => {
       await once(stream, 'data')
       const failed = once(stream, 'error')
       const waiting = client.one('wait', '')
-      await until(() => server.calls.length === 2)
+      await eventually(() => expect(server.calls.length).to.equal(2))
       expect(await endRoute(id)).to.include({ requests: 2 })
       expect((await failed)[0].code).to.equal(status.INTERNAL)
       expect(await waiting).to.include({ code: status.UNAVAILABLE, details: endedText })
-      await until(() => server.cancelled === 1)
+      await eventually(() => expect(server.cancelled).to.equal(1))
       expect(await client.one('one', 'next')).to.include({ message: 'next' })
     } finally {
       client.close()

@@ -21,7 +21,7 @@ import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { lanes } from '../../support/proxy/lanes.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('a worker that is nearly full', () => {
   let clock: ManualClock
@@ -76,7 +76,7 @@ describe('a worker that is nearly full', () => {
   async function fill(requests: number, text = get('/sick')): Promise<void> {
     const before = count('requests')
     for (let i = 0; i < requests; i++) await open(text)
-    await until(() => count('requests') === before + requests)
+    await eventually(() => expect(count('requests')).to.equal(before + requests))
   }
 
   async function askOn(socket: Socket, text = get('/well')): Promise<string> {
@@ -155,7 +155,7 @@ describe('a worker that is nearly full', () => {
           .and.include('Retry-After: 1')
         expect((await gateway.record()).response).to.include({ status: 503 })
         expect((await ask(gateway.port, '/well')).status).to.equal(200)
-        await until(() => count('open') === 3)
+        await eventually(() => expect(count('open')).to.equal(3))
         const counts = gateway.subjects[model.isApi ? 'api' : 'service'].of('')
         expect([count('shed'), counts.shed, counts.requests]).to.eql([1, 1, { waiting: 3, responding: 0 }])
       })
@@ -203,7 +203,7 @@ describe('a worker that is nearly full', () => {
       const session = await connectHttp2(gateway.port, null)
       cleanups.push(() => session.destroy())
       for (let i = 0; i < 3; i++) session.request({ ':path': '/sick' }).on('error', () => {})
-      await until(() => held.length === 3)
+      await eventually(() => expect(held.length).to.equal(3))
       const call = session.request({
         ':method': 'POST',
         ':path': '/sick',
@@ -267,9 +267,9 @@ describe('a worker that is nearly full', () => {
       it(`by closing a shed upload that lingers, ${lane} lane`, async () => {
         await start(4, { lane })
         await fill(6, upload)
-        await until(() => count('open') === 3)
+        await eventually(() => expect(count('open')).to.equal(3))
         clock.advance(2 * evictionSweepMs)
-        await until(() => count('active') === 4)
+        await eventually(() => expect(count('active')).to.equal(4))
         expect([count('shed'), count('evicted')]).to.eql([3, 2])
       })
     }
@@ -292,7 +292,7 @@ describe('a worker that is nearly full', () => {
       expect(await exchange(gateway.port, get('/well')))
         .to.match(/^HTTP\/1.1 200 /)
         .and.include('Connection: close')
-      await until(() => count('active') === 1)
+      await eventually(() => expect(count('active')).to.equal(1))
       expect(await askOn(first)).to.include('Connection: keep-alive')
     })
 
@@ -388,11 +388,11 @@ describe('a worker that is nearly full', () => {
         await start(1)
         const session = await (isEncrypted ? connectHttp2(gateway.tlsPort) : connectHttp2(gateway.port, null))
         await askHttp2(session, { ':path': '/well' })
-        await until(() => count('waiting') === 1)
+        await eventually(() => expect(count('waiting')).to.equal(1))
         await fill(1)
         becomeIdle()
         expect((await once(session, 'goaway')).slice(0, 2)).to.eql([0, 1])
-        await until(() => count('active') === 1)
+        await eventually(() => expect(count('active')).to.equal(1))
       })
   })
 })

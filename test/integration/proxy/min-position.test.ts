@@ -6,7 +6,7 @@ import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ask, connect, type RawResponse } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('request with X-Troop-Min-Position', () => {
   let upstream: Upstream
@@ -37,7 +37,7 @@ describe('request with X-Troop-Min-Position', () => {
   it('delays a request until the node has applied its minimum position', async () => {
     await start()
     const asked = asking(gateway.catalog.position() + 1)
-    await until(() => gateway.catalog.waitedFor.length === 1)
+    await eventually(() => expect(gateway.catalog.waitedFor.length).equal(1))
     change()
     expect(seen(await asked).url).equal('/new/')
   })
@@ -83,16 +83,16 @@ describe('request with X-Troop-Min-Position', () => {
     await start({ minPositionWaitMs: 60_000 })
     const socket = await connect(gateway.port)
     socket.write('GET / HTTP/1.1\r\nHost: test\r\nX-Troop-Min-Position: 99\r\n\r\n')
-    await until(() => gateway.catalog.waitedFor.length === 1)
+    await eventually(() => expect(gateway.catalog.waitedFor.length).equal(1))
     socket.destroy()
-    await until(() => gateway.catalog.waitedFor.length === 0)
+    await eventually(() => expect(gateway.catalog.waitedFor.length).equal(0))
     await gateway.stop()
   })
 
   it('aborts a waiting request when the node stops', async () => {
     await start({ minPositionWaitMs: 60_000, graceMs: 10 })
     const asked = asking(99).catch((error) => error.code)
-    await until(() => gateway.catalog.waitedFor.length === 1)
+    await eventually(() => expect(gateway.catalog.waitedFor.length).equal(1))
     await gateway.stop()
     expect(await asked).equal('ECONNRESET')
   })

@@ -20,7 +20,7 @@ import {
   type RawRequest,
   type RawResponse,
 } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 forEachProtocolAndModel('proxy', (way, model) => {
   let upstream: Upstream
@@ -1143,7 +1143,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
         socket.end()
         await once(socket.resume(), 'close')
       }
-      await until(() => new ProxyCounters(gateway.counters).get('active') === 0)
+      await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
       expect(new ProxyCounters(gateway.counters).refusals).include({ syntax: 0 })
       expect(gateway.lines).deep.equal([])
     })

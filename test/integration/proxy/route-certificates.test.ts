@@ -25,7 +25,7 @@ import {
 } from '../../support/network/certificate.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const rsa = { cert: rsaCertificate, key: rsaCertificateKey }
 const ecdsa = { cert: sitesCertificate, key: sitesCertificateKey }
@@ -110,7 +110,7 @@ describe('stored certificates', () => {
       await until(() => count('accepted') > accepted)
       const hasTimer = clock.pending > timers
       socket.destroy()
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
       return hasTimer
     }
 
@@ -143,10 +143,10 @@ describe('stored certificates', () => {
       for (const bytes of ['GET / HTTP/1.1\r\n\r\n', `\x16\x03\x01\x00\x40${'\xff'.repeat(64)}`])
         await exchange(gateway.tlsPort, bytes)
       const socket = await connect(gateway.tlsPort)
-      await until(() => count('accepted') === 3)
+      await eventually(() => expect(count('accepted')).equal(3))
       clock.advance(10_000)
       await once(socket.resume(), 'close')
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
       expect(count('handshakesFailed')).equal(3)
     })
   })

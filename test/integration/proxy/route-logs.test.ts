@@ -16,7 +16,7 @@ import { UdpSink } from '../../support/network/udp-sink.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('log plugins for routes', () => {
   let upstream: Upstream
@@ -57,7 +57,7 @@ describe('log plugins for routes', () => {
     const [response] = await once(download, 'response')
     clock.advance(500)
     response.destroy()
-    await until(() => gateway.records.length === 1)
+    await eventually(() => expect(gateway.records.length).equal(1))
     expect(gateway.records[0]?.latencies).deep.equal({ kong: 0, proxy: 0, receive: 500, request: 500 })
   })
 
@@ -120,7 +120,7 @@ describe('log plugins for routes', () => {
         custom_fields_by_lua: { env: 'return "test"', service: 'return nil' },
       })
       await call('/a?b=1')
-      await until(() => bodies.length === 1)
+      await eventually(() => expect(bodies.length).equal(1))
       expect(bodies[0]).deep.include({ env: 'test', client_ip: '127.0.0.1', source: 'upstream' })
       expect(bodies[0]).not.have.property('service')
       expect(heads[0]).deep.include({ method: 'POST', url: '/in?token=t' })
@@ -148,11 +148,11 @@ describe('log plugins for routes', () => {
         flush_timeout: 2,
       })
       await call()
-      await until(() => bodies.length === 1)
+      await eventually(() => expect(bodies.length).equal(1))
       setup.remove('plugins', row)
       await setup.add('http-log', { http_endpoint: receiver.url, queue_size: 5, flush_timeout: 0.01 })
       await call()
-      await until(() => bodies.length === 2)
+      await eventually(() => expect(bodies.length).equal(2))
       expect(bodies.map((body) => Array.isArray(body))).deep.equal([false, true])
     })
 
@@ -161,9 +161,9 @@ describe('log plugins for routes', () => {
       answer((response) => void (bodies.length === 1 && response.end()))
       await setup.add('http-log', { http_endpoint: receiver.url, queue: { concurrency_limit: -1 } })
       await call()
-      await until(() => bodies.length === 1)
+      await eventually(() => expect(bodies.length).equal(1))
       for (let i = 0; i < 3; i++) await call()
-      await until(() => bodies.length === 4)
+      await eventually(() => expect(bodies.length).equal(4))
     })
 
     it('repeats what the receiver refuses, in order', async () => {
@@ -171,7 +171,7 @@ describe('log plugins for routes', () => {
       await setup.add('http-log', { http_endpoint: receiver.url })
       await call('/1')
       await call('/2')
-      await until(() => bodies.length === 5)
+      await eventually(() => expect(bodies.length).equal(5))
       const paths = bodies.map((body) => ((body as JsonObject).request as JsonObject).uri)
       expect(paths).deep.equal(['/1', '/1', '/1', '/1', '/2'])
     })
@@ -367,7 +367,7 @@ describe('log plugins for routes', () => {
       const metrics = [{ name: 'request_count', stat_type: 'counter', sample_rate: 1 }]
       await setup.add('statsd', { host: '127.0.0.1', port, use_tcp: true, metrics })
       await call()
-      await until(() => text === 'kong.service.127_0_0_1.request.count:1|c\n')
+      await eventually(() => expect(text).equal('kong.service.127_0_0_1.request.count:1|c\n'))
       server.close()
     })
 
@@ -433,7 +433,7 @@ describe('log plugins for routes', () => {
       await call()
       await gateway.record(2)
       await gateway.gateway.stop()
-      while ((await written()).split('\n').length < 3) await new Promise((resolve) => setTimeout(resolve, 10))
+      await until(async () => (await written()).split('\n').length >= 3)
       const messages = (await written()).split('\n')
       expect(messages.map((message) => message.slice(0, 13))).deep.equal([
         '<142>{"reques',

@@ -14,9 +14,10 @@ class FairClock implements Clock {
   readonly now = systemClock.now
   #ms = 0
   #readAt: number | undefined
+  #ticker: NodeJS.Timeout | undefined
 
   monotonic(): number {
-    if (this.#readAt === undefined) this.#tick()
+    this.#ticker ??= setInterval(() => this.monotonic(), tickMs).unref()
     const now = systemClock.monotonic()
     this.#ms += Math.min(now - (this.#readAt ?? now), gapMaxMs)
     this.#readAt = now
@@ -47,10 +48,11 @@ class FairClock implements Clock {
     } while (leftMs >= 1 && !signal?.aborted)
   }
 
-  #tick(): void {
-    this.#readAt = systemClock.monotonic()
-    setInterval(() => this.monotonic(), tickMs).unref()
+  /** The ticks cost 3 % of a core, which suites without this clock save. Its next use starts them again. */
+  stopTicking(): void {
+    clearInterval(this.#ticker)
+    this.#ticker = undefined
   }
 }
 
-export const fairClock: Clock = new FairClock()
+export const fairClock = new FairClock()

@@ -9,6 +9,7 @@ import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../network/free-port.ts'
 import { root } from '../sources.ts'
+import { lastLines, runningNodes, until } from '../wait.ts'
 import { troopProgram } from './bundle.ts'
 import { NodePauses } from './node-pauses.ts'
 
@@ -184,6 +185,8 @@ export class NodeProcess {
     const child = spawn('sh', words, { env, stdio: ['ignore', 'pipe', 'inherit'] })
     this.#child = child
     this.#closed = once(child, 'close')
+    runningNodes.add(this)
+    child.once('exit', () => runningNodes.delete(this))
     this.#output = ''
     this.#isEnding = false
     const started = new Promise<void>((resolve, reject) => {
@@ -231,7 +234,11 @@ export class NodeProcess {
   /** Waits for a log line in the output from character `from` on. */
   async logged(pattern: RegExp, from = 0): Promise<void> {
     const stdout = this.#child?.stdout as NodeJS.ReadableStream
-    while (!pattern.test(this.#output.slice(from))) await once(stdout, 'data')
+    await until(() => pattern.test(this.#output.slice(from)), {
+      claim: `${pattern} in the output of the node with pid ${this.pid}`,
+      pause: () => once(stdout, 'data'),
+      seen: () => (this.#runs ? 'no such line' : `the node has ended:\n${lastLines(this.#output)}`),
+    })
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { systemClock } from '../../../src/base/clock.ts'
 import { freePort } from '../network/free-port.ts'
+import { lastLines, until } from '../wait.ts'
 
 /** Another program may take the free port before the server listens on it. */
 const attemptsMax = 5
@@ -33,7 +33,7 @@ export class ServerProcess {
           output += text
         })
       }
-      while (child.exitCode === null && !(await accepts(port))) await systemClock.sleep(20)
+      await until(() => child.exitCode !== null || accepts(port), { seen: () => lastLines(output) })
       if (child.exitCode === null) return new ServerProcess(port, child, () => output)
       if (attempt === attemptsMax) throw new Error(`${program} did not start:\n${output}`)
     }

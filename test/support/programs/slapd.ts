@@ -8,9 +8,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { certificate, certificateKey } from '../network/certificate.ts'
 import { freePort } from '../network/free-port.ts'
+import { until } from '../wait.ts'
 
 /** Another program may take a free port before slapd listens on it. */
 const attemptsMax = 5
@@ -71,7 +71,9 @@ export class Slapd {
 
   /** Resolves when slapd has logged a bind of `dn`. `binds` then has all earlier ones, too. */
   async heard(dn: string): Promise<void> {
-    while (!this.binds.includes(dn)) await once(this.#child.stderr as NodeJS.ReadableStream, 'data')
+    await until(() => this.binds.includes(dn), {
+      pause: () => once(this.#child.stderr as NodeJS.ReadableStream, 'data'),
+    })
   }
 
   get connections(): number {
@@ -85,7 +87,9 @@ export class Slapd {
 
   /** Resolves when `count` connections are closed. */
   async closed(count: number): Promise<void> {
-    while (this.ended < count) await once(this.#child.stderr as NodeJS.ReadableStream, 'data')
+    await until(() => this.ended >= count, {
+      pause: () => once(this.#child.stderr as NodeJS.ReadableStream, 'data'),
+    })
   }
 
   /** Returns when all threads have stopped: the signal reaches them one after the other. */
@@ -166,7 +170,7 @@ async function isStarted(child: ChildProcess, said: () => string, port: number):
     if (next === 'ended') return false
   }
   // slapd prints this shortly before it listens.
-  while (!(await probe(port))) await sleep(5)
+  await until(() => probe(port))
   return true
 }
 

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('activity of a cluster', () => {
   let group: NodeGroup
@@ -23,8 +23,8 @@ describe('activity of a cluster', () => {
   before(async () => {
     group = await NodeGroup.make()
     ;[one, two] = await Promise.all([group.start(), group.start({ workers: 2 })])
-    await until(
-      async () => (await read('/cluster')).data.filter(({ answers }: JsonObject) => answers).length === 2,
+    await eventually(async () =>
+      expect((await read('/cluster')).data.filter(({ answers }: JsonObject) => answers).length).to.equal(2),
     )
     names = await Promise.all(
       [one, two].map(async (node) => (await node.askGateway('GET', '/cluster')).body.node),
@@ -66,7 +66,7 @@ describe('activity of a cluster', () => {
       for (const path of ['/shop?apikey=right', '/shop/fail?apikey=right', '/shop/ü?apikey=wrong', '/other'])
         await node.call(path, { headers: { connection: 'close' } })
     }
-    await until(async () => (await read('/cluster/traffic')).recent.requests === 8)
+    await eventually(async () => expect((await read('/cluster/traffic')).recent.requests).to.equal(8))
     expect((await read('/cluster/traffic')).recent).to.include({ errors: 2, client_errors: 4 })
     const figures = { requests: 6, errors: 2, client_errors: 2 }
     expect((await read(`/cluster/traffic?route=${route}`)).recent).to.include(figures)
@@ -207,7 +207,7 @@ describe('activity of a cluster', () => {
     const streams = await Promise.all([open('?members=true'), open('')])
     await post(one, '/consumers', { username: 'before' })
     two.signal('SIGKILL')
-    await until(async () => (await read('/cluster?status=failed')).total === 1)
+    await eventually(async () => expect((await read('/cluster?status=failed')).total).to.equal(1))
     await post(one, '/consumers', { username: 'after' })
     const [withMembers, plain] = await Promise.all(streams.map((stream) => textUntil(stream, '"after"')))
     expect(withMembers).to.match(/event: member\ndata: \{"name":"[^"]+","address":"[^"]+","status":"failed"/)

@@ -11,7 +11,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const asWriter = { authorization: 'Bearer sesame-writes' }
 const asReader = { authorization: 'Bearer sesame-reads' }
@@ -38,8 +38,8 @@ describe('ending open requests on all nodes @slow', () => {
     line = await CommandLine.on(group.database)
     one = await group.start({ ...settings, workers: 2 })
     two = await group.start(settings)
-    await until(
-      async () => (await one.ask('GET', '/cluster?status=alive', undefined, asReader)).body.total === 2,
+    await eventually(async () =>
+      expect((await one.ask('GET', '/cluster?status=alive', undefined, asReader)).body.total).to.equal(2),
     )
     await write('POST', '/services', { name: 'events', url })
     await write('POST', '/services/events/routes', { name: 'events', paths: ['/events'] })

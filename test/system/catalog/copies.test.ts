@@ -4,7 +4,7 @@ import pg from 'pg'
 import { dropDatabase } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('copy of a datastore', () => {
   let group: NodeGroup
@@ -80,7 +80,9 @@ describe('copy of a datastore', () => {
     const secret = `encode(sha256(secret::bytea), 'base64')`
     await group.database.query(`update cluster set id = 'another', secret = ${secret}`)
     const second = await group.start()
-    await until(async () => (await second.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await eventually(async () =>
+      expect((await second.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+    )
     expect((await write(second, 'three')).headers.get('x-troop-applied')).to.equal('2/2')
   })
 })

@@ -13,7 +13,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 const rounds = 3
 
@@ -29,7 +29,9 @@ describe('changes of services and routes', () => {
     for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
     nodes = group.nodes
     for (const node of nodes) {
-      await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 3)
+      await eventually(async () =>
+        expect((await node.ask('GET', '/cluster?status=alive')).body.total).to.equal(3),
+      )
     }
     traffic = nodes.map((node) => new Traffic(node, ['/a', '/b', '/a?apikey=one', '/a?apikey=two']))
   })
@@ -189,7 +191,9 @@ describe('changes of services and routes', () => {
       // A node that was paused is up to date as soon as a write is complete again.
       if (signal === 'SIGSTOP') {
         const complete = () => one.askGateway('PATCH', '/routes/r', { tags: [signal] })
-        await until(async () => (await complete()).headers.get('x-troop-applied') === '3/3')
+        await eventually(async () =>
+          expect((await complete()).headers.get('x-troop-applied')).to.equal('3/3'),
+        )
       }
       expect(await outcome()).to.deep.equal(latest)
     })

@@ -16,7 +16,7 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const keys = Array.from({ length: 10_000 }, (_, i) => `key-${i}`)
 
@@ -148,7 +148,7 @@ describe('restarts without Postgres', () => {
       expect((await node.call('/badges', { headers: { badge: 'good' } })).status).to.equal(200)
       expect((await node.call('/badges', { headers: { badge: 'revoked' } })).status).to.equal(401)
       expect((await node.ask('GET', '/ready')).status).to.equal(200)
-      await until(async () => (await countAlive(node)) === 3)
+      await eventually(async () => expect(await countAlive(node)).to.equal(3))
     }
   })
 
@@ -213,7 +213,9 @@ describe('restarts without Postgres', () => {
     await server.stop()
     expect((await command(paused, 'stop')).stdout).to.include('stays a member')
     await paused.ended()
-    await until(async () => (await witness.ask('GET', '/cluster?status=failed')).body.total === 1)
+    await eventually(async () =>
+      expect((await witness.ask('GET', '/cluster?status=failed')).body.total).to.equal(1),
+    )
 
     const clone = await NodeProcess.prepare(group.database, await fixedSettings())
     group.nodes.push(clone)
@@ -253,10 +255,10 @@ describe('restarts without Postgres', () => {
 
     await server.stop()
     await end(resumed, 'SIGKILL')
-    await until(async () => (await countAlive(downgraded)) === 2)
+    await eventually(async () => expect(await countAlive(downgraded)).to.equal(2))
     await resumed.launch()
     expect(await statusOf(resumed, 'key-4')).to.equal(403)
-    await until(async () => (await countAlive(downgraded)) === 3)
+    await eventually(async () => expect(await countAlive(downgraded)).to.equal(3))
 
     await end(downgraded, 'SIGKILL')
     await downgraded.configure({})
@@ -354,7 +356,7 @@ describe('restarts without Postgres', () => {
     await node.launch()
     expect((await node.call('/late')).status).to.equal(404)
     await bringPostgresBack([node])
-    await until(async () => (await node.call('/late')).status === 200)
+    await eventually(async () => expect((await node.call('/late')).status).to.equal(200))
   })
 
   it('starts and acknowledges with a copy folder that is unusable, and deletes it with `never`', async () => {

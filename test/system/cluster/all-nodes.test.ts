@@ -4,7 +4,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('requests that concern all nodes', () => {
   const cluster = { 'auto-join': false, suspicion_timeout: '30s' }
@@ -49,7 +49,9 @@ describe('requests that concern all nodes', () => {
   })
 
   it('names that node while Postgres hangs, and after a start without Postgres', async () => {
-    await until(async () => (await one.askGateway('GET', '/cluster')).body.data[0].copy === 'complete')
+    await eventually(async () =>
+      expect((await one.askGateway('GET', '/cluster')).body.data[0].copy).to.equal('complete'),
+    )
     await write('recorded')
     wire.isolate()
     try {

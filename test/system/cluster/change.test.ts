@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('configuration change', () => {
   let database: TestDatabase
@@ -64,9 +64,9 @@ describe('configuration change', () => {
       '/by-sql',
       upstream.url,
     ])
-    await until(async () => (await node.call('/by-sql')).status === 200)
+    await eventually(async () => expect((await node.call('/by-sql')).status).to.equal(200))
     await database.query(`delete from apis where name = 'by-sql'`)
-    await until(async () => (await node.call('/by-sql')).status === 404)
+    await eventually(async () => expect((await node.call('/by-sql')).status).to.equal(404))
   })
 
   it('applies a change of 10,000 rows in one transaction completely', async () => {
@@ -75,10 +75,10 @@ describe('configuration change', () => {
        select 'bulk-' || i, '/bulk-' || i, $1 from generate_series(1, 10000) i`,
       [upstream.url],
     )
-    await until(async () => (await node.call('/bulk-1')).status === 200)
+    await eventually(async () => expect((await node.call('/bulk-1')).status).to.equal(200))
     expect((await node.call('/bulk-10000')).status).to.equal(200)
     await database.query(`delete from apis where name like 'bulk-%'`)
-    await until(async () => (await node.call('/bulk-10000')).status === 404)
+    await eventually(async () => expect((await node.call('/bulk-10000')).status).to.equal(404))
     expect((await node.call('/bulk-1')).status).to.equal(404)
   })
 
@@ -90,6 +90,6 @@ describe('configuration change', () => {
     await database.query(`insert into apis (name, request_path, upstream_url) values ('cut', '/cut', $1)`, [
       upstream.url,
     ])
-    await until(async () => (await node.call('/cut')).status === 200)
+    await eventually(async () => expect((await node.call('/cut')).status).to.equal(200))
   })
 })

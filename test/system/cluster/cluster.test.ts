@@ -10,7 +10,7 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 /** Runs the command line to its end. */
 function troop(...words: string[]): Promise<{ code: number; stdout: string; stderr: string }> {
@@ -117,11 +117,13 @@ describe('cluster', () => {
       }
       three.signal('SIGCONT')
       expect(await version(three), 'what it had acknowledged').to.be.at.least(1)
-      await until(async () => (await change(++last)).headers.get('x-troop-applied') === '3/3')
+      await eventually(async () =>
+        expect((await change(++last)).headers.get('x-troop-applied')).to.equal('3/3'),
+      )
       expect(await version(three)).to.equal(last)
       await agree(nodes, ...alive(3))
       // That it was away is known to all, as one event of its life.
-      await until(async () => (await rejoins()) === before + 1)
+      await eventually(async () => expect(await rejoins()).to.equal(before + 1))
     })
 
     /** Events by which nodes came back in the life that they had. */
@@ -163,7 +165,7 @@ describe('cluster', () => {
       await agree([one, two], 'alive', 'alive', 'failed')
       await three.launch()
       for (const node of nodes)
-        for (const key of keys) await until(async () => (await shown(node, key)) === 404)
+        for (const key of keys) await eventually(async () => expect(await shown(node, key)).to.equal(404))
       await agree(nodes, ...alive(3))
       for (const node of nodes) expect((await node.call('/guarded')).status).to.equal(401)
     })
@@ -215,7 +217,7 @@ describe('cluster', () => {
       watching.stdout.setEncoding('utf8').on('data', (text) => {
         seen += text
       })
-      await until(() => (seen.match(/ alive /g)?.length ?? 0) === 3)
+      await eventually(() => expect(seen.match(/ alive /g)?.length ?? 0).to.equal(3))
 
       const dead = await nameOf(two)
       two.signal('SIGKILL')

@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const rounds = 50
 /** Above every position here. */
@@ -32,7 +32,7 @@ describe('X-Troop-Min-Position', () => {
     const settings = { workers: 2, proxy: { min_position_wait: patientWait } }
     one = await group.start(settings)
     two = await group.start({ ...settings, postgres: { host, port: wire.port, user, password, database } })
-    await until(async () => (await one.ask('GET', '/cluster')).body.total === 2)
+    await eventually(async () => expect((await one.ask('GET', '/cluster')).body.total).to.equal(2))
     const { url } = group.upstream
     await write('POST', '/apis', { name: 'sql', request_path: '/sql', upstream_url: url })
   })

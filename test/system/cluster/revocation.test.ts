@@ -19,7 +19,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { askHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 /** What a client shows to the gateway. Its consumer and the host of its route have its name. */
 interface Holder {
@@ -52,8 +52,8 @@ describe('taking a right away @slow', () => {
       admin_api_tokens_file: join(line.dir, 'write'),
       admin_api_read_tokens_file: join(line.dir, 'read'),
     })
-    await until(
-      async () => (await one.ask('GET', '/cluster?status=alive', undefined, as('boss'))).body.total === 2,
+    await eventually(async () =>
+      expect((await one.ask('GET', '/cluster?status=alive', undefined, as('boss'))).body.total).to.equal(2),
     )
     await admin('POST', '/services', {
       name: 'echo',

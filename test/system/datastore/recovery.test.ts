@@ -21,7 +21,7 @@ import { troopProgram } from '../../support/node/bundle.ts'
 import { type DatastoreAddress, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const settings = {
   cluster: patientCluster,
@@ -166,7 +166,7 @@ describe('a lost database', () => {
     const traffic = new Traffic(node, ['/key-auth?apikey=brief'])
     await server.start()
     await node.logged(/the start from the local copy is completed/)
-    await until(async () => (await gateway('GET /health')).body.copy === 'complete')
+    await eventually(async () => expect((await gateway('GET /health')).body.copy).to.equal('complete'))
     const neighbour = await server.database()
     await neighbour.query(`drop database ${lost.database} with (force)`)
     await neighbour.query(`create database ${lost.database}`)
@@ -177,8 +177,8 @@ describe('a lost database', () => {
     expect(await readRows(lost)).to.eql(rowsBefore)
     const identity = await lost.query('select from cluster, datastore_identity')
     expect(identity, 'the next node to start must find the key that the others use').to.have.length(1)
-    await until(
-      async () => (await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied') === '1/1',
+    await eventually(async () =>
+      expect((await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied')).to.equal('1/1'),
     )
     await until(async () => !(await gateway('GET /routes/shop')).headers.has(copyHeader))
     expect((await traffic.stop()).get('/key-auth?apikey=brief')).to.have.all.keys('200')
@@ -195,7 +195,7 @@ describe('a lost database', () => {
       expect((await node.call(path)).status, path).to.equal(401)
     }
     expect((await gateway('GET /config')).body.config).to.equal(exportBefore)
-    await until(async () => (await gateway('GET /health')).body.copy === 'complete')
+    await eventually(async () => expect((await gateway('GET /health')).body.copy).to.equal('complete'))
     expect(node.output).to.not.include('has lost changes')
   })
 })

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { EventClient } from '../../support/admin/event-client.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('event stream', () => {
   let group: NodeGroup
@@ -59,7 +59,7 @@ describe('event stream', () => {
   it('contains a change made with SQL', async () => {
     const client = await listen()
     await group.database.query(`insert into consumers (username) values ('by-sql')`)
-    await until(() => client.events.length === 1)
+    await eventually(() => expect(client.events.length).to.equal(1))
     expect(client.events[0]?.data).to.deep.include({ entity: 'consumers', operation: 'create', actor: null })
     client.cut()
   })
@@ -69,7 +69,7 @@ describe('event stream', () => {
     two.signal('SIGHUP')
     await two.logged(/"msg":"reloaded"/)
     await addConsumer('after-reload')
-    await until(() => client.events.length === 1)
+    await eventually(() => expect(client.events.length).to.equal(1))
     two.signal('SIGTERM')
     expect(await two.ended()).to.equal(0)
     await client.ended()
@@ -78,7 +78,7 @@ describe('event stream', () => {
     const again = await listen(client.lastId)
     // What a node says of itself when it leaves, and when it is back.
     const statuses = () => [...client.events.slice(1), ...again.events].map(({ data }) => data.new.status)
-    await until(() => statuses().length >= 3)
+    await eventually(() => expect(statuses().length).to.be.at.least(3))
     expect(statuses()).to.deep.equal(['leaving', 'left', 'alive'])
     again.cut()
   })

@@ -8,7 +8,7 @@ import { type TestDatabase, type TestServer, testServer } from '../../support/da
 import { copyData, startStandby } from '../../support/datastore/standby.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('cluster during datastore failures', () => {
   let server: TestServer
@@ -44,7 +44,9 @@ describe('cluster during datastore failures', () => {
   let changes = 0
   /** Makes changes until one of them is complete on both nodes. */
   const joined = (node: NodeProcess) =>
-    until(async () => (await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied') === '2/2')
+    eventually(async () =>
+      expect((await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied')).to.equal('2/2'),
+    )
 
   it('serves nothing stale from a replica that lags by half a second', async () => {
     const port = await startStandby(server, 500)
@@ -76,8 +78,8 @@ describe('cluster during datastore failures', () => {
     await server.stop()
     expect((await addApi(two, 'meanwhile')).status).to.equal(503)
     await server.start()
-    await until(async () => (await addApi(two, 'after')).status === 201)
-    await until(async () => (await statusOf(one, '/after')) === 200)
+    await eventually(async () => expect((await addApi(two, 'after')).status).to.equal(201))
+    await eventually(async () => expect(await statusOf(one, '/after')).to.equal(200))
     for (const traffic of served) expect((await traffic.stop()).get('/b')).to.have.all.keys('200')
     expect(nodes.map(({ pid }) => pid)).to.deep.equal(pids)
     await joined(one)
@@ -97,9 +99,9 @@ describe('cluster during datastore failures', () => {
     for (const node of nodes) expect(await statusOf(node, '/x')).to.equal(200)
     await putBack()
     for (const node of nodes) {
-      await until(async () => (await statusOf(node, '/x')) === 404)
+      await eventually(async () => expect(await statusOf(node, '/x')).to.equal(404))
       // It may have to be read anew, from a datastore that the node has only just found again.
-      await until(async () => (await statusOf(node, '/kept')) === 200)
+      await eventually(async () => expect(await statusOf(node, '/kept')).to.equal(200))
     }
     const logs = join(one.dir, 'work', 'logs')
     const reports = async () => (await readdir(logs)).filter((name) => name.startsWith('lost-changes-'))
@@ -114,7 +116,7 @@ describe('cluster during datastore failures', () => {
     await joined(two)
     await addApi(one, 'w')
     for (const node of nodes) {
-      await until(async () => (await statusOf(node, '/w')) === 200)
+      await eventually(async () => expect(await statusOf(node, '/w')).to.equal(200))
       expect(await statusOf(node, '/x')).to.equal(404)
     }
     const rows = await database.query(`select life::int, status from nodes`)

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { certificate, sitesCertificate, sitesCertificateKey } from '../../support/network/certificate.ts'
 import { asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('Admin routes of a cluster', () => {
   let cluster: SharedCluster
@@ -151,7 +151,7 @@ describe('Admin routes of a cluster', () => {
     })
     const key = (await cluster.two.call('/cached')).headers.get('x-cache-key')
     const path = `/proxy-cache/${id}/caches/${key}`
-    await until(async () => (await ask('GET', path)).status === 200)
+    await eventually(async () => expect((await ask('GET', path)).status).to.equal(200))
     await cluster.write('DELETE', '/proxy-cache')
     expect((await ask('GET', path)).status).to.equal(404)
   })

@@ -7,7 +7,7 @@ import { certificate, certificateKey } from '../../support/network/certificate.t
 import { asReader, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('traffic through a cluster', () => {
   let cluster: SharedCluster
@@ -103,7 +103,7 @@ describe('traffic through a cluster', () => {
       const { text } = await one.askGateway('GET', '/metrics', undefined, asReader)
       return Number(/^kong_http_requests_total\{.*route="counted",code="200".*\} (\d+)$/m.exec(text)?.[1])
     }
-    await until(async () => (await counted()) >= 4)
+    await eventually(async () => expect(await counted()).to.be.at.least(4))
     expect(await counted()).to.equal(4)
   })
 

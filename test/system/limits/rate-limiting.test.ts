@@ -8,7 +8,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 /** Ends the thread that it runs on when a request says so. */
 const fragile = `
@@ -184,7 +184,7 @@ describe('rate-limiting during a datastore outage', () => {
       expect((await call(node, '/local')).headers.get('x-ratelimit-remaining-year')).to.equal(String(39 - i))
     }
     await server.start()
-    await until(async () => (await call(node, '/strict')).status === 200)
+    await eventually(async () => expect((await call(node, '/strict')).status).to.equal(200))
     // What was counted before the outage is still counted; what passed during it is not.
     const answer = await call(node, '/lenient')
     expect(answer.headers.get('x-ratelimit-remaining-year')).to.equal('79')

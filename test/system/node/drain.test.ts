@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { NodeClient } from '../../../src/node/host/node-client.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('a node that drains', () => {
   let group: NodeGroup
@@ -44,7 +44,7 @@ describe('a node that drains', () => {
     await beginDrain()
     expect((await node.ask('GET', '/ready')).status).to.equal(503)
     expect((await node.ask('GET', '/health')).status).to.equal(200)
-    await until(async () => (await node.call('/a')).headers.get('connection') === 'close')
+    await eventually(async () => expect((await node.call('/a')).headers.get('connection')).to.equal('close'))
 
     const api = { name: 'late', request_path: '/late', upstream_url: group.upstream.url }
     const written = await other.ask('POST', '/apis', api)

@@ -8,7 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 /** A plugin that does to its thread what the request asks for. */
 const holding = `
@@ -180,7 +180,7 @@ describe('node with a plugin that blocks or crashes it', () => {
     expect(await metric('troop_workers_hanging')).to.equal(1)
     await finish()
     expect(await held).to.equal('cut')
-    await until(async () => (await node.ask('GET', '/health')).body.workers.hanging === 0)
+    await eventually(async () => expect((await node.ask('GET', '/health')).body.workers.hanging).to.equal(0))
   })
 
   it('leaves the cluster and exits with code 70 after an unhandled error', async () => {

@@ -73,10 +73,10 @@ describe("the import of Kong's tables by processes @slow", () => {
           hasEnded = true
         })
       const waiter = `select from pg_locks where relation = 'oauth2_tokens'::regclass and not granted`
-      while ((await holder.query(waiter)).rowCount === 0) {
+      await until(async () => {
         expect(hasEnded, node.output).to.equal(false)
-        await systemClock.sleep(50)
-      }
+        return (await holder.query(waiter)).rowCount !== 0
+      })
       node.signal('SIGKILL')
       await launch
     } finally {

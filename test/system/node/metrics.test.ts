@@ -8,7 +8,7 @@ import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, begin, exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 /** A plugin that ends its thread when a request says so. */
 const fragile = `
@@ -32,7 +32,9 @@ describe('/metrics', () => {
   const addApi = (node: NodeProcess, name: string) =>
     node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
   const alive = (node: NodeProcess, count: number) =>
-    until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === count)
+    eventually(async () =>
+      expect((await node.ask('GET', '/cluster?status=alive')).body.total).to.equal(count),
+    )
 
   /** What each of these counts, no other one of them touches. */
   describe('of a node', () => {

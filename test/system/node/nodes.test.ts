@@ -7,7 +7,7 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('nodes with a common datastore', () => {
   let group: NodeGroup
@@ -80,16 +80,16 @@ describe('nodes with a common datastore', () => {
     const last = await join()
     await last.ask('POST', '/apis', { name: 'last', request_path: '/last', upstream_url: upstream.url })
     // Applied in order: once the keeper knows of this, it knows of the join.
-    await until(async () => (await keeper.call('/last')).status === 200)
+    await eventually(async () => expect((await keeper.call('/last')).status).to.equal(200))
     expect(await shown(keeper, key)).to.equal(true)
   })
 
   it('delivers changes through the datastore alone', async () => {
     const other = await join()
     await node.ask('POST', '/apis', { name: 'seen', request_path: '/seen', upstream_url: upstream.url })
-    await until(async () => (await other.call('/seen')).status === 200)
+    await eventually(async () => expect((await other.call('/seen')).status).to.equal(200))
     await other.ask('POST', '/apis/seen/plugins', { name: 'key-auth' })
-    await until(async () => (await node.call('/seen')).status === 401)
+    await eventually(async () => expect((await node.call('/seen')).status).to.equal(401))
   })
 
   it("keeps a node's name after a crash, in a new generation", async () => {

@@ -6,7 +6,7 @@ import pg from 'pg'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('nodes with a configuration file', () => {
   let group: NodeGroup
@@ -55,7 +55,7 @@ describe('nodes with a configuration file', () => {
     )
     expect([await line.pid(), await statusOfA()], 'the node runs on').to.deep.equal([pid, 200])
     await writeFile(path, fileOf('b'))
-    await until(async () => (await written()).length === 2)
+    await eventually(async () => expect((await written()).length).to.equal(2))
     await line.troop('stop')
   })
 

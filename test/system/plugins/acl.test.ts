@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('acl group changed on one node', () => {
   let group: NodeGroup
@@ -18,7 +18,9 @@ describe('acl group changed on one node', () => {
     group = await NodeGroup.make()
     one = await group.start({ workers: 2 })
     two = await group.start({ workers: 2 })
-    await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await eventually(async () =>
+      expect((await one.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+    )
     for (const username of ['bob', 'alice']) {
       await written('POST', '/consumers', { username })
       await written('POST', `/consumers/${username}/key-auth`, { key: username })

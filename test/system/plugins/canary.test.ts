@@ -13,7 +13,7 @@ import { certificate, certificateKey } from '../../support/network/certificate.t
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('canary on three nodes @slow', () => {
   let group: NodeGroup
@@ -44,8 +44,8 @@ describe('canary on three nodes @slow', () => {
     }
     await group.start()
     await Promise.all([group.start(), group.start()])
-    await until(
-      async () => (await node().askGateway('GET', '/cluster/traffic/responses')).body.data.length === 3,
+    await eventually(async () =>
+      expect((await node().askGateway('GET', '/cluster/traffic/responses')).body.data.length).equal(3),
     )
     await apply('consumers', { consumers })
   })
@@ -122,7 +122,7 @@ describe('canary on three nodes @slow', () => {
     await route('timed', canary({ ...byKey, duration }))
     expect(await canaryCallers('timed', 20)).length(0)
     await route('timed', canary({ ...byKey, duration: 0.001 }))
-    await until(async () => (await variantAt('timed')) === 'canary')
+    await eventually(async () => expect(await variantAt('timed')).equal('canary'))
     await route('timed', canary({ ...byKey, duration, start: Date.now() / 1000 - duration / 2 }))
     expect(await canaryCallers('timed', 100)).length.within(35, 65)
     const { warnings } = await apply('timed', fileOf('timed', [canary({ ...byKey, start: 1 })]))

@@ -9,7 +9,7 @@ import { basic, oldHash } from '../../support/model/passwords.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 import { type CredentialKind, credentialKinds, type Shown } from '../../support/plugins/credentials.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 type Consumer = 'bob' | 'ann'
 const consumers: readonly Consumer[] = ['bob', 'ann']
@@ -50,7 +50,9 @@ describe('credentials on three nodes under load', () => {
     group = await NodeGroup.make()
     for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
     nodes = group.nodes
-    await until(async () => (await nodes[0]?.ask('GET', '/cluster?status=alive'))?.body.total === 3)
+    await eventually(async () =>
+      expect((await nodes[0]?.ask('GET', '/cluster?status=alive'))?.body.total).equal(3),
+    )
     // One after the other: on a busy machine some of dozens at once would not get a connection in time.
     for (const kind of credentialKinds) for (const name of names) await guard(kind, name)
   })

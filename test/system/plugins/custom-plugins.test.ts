@@ -14,7 +14,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('custom plugin in its own folder', () => {
   let folder: string
@@ -134,7 +134,9 @@ describe('custom plugin with credentials for the consumers of routes, beside a n
     older = await NodeProcess.prepare(group.database, { cluster: patientCluster }, { checkout: release.dir })
     group.nodes.push(older)
     await older.launch()
-    await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await eventually(async () =>
+      expect((await node.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+    )
     await write('POST', '/services', { name: 'hall', url: group.upstream.url })
     await write('POST', '/services/hall/routes', { name: 'open', paths: ['/open'] })
     await write('POST', '/services/hall/routes', { name: 'staff', paths: ['/staff'] })

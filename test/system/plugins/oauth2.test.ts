@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 const provider = { provision_key: 'provision123', authenticated_userid: 'id123' }
 const redirectUri = 'https://app.test/back?kept=1'
@@ -25,7 +25,7 @@ describe('oauth2 on three nodes', () => {
     for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
     nodes = group.nodes
     ;[one, two, three] = group.nodes as [NodeProcess, NodeProcess, NodeProcess]
-    await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 3)
+    await eventually(async () => expect((await one.ask('GET', '/cluster?status=alive')).body.total).equal(3))
     await write('POST', '/apis', { name: 'api', request_path: '/api', upstream_url: group.upstream.url })
     const config = {
       provision_key: provider.provision_key,
@@ -193,7 +193,9 @@ describe('oauth2 on three nodes', () => {
       return token
     })
     try {
-      await until(async () => (await one.ask('GET', '/oauth2_tokens?size=0')).body.total === 1)
+      await eventually(async () =>
+        expect((await one.ask('GET', '/oauth2_tokens?size=0')).body.total).equal(1),
+      )
       // It would have come before these if nobody were waited for.
       for (let i = 0; i < 5; i++) expect((await one.call('/api')).status).equal(401)
       expect(isAnswered).equal(false)
@@ -334,7 +336,7 @@ describe('without its datastore', () => {
     const refused = await token()
     expect([refused.status, refused.headers.get('retry-after')]).deep.equal([503, '1'])
     await server.start()
-    await until(async () => (await token()).status === 200)
+    await eventually(async () => expect((await token()).status).equal(200))
     expect(await statuses()).deep.equal([200])
   })
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const careless = `
   import { existsSync } from 'node:fs'
@@ -70,7 +70,7 @@ describe('node with a careless plugin @slow', () => {
     it(`counts the errors that ${place} leaves unhandled, and goes on`, async () => {
       const before = await metric('plugin_unhandled_errors_total')
       await provoke()
-      await until(async () => (await metric('plugin_unhandled_errors_total')) === before + 5)
+      await eventually(async () => expect(await metric('plugin_unhandled_errors_total')).equal(before + 5))
       await node.logged(/"plugin":"careless".*a plugin has left an error unhandled/)
       expect([await call('nothing'), await metric('worker_deaths_total')]).deep.equal([200, 0])
     })
@@ -99,7 +99,7 @@ describe('node with a careless plugin @slow', () => {
   it('is not ready while its only worker is in a loop, and ready again if that continues', async () => {
     await writeFile(join(node.dir, 'held'), '')
     const held = call('turn')
-    await until(async () => (await readiness()) === 503)
+    await eventually(async () => expect(await readiness()).equal(503))
     await rm(join(node.dir, 'held'))
     expect([await held, await readiness()]).deep.equal([200, 200])
   })

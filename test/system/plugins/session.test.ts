@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('session on three nodes', () => {
   let group: NodeGroup
@@ -12,7 +12,7 @@ describe('session on three nodes', () => {
     group = await NodeGroup.make()
     for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
     const [one] = group.nodes as [NodeProcess]
-    await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 3)
+    await eventually(async () => expect((await one.ask('GET', '/cluster?status=alive')).body.total).equal(3))
     const write = async (path: string, body: JsonObject) => {
       const { status, text } = await one.askGateway('POST', path, body)
       expect(status, text).equal(201)

@@ -7,7 +7,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('the logs of a node', function () {
   this.timeout(120_000)
@@ -83,7 +83,7 @@ describe('the logs of a node', function () {
     )
     await Promise.all(requests)
     // The stop gives a reader limited time, so only the last lines are left to it.
-    await until(() => node.output.split(agent).length > 80)
+    await eventually(() => expect(node.output.split(agent).length).above(80))
     await Promise.all([node.call('/last'), node.call('/last')])
     node.signal('SIGQUIT')
     expect(await node.ended()).equal(0)

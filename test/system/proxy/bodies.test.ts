@@ -9,7 +9,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { usageOf } from '../../support/usage.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const chunk = Buffer.alloc(1024 * 1024, 'troop')
 const largeBytes = 512 * 1024 * 1024
@@ -152,7 +152,7 @@ describe('body of 512 MB', () => {
           await until(() => read > 0)
         }
         request.destroy()
-        await until(() => open.size === 0)
+        await eventually(() => expect(open.size).equal(0))
       }
     }
     expect(await growthDuring(breakingOff())).below(growthMax)

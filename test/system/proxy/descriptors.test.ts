@@ -9,7 +9,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const filesMax = 160
 
@@ -93,7 +93,7 @@ describe('node with few file descriptors', () => {
     expect(await status()).to.equal(200)
     await flood(80)
     expect(await status()).to.equal(200)
-    await until(() => clients.filter(({ closed }) => closed).length >= 80 - 39 - 5)
+    await eventually(() => expect(clients.filter(({ closed }) => closed).length).to.be.at.least(80 - 39 - 5))
     await node.logged(/"reason":"connections".*"remedy":"raise proxy.connections_max.*"a client was refused"/)
     expect(node.output.match(/a client was refused/g)).to.have.length(1)
     expect((await node.ask('PATCH', '/apis/a', { preserve_host: true })).status).to.equal(200)

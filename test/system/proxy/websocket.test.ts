@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('WebSocket through a node', () => {
   let database: TestDatabase
@@ -110,7 +110,7 @@ describe('WebSocket through a node', () => {
     await expectEchoes('after a reload')
     expect(dropped).to.equal(0)
     for (const socket of sockets) socket.terminate()
-    await until(() => upstream.clients.size === 0)
+    await eventually(() => expect(upstream.clients.size).to.equal(0))
   })
 
   it('waits for open WebSockets by quit', async () => {
@@ -127,7 +127,7 @@ describe('WebSocket through a node', () => {
     const closed = sockets.map((socket) => once(socket, 'close'))
     node.signal('SIGTERM')
     await Promise.all(closed)
-    await until(() => upstream.clients.size === 0)
+    await eventually(() => expect(upstream.clients.size).to.equal(0))
     expect(await node.ended()).to.equal(0)
   })
 })

@@ -9,7 +9,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { textHeader } from '../../support/proxy/proxy-headers.ts'
 import { ask, exchange } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('nodes with several listeners and IPv6', () => {
   const ipv6 = { cluster_listen: '[::1]:0', cluster_listen_rpc: '[::1]:0' }
@@ -100,8 +100,8 @@ describe('nodes with several listeners and IPv6', () => {
 
   it('form a cluster by their IPv6 addresses', async () => {
     const members = async () => (await node.askGateway('GET', '/cluster')).body.data as JsonObject[]
-    await until(
-      async () => (await members()).filter(({ open_requests }) => open_requests !== null).length === 2,
+    await eventually(async () =>
+      expect((await members()).filter(({ open_requests }) => open_requests !== null).length).to.equal(2),
     )
     expect((await members()).map(({ address }) => address)).to.have.members([
       node.clusterAddress,

@@ -7,7 +7,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('version 0.1.0 beside this one', () => {
   let release: ReleasedCheckout
@@ -20,7 +20,9 @@ describe('version 0.1.0 beside this one', () => {
     group = await NodeGroup.make()
     const current = await group.start({ custom_plugins: [await writePlugin('0001_notes')] })
     nodes = [current, await startOlder(group)]
-    await until(async () => (await current.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await eventually(async () =>
+      expect((await current.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+    )
   })
   after(async () => {
     await group?.remove()
@@ -137,7 +139,9 @@ describe('version 0.1.0 beside this one', () => {
       const traffic = new Traffic(older, ['/a'])
       const current = await upgraded.start()
       expect((await current.call('/a')).status).to.equal(200)
-      await until(async () => (await current.ask('GET', '/cluster?status=alive')).body.total === 2)
+      await eventually(async () =>
+        expect((await current.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
+      )
       await write(older, 'PATCH', '/apis/a', { upstream_url: `${upgraded.upstream.url}/next` })
       expect((await current.call('/a')).body.url).to.match(/^\/next/)
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200']])

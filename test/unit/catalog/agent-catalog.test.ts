@@ -4,6 +4,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { until } from '../../support/wait.ts'
 import {
   api,
   byApi,
@@ -318,7 +319,7 @@ describe('AgentCatalog', () => {
     follower.pulls = false
     datastore.commit(create(credential, cred(1, 'k')))
     const found = findKey('k')
-    while (follower.observed.length === 0) await settle()
+    await until(() => follower.observed.length > 0, { pause: settle })
     await settle()
     datastore.rewind(0, 'second')
     await follower.load('other-history')

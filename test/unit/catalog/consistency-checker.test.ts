@@ -8,6 +8,7 @@ import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
+import { until } from '../../support/wait.ts'
 import {
   api,
   byApi,
@@ -53,7 +54,7 @@ async function loaded({ clock = steppedClock } = {}) {
     datastore.lies.clear()
   }
   const next = async (): Promise<Question> => {
-    while (datastore.questions.length === 0) await settle()
+    await until(() => datastore.questions.length > 0, { pause: settle })
     return datastore.questions.shift() as Question
   }
   const update = (n: number, more: Row) => datastore.commit(create(credential, cred(n, more)))

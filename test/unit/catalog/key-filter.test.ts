@@ -9,6 +9,7 @@ import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
+import { until } from '../../support/wait.ts'
 import {
   byKey,
   create,
@@ -48,7 +49,7 @@ describe('KeyFilter', () => {
     const world = makeWorld({ filterKeysMax: 100, ...options })
     world.datastore.commit(...[1, 2, 3, 4, 5].map((n) => create(credential, cred(n, `k${n}`))))
     await world.follower.load('start')
-    while (!world.catalog.filter.inUse) await settle()
+    await until(() => world.catalog.filter.inUse, { pause: settle })
     const find = async (key: string) => (await world.catalog.find(credential, byKey, [key])).value
     const commit = (...writes: Write[]) => {
       world.datastore.commit(...writes)
@@ -200,7 +201,7 @@ describe('KeyFilter', () => {
     follower.apply()
     expect(look('lost')).to.equal(null)
     catalog.purgeAll()
-    while (!catalog.filter.inUse) await settle()
+    await until(() => catalog.filter.inUse, { pause: settle })
     expect(await look('lost')).to.include({ key: 'lost' })
   })
 
@@ -215,7 +216,7 @@ describe('KeyFilter', () => {
     expect(await find('none').catch((error) => codeOf(error))).to.equal('unknown')
     datastore.scanFails = undefined
     await follower.load('other-history')
-    while (!catalog.filter.inUse) await settle()
+    await until(() => catalog.filter.inUse, { pause: settle })
     expect(await find('k8')).to.include({ key: 'k8' })
     mustNotAsk(world)
     expect(await find('k1')).to.equal(null)
@@ -233,7 +234,7 @@ describe('KeyFilter', () => {
     datastore.answers = () => undefined
     expect(catalog.filter.inUse).to.equal(false)
     clock.advance(5000)
-    while (!catalog.filter.inUse) await settle()
+    await until(() => catalog.filter.inUse, { pause: settle })
     catalog.stop()
   })
 
@@ -261,7 +262,7 @@ describe('KeyFilter', () => {
     expect(catalog.filter.inUse).to.equal(false)
     datastore.commit(create(credential, cred(1, 'k1')))
     clock.advance(5000)
-    while (!catalog.filter.inUse) await settle()
+    await until(() => catalog.filter.inUse, { pause: settle })
     expect(await find('k1')).to.include({ key: 'k1' })
   })
 })

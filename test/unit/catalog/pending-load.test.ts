@@ -4,6 +4,7 @@ import { nextTurn } from '../../../src/base/event-loop.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { packRows } from '../../../src/catalog/packed-rows.ts'
 import { PendingLoad } from '../../../src/catalog/pending-load.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a pending load', () => {
   const ids = Array.from({ length: 40 }, (_, i) => `r${i}`)
@@ -42,7 +43,7 @@ describe('a pending load', () => {
 
   it('adds each row once if it is finished within a chunk', async () => {
     const { load, calls } = slowLoad()
-    while (calls.length === 0) await nextTurn()
+    await until(() => calls.length > 0, { pause: nextTurn })
     expect([...load.finish().rows('routes').keys()]).to.deep.equal(ids)
     await load.built
     expect(calls).to.deep.equal([...ids, 'commit'])

@@ -6,6 +6,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
+import { until } from '../../support/wait.ts'
 import {
   api,
   byApi,
@@ -72,7 +73,7 @@ describe('WorkerCatalog', () => {
     open.push(connected.link, connected.worker)
     await connected.worker.ready
     const next = async (): Promise<Question> => {
-      while (world.datastore.questions.length === 0) await settle()
+      await until(() => world.datastore.questions.length > 0, { pause: settle })
       return world.datastore.questions.shift() as Question
     }
     const ask = () => {
@@ -344,7 +345,7 @@ describe('WorkerCatalog', () => {
         void worker.waitForPosition(position, patient).then(() => done.push(position))
       datastore.commit(create(credential, cred(1, 'k')))
       await follower.load('other-history')
-      while (worker.position() < 3) await settle()
+      await until(() => worker.position() >= 3, { pause: settle })
       await settle()
       expect(done).to.deep.equal([3])
     })

@@ -8,7 +8,7 @@ import type { LogEvent } from '../../../src/event-log/event.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { MemoryLog, parts, Recorder } from '../../support/event-log/log.ts'
-import { until } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 describe('the follower', () => {
   const followers: Follower[] = []
@@ -95,7 +95,7 @@ describe('the follower', () => {
         if (!ahead) await follower.waitForPosition(mine.position, 1000)
         const forged = { ...log.events[2], digest: 'f'.repeat(64) } as (typeof log.events)[number]
         expect(follower.applyPushed([forged])).to.equal('other-history')
-        await until(() => subscriber.loads.length === 2)
+        await eventually(() => expect(subscriber.loads.length).to.equal(2))
       }
     })
 
@@ -105,7 +105,7 @@ describe('the follower', () => {
       log.append('update')
       log.delay = () => sent.promise
       follower.requestPull()
-      await until(() => log.reads > 1)
+      await eventually(() => expect(log.reads).to.be.above(1))
       expect(follower.applyPushed(log.events.slice(2))).to.equal('applied')
       log.delay = () => {}
       sent.resolve()
@@ -123,7 +123,7 @@ describe('the follower', () => {
       const head = log.append('delete', 'delete')
       log.delay = () => sent.promise
       follower.requestPull()
-      await until(() => log.reads > 1)
+      await eventually(() => expect(log.reads).to.be.above(1))
       expect(follower.applyPushed(pushed)).to.equal('applied')
       expect(follower.applied()).to.deep.equal(lost)
       log.delay = () => {}
@@ -137,7 +137,7 @@ describe('the follower', () => {
       const { log, subscriber, follower } = await following()
       log.append('reset')
       expect(follower.applyPushed(log.events.slice(2))).to.equal('gap')
-      await until(() => subscriber.loads.length === 2)
+      await eventually(() => expect(subscriber.loads.length).to.equal(2))
     })
   })
 
@@ -176,7 +176,7 @@ describe('the follower', () => {
     for (let i = 0; i < 50; i++) follower.requestPull()
     gate.resolve()
     await follower.waitForPosition(head.position, 1000)
-    await until(() => log.reads === before + 2)
+    await eventually(() => expect(log.reads).to.equal(before + 2))
     await systemClock.sleep(20)
     expect(log.reads).to.equal(before + 2)
   })
@@ -289,7 +289,7 @@ describe('the follower', () => {
     subscriber.onLoad = () => gate.promise
     log.append('update')
     follower.reset('test')
-    await until(() => subscriber.loads.length === 2)
+    await eventually(() => expect(subscriber.loads.length).to.equal(2))
     expect(follower.applied()).to.equal(before)
     gate.resolve()
     await until(() => follower.applied().position === 2)
@@ -303,7 +303,7 @@ describe('the follower', () => {
       follower.reset('second')
     }
     follower.reset('first')
-    await until(() => subscriber.loads.length === 3)
+    await eventually(() => expect(subscriber.loads.length).to.equal(3))
     expect(subscriber.loads).to.deep.equal(['start', 'first', 'second'])
   })
 
@@ -364,7 +364,7 @@ describe('the follower', () => {
     }
     const head = log.append('update')
     follower.requestPull()
-    await until(() => log.reads > 4)
+    await eventually(() => expect(log.reads).to.be.above(4))
     down = false
     follower.checkHead(follower.applied(), head)
     await follower.waitForPosition(2, 1000)
@@ -417,7 +417,7 @@ describe('the follower', () => {
       const { log, follower, subscriber } = await following()
       log.cut(1)
       follower.checkHead(follower.applied(), log.append('delete'))
-      await until(() => subscriber.loads.length === 2)
+      await eventually(() => expect(subscriber.loads.length).to.equal(2))
       await until(() => follower.applied().digest === log.at(1).digest)
     })
 
@@ -514,7 +514,7 @@ describe('the follower', () => {
       const seen = log.append('update')
       log.delay = () => gate.promise
       follower.checkHead(follower.applied(), seen)
-      await until(() => log.reads > 1)
+      await eventually(() => expect(log.reads).to.be.above(1))
       // The answer on its way, and all that follow, are of a log that went another way at the same position.
       log.cut(2)
       log.append('delete')
@@ -536,11 +536,11 @@ describe('the follower', () => {
     const lost = log.append('update')
     log.delay = () => Promise.reject(new Error('away'))
     follower.checkHead(follower.applied(), lost)
-    await until(() => log.reads > 1)
+    await eventually(() => expect(log.reads).to.be.above(1))
     log.cut(2)
     log.delay = () => {}
     follower.requestPull()
-    await until(() => subscriber.loads.length === 2)
+    await eventually(() => expect(subscriber.loads.length).to.equal(2))
     expect(subscriber.loads).to.deep.equal(['start', 'other-history'])
     expect(follower.applied().position).to.equal(1)
   })
@@ -557,7 +557,7 @@ describe('the follower', () => {
     const seen = log.append('update')
     follower.checkHead(follower.applied(), seen)
     gate.resolve()
-    await until(() => follower.counts().pulls >= 3)
+    await eventually(() => expect(follower.counts().pulls).to.be.at.least(3))
     log.read = read
     log.delay = () => {}
     await follower.waitForPosition(2, 1000)

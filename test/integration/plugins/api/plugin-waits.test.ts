@@ -11,7 +11,7 @@ import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { begin } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 describe('calls of plugins to a server that hangs', () => {
   let plugin: RoutePlugin
@@ -70,7 +70,7 @@ describe('calls of plugins to a server that hangs', () => {
   /** Opens as many calls as the server may hold, and returns the functions by which their clients leave. */
   async function reachBound(): Promise<(() => void)[]> {
     const clients = times(4, () => visit())
-    await until(() => sockets.size === 4)
+    await eventually(() => expect(sockets.size).equal(4))
     const { status, headers } = await plugin.send('/')
     expect([status, headers['retry-after']]).deep.equal([503, '1'])
     expect(counts()).include({ callsOpen: 4, callsRefused: 1 })
@@ -80,14 +80,14 @@ describe('calls of plugins to a server that hangs', () => {
   it('get 503 at the bound, and end with their clients, for forward-auth', async () => {
     await start('forward-auth', { uri: `http://127.0.0.1:${port}` })
     for (const leave of await reachBound()) leave()
-    await until(() => sockets.size === 0)
+    await eventually(() => expect(sockets.size).equal(0))
     await expectNoTrace()
   })
 
   it('get 503 at the bound, even if Lua catches errors', async () => {
     await start('pre-function', { access: [`pcall(function() ${httpCall()} end)`] })
     for (const leave of await reachBound()) leave()
-    await until(() => connectedClients() === 0)
+    await eventually(() => expect(connectedClients()).equal(0))
     clock.advance(60_000)
     await expectNoTrace()
   })
@@ -116,9 +116,9 @@ describe('calls of plugins to a server that hangs', () => {
       end`
     await start('pre-function', { access: [code] })
     const leave = visit()
-    await until(() => sockets.size === 1)
+    await eventually(() => expect(sockets.size).equal(1))
     leave()
-    await until(() => connectedClients() === 0)
+    await eventually(() => expect(connectedClients()).equal(0))
     clock.advance(60_000)
     await expectNoTrace()
     expect((await plugin.send('/lock')).status).equal(200)
@@ -135,7 +135,7 @@ describe('calls of plugins to a server that hangs', () => {
       const clients = times(20, (i) => visit(...login(i)))
       await until(() => counts().callsOpen === 20)
       for (const leave of clients) leave()
-      await until(() => openRequests() === 0)
+      await eventually(() => expect(openRequests()).equal(0))
       expect(counts().callsOpen).equal(16)
     })
 
@@ -180,7 +180,7 @@ describe('calls of plugins to a server that hangs', () => {
       const [first, second] = times(2, () => visit('Authorization', 'Bearer opaque'))
       await until(() => openRequests() === 2 && calls.length === 1)
       first?.()
-      await until(() => openRequests() === 1)
+      await eventually(() => expect(openRequests()).equal(1))
       expect(counts().callsOpen).equal(1)
       second?.()
       await until(() => calls[0]?.socket.destroyed === true)

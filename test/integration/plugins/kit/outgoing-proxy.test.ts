@@ -14,7 +14,7 @@ import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 describe('an outgoing proxy', () => {
   const clock = new ManualClock()
@@ -108,11 +108,11 @@ describe('an outgoing proxy', () => {
     use(proxy.url)
     proxy.onConnect = () => {}
     const late = get('https://shop.example/')
-    await until(() => proxy.seen.length === 1)
+    await eventually(() => expect(proxy.seen.length).to.equal(1))
     clock.advance(1000)
     expect(await late).to.equal('no answer within 1000 ms')
     const cut = get('https://shop.example/')
-    await until(() => proxy.seen.length === 2)
+    await eventually(() => expect(proxy.seen.length).to.equal(2))
     client?.close()
     expect(await cut).to.match(/^the outgoing proxy/)
   })

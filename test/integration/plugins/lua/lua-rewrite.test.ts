@@ -6,7 +6,7 @@ import { CallerTables } from '../../../../src/plugins/lua/pdk/caller-tables.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 describe("Lua's phase rewrite", () => {
   let lua: LuaGateway
@@ -139,7 +139,7 @@ describe("Lua's phase rewrite", () => {
     try {
       await ask(lua.gateway.port, '/new', { headers: ['Host', 'old', 'X-Internal', 'yes'] })
       await lua.forwarded('/a')
-      await until(() => released.length >= 2)
+      await eventually(() => expect(released.length).to.be.at.least(2))
       expect([released.length, new Set(released).size]).to.deep.equal([2, 2])
     } finally {
       CallerTables.prototype.release = release

@@ -144,7 +144,7 @@ describe('compression', () => {
       for (const line of ['{"a":1}\n', `"${large}"\n`, '{"b":2}\n']) {
         received = ''
         stream.service.write(line)
-        while (received !== line) await once(stream.decoded, 'data')
+        await until(() => received === line, { pause: () => once(stream.decoded, 'data') })
       }
       stream.service.addTrailers({ 'X-Rows': '3', 'Content-Digest': 'x' })
       stream.service.end()

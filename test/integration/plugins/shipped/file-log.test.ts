@@ -19,6 +19,7 @@ import { testCounters } from '../../../support/limits/counters.ts'
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { forEachModel, ModelSetup, route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('file-log', () => {
   let directory: string
@@ -116,8 +117,7 @@ describe('file-log', () => {
 
     /** Resolves when `file` has `count` lines. */
     async function written(count: number, file = path): Promise<void> {
-      while ((await linesOf(file).catch(() => [])).length < count)
-        await new Promise((resolve) => setTimeout(resolve, 5))
+      await until(async () => (await linesOf(file).catch(() => [])).length >= count)
     }
 
     it('writes queued records in order before it stops', async () => {
@@ -174,7 +174,7 @@ describe('file-log', () => {
     it("drops a record if the file can't be opened, logs that, and keeps the next ones for another try", async () => {
       const later = join(directory, 'later', 'requests.log')
       log(1, later)
-      while (lines.length === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+      await until(() => lines.length > 0)
       expect(lines[0]?.fields).include({ path: later, dropped: 1 })
       await mkdir(join(directory, 'later'))
       for (let n = 2; n < 10; n++) log(n, later)
@@ -187,7 +187,7 @@ describe('file-log', () => {
       if (!existsSync('/dev/full')) this.skip()
       await symlink('/dev/full', path)
       log(1)
-      while (lines.length === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+      await until(() => lines.length > 0)
       expect(lines[0]?.fields).include({ path, dropped: 1 })
       expect(lines[0]?.fields.error).include({ code: 'ENOSPC' })
       await rm(path)

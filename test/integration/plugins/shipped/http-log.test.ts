@@ -13,7 +13,7 @@ import { certificate, certificateKey } from '../../../support/network/certificat
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const byDefault = { method: 'POST', timeout: 10_000, keepalive: 60_000 }
 
@@ -66,7 +66,7 @@ describe('http-log', () => {
     await call('/get?x=1')
     gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
     await call('/refused')
-    await until(() => records.length === 2)
+    await eventually(() => expect(records.length).equal(2))
     expect(records[0]).deep.include({ client_ip: '127.0.0.1' })
     expect(records[0]).have.keys('request', 'response', 'latencies', 'api', 'client_ip', 'started_at')
     expect(pathsOf(records)).deep.equal(['/get?x=1', '/refused'])
@@ -116,7 +116,7 @@ describe('http-log', () => {
   it('sends username and password of the endpoint', async () => {
     add({ http_endpoint: receiver.url.replace('//', '//me:p%40ss%3A@') })
     await call()
-    await until(() => heads.length === 1)
+    await eventually(() => expect(heads.length).equal(1))
     expect(heads[0]?.headers).include.members(['Authorization', `Basic ${btoa('me:p@ss:')}`])
   })
 
@@ -125,7 +125,7 @@ describe('http-log', () => {
     add({ http_endpoint: receiver.url })
     for (let i = 0; i < 3; i++) {
       await call(`/${i}`)
-      await until(() => records.length === i + 1)
+      await eventually(() => expect(records.length).equal(i + 1))
     }
     await until(() => dropped().length === 1)
     expect(gateway.lines[0]?.sentence).equal('log records dropped: receiver does not accept them')
@@ -139,7 +139,7 @@ describe('http-log', () => {
     for (const method of ['PUT', 'PATCH']) {
       const row = add({ http_endpoint: receiver.url, method })
       await call()
-      await until(() => heads.at(-1)?.method === method)
+      await eventually(() => expect(heads.at(-1)?.method).equal(method))
       expect(heads.at(-1)?.url).equal('/')
       gateway.catalog.remove('plugins', ({ id }) => id === row.id)
     }
@@ -152,7 +152,7 @@ describe('http-log', () => {
     gateway.addPlugin(other, 'http-log', { ...byDefault, http_endpoint: receiver.url })
     for (let i = 0; i < 10; i++) {
       await ask(gateway.port, '/', { headers: ['Host', i % 2 ? 'test' : 'other'] })
-      await until(() => records.length === i + 1)
+      await eventually(() => expect(records.length).equal(i + 1))
     }
     expect(receiver.connections).equal(1)
   })
@@ -166,7 +166,7 @@ describe('http-log', () => {
     expect(records.length, 'under way before the first was answered').equal(1)
     holds = false
     for (const release of held) release()
-    await until(() => records.length === 50)
+    await eventually(() => expect(records.length).equal(50))
     expect(new Set(pathsOf(records)).size).equal(50)
     expect(receiver.connections, 'at once').most(32)
     expect(dropped()).deep.equal([])
@@ -202,7 +202,7 @@ describe('http-log', () => {
     receiver = new Upstream(port)
     takeRecords()
     await receiver.start()
-    await until(() => records.length === 5)
+    await eventually(() => expect(records.length).equal(5))
     expect(pathsOf(records)).deep.equal(['/0', '/1', '/2', '/3', '/4'])
     expect(dropped()).deep.equal([])
   })
@@ -212,7 +212,7 @@ describe('http-log', () => {
     add({ http_endpoint: receiver.url, timeout: 50 })
     for (let i = 0; i < 3; i++) {
       await call(`/${i}`)
-      await until(() => records.length === i + 1)
+      await eventually(() => expect(records.length).equal(i + 1))
     }
     expect(receiver.connections).least(2)
     expect(dropped()).deep.equal([])
@@ -253,7 +253,7 @@ describe('http-log', () => {
       expect(dropped()).deep.equal([1])
       react = (socket) => socket.write(answer)
       await call('/b')
-      await until(() => records.length === 2)
+      await eventually(() => expect(records.length).equal(2))
       expect(pathsOf(records)).deep.equal(['/a', '/b'])
     })
 
@@ -266,7 +266,7 @@ describe('http-log', () => {
       for (let i = 0; i < 4; i++) {
         const { length } = records
         await call(`/${i}`)
-        await until(() => records.length > length)
+        await eventually(() => expect(records.length).above(length))
         await until(() => records.at(-1)?.request !== undefined)
       }
       await gateway.gateway.stop()

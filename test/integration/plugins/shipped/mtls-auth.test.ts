@@ -21,7 +21,7 @@ import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { beginHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
@@ -555,7 +555,7 @@ describe('mtls-auth', () => {
       issuer.answer = answer
       agent.destroy()
       expect(await left).equal('left')
-      await until(() => new ProxyCounters(gateway.counters).get('open') === 0)
+      await eventually(() => expect(new ProxyCounters(gateway.counters).get('open')).equal(0))
       return socket
     }
 

@@ -17,7 +17,7 @@ import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../../../support/proxy/models.ts'
 import { ask, type RawResponse } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 describe('rate-limiting', () => {
   let test: TestDatabase
@@ -152,7 +152,7 @@ describe('rate-limiting', () => {
               (await test.query('select used[6]::int from ratelimiting_metrics'))[0]?.used
             for (const left of [2, 1, 0]) {
               expect(told(await get(), 'day')).deep.equal([200, [3, left]])
-              if (policy === 'cluster') await until(async () => (await stored()) === 3 - left)
+              if (policy === 'cluster') await eventually(async () => expect(await stored()).equal(3 - left))
             }
             expect(told(await get(), 'day')).deep.equal([429, [3, 0]])
           })

@@ -10,7 +10,7 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const times = { timeout: 10_000, keepalive: 60_000 }
 
@@ -92,7 +92,7 @@ describe('tcp-log', () => {
     await call('/get?x=1')
     gateway.addPlugin(api, 'key-auth', { key_names: ['apikey'], hide_credentials: false })
     await call('/refused')
-    await until(() => receiver.records.length === 2)
+    await eventually(() => expect(receiver.records.length).equal(2))
     expect(receiver.texts).have.length(1)
     expect(receiver.texts[0]).match(/^\{[^\r\n]*\}\r\n\{[^\r\n]*\}\r\n$/)
     expect(receiver.records[0]).deep.include({ client_ip: '127.0.0.1' })
@@ -108,7 +108,7 @@ describe('tcp-log', () => {
       ask(gateway.port, `/${i}`, { headers: ['Host', i % 2 ? 'test' : 'other'] }),
     )
     await Promise.all(calls)
-    await until(() => receiver.records.length === 100)
+    await eventually(() => expect(receiver.records.length).equal(100))
     expect(receiver.sockets.length).equal(1)
     expect(new Set(paths()).size).equal(100)
   })
@@ -117,9 +117,9 @@ describe('tcp-log', () => {
     add()
     for (let i = 0; i < 5; i++) {
       await call(`/${i}`)
-      await until(() => receiver.records.length === i + 1)
+      await eventually(() => expect(receiver.records.length).equal(i + 1))
       receiver.sockets.at(-1)?.end()
-      await until(() => receiver.ended === i + 1)
+      await eventually(() => expect(receiver.ended).equal(i + 1))
     }
     expect(receiver.sockets.length).equal(5)
     expect(paths()).deep.equal(['/0', '/1', '/2', '/3', '/4'])
@@ -141,7 +141,7 @@ describe('tcp-log', () => {
     add({ keepalive: 50 })
     for (const times of [1, 2]) {
       await call()
-      await until(() => receiver.ended === times)
+      await eventually(() => expect(receiver.ended).equal(times))
     }
     expect(receiver.records.length).equal(2)
   })
@@ -155,7 +155,7 @@ describe('tcp-log', () => {
     expect(gateway.lines[0]?.sentence).match(/records queued/)
     expect(gateway.lines[0]?.fields).include({ receiver: `127.0.0.1:${port}` })
     receiver = await new Receiver().start(port)
-    await until(() => receiver.records.length === 5)
+    await eventually(() => expect(receiver.records.length).equal(5))
     expect(paths()).deep.equal(['/0', '/1', '/2', '/3', '/4'])
     expect(dropped()).deep.equal([])
   })
@@ -180,14 +180,14 @@ describe('tcp-log', () => {
     add()
     receiver.onConnection = (socket) => socket.write('x'.repeat(1_000_000))
     for (let i = 0; i < 3; i++) await call(`/${i}`)
-    await until(() => receiver.records.length === 3)
+    await eventually(() => expect(receiver.records.length).equal(3))
   })
 
   it('sends the remaining records before it stops', async () => {
     add()
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()
-    await until(() => receiver.ended === 1)
+    await eventually(() => expect(receiver.ended).equal(1))
     expect(receiver.records.length).equal(40)
     await gateway.start()
   })

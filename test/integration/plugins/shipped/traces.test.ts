@@ -8,7 +8,7 @@ import { OtlpReceiver, type ReceivedSpan } from '../../../support/plugins/otlp-r
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { ask, type RawRequest } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const traceId = '0af7651916cd43dd8448eb211c80319c'
 const callerId = 'b7ad6b7169203331'
@@ -253,7 +253,7 @@ describe('traces', () => {
       await addOtel({ queue: { max_batch_size: 200, max_coalescing_delay: 0, max_retry_delay: 0.05 } })
       otlp.status = 503
       const first = await send('/orders')
-      await until(() => otlp.requests > 1)
+      await eventually(() => expect(otlp.requests).above(1))
       const second = await send('/orders')
       expect([first.status, second.status]).deep.equal([200, 200])
       otlp.status = 200
@@ -356,7 +356,7 @@ describe('traces', () => {
     type ZipkinSpan = JsonObject & { readonly tags: JsonObject }
 
     async function spans(count: number) {
-      await until(() => collector.seen.length >= count)
+      await eventually(() => expect(collector.seen.length).at.least(count))
       const all = collector.seen.flatMap(({ body }) => JSON.parse(body))
       return all as [ZipkinSpan, ZipkinSpan, ZipkinSpan, ZipkinSpan]
     }

@@ -9,7 +9,7 @@ import { fairClock } from '../../../support/base/fair-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const whole = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'
 const half = 'HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf'
@@ -152,7 +152,7 @@ describe('failing upstream', () => {
     await Promise.all(Array.from({ length: 32 }, () => one(turns / 32)))
     act = (socket) => socket.write(whole)
     expect(await outcome()).equal(200)
-    await until(() => counters().get('upstreamInUse') === 0)
+    await eventually(() => expect(counters().get('upstreamInUse')).equal(0))
     expect(counters().get('requests')).equal(turns + 1)
     expect(requests).within(turns, 2 * turns)
     // What is open is kept for the next requests.

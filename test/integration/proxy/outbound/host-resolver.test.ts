@@ -21,7 +21,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 describe('host resolver', () => {
   let dns: DnsServer
@@ -224,7 +224,7 @@ describe('host resolver', () => {
     await until(() => questions().length > 0)
     clock.advance(briefWaitMs)
     expect([await first, await addresses('svc')]).deep.equal([['10.0.0.1'], ['10.0.0.1']])
-    await until(() => new Set(questions()).size === all.length)
+    await eventually(() => expect(new Set(questions()).size).to.equal(all.length))
     expect(names.counters.get('dnsStale')).equal(2)
   })
 

@@ -12,7 +12,7 @@ import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 describe('kept upstream connections', () => {
   let server: http.Server
@@ -85,11 +85,11 @@ describe('kept upstream connections', () => {
     await send('POST')
     clock.advance(20_000)
     for (const socket of sockets) socket.end()
-    await until(() => counters.get('upstreamOpen') === 0)
+    await eventually(() => expect(counters.get('upstreamOpen')).equal(0))
     expect(await send('POST')).equal(2)
     clock.advance(900)
     sockets[1]?.end()
-    await until(() => counters.get('upstreamOpen') === 0)
+    await eventually(() => expect(counters.get('upstreamOpen')).equal(0))
     expect(await send('POST')).equal(3)
     clock.advance(451)
     expect(await send('POST')).equal(4)
@@ -114,7 +114,7 @@ describe('kept upstream connections', () => {
     await send('POST')
     const other = net.connect((server.address() as AddressInfo).port, '127.0.0.1')
     await once(other, 'connect')
-    await until(() => sockets.length === 2)
+    await eventually(() => expect(sockets.length).equal(2))
     const reply = new Promise<number>((resolve) => other.once('data', () => resolve(send('POST'))))
     // Both arrive in one turn of the event loop, the end after the request has its connection and before it
     // is written.

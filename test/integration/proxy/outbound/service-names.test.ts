@@ -18,7 +18,7 @@ import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-c
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
 
@@ -149,7 +149,7 @@ describe('names of services', () => {
         dns.names.set('api.test', 'silence')
         clock.advance(2000)
         const first = send()
-        await until(() => lookups() === 2)
+        await eventually(() => expect(lookups()).equal(2))
         clock.advance(briefWaitMs)
         expect(await first).equal(one)
         clock.advance(1500)
@@ -264,7 +264,7 @@ describe('names of services', () => {
       name([one, two], 600)
       let ended = 0
       for (let i = 0; i < 40; i++) void send(1).then(() => ended++)
-      await until(() => hanging + ended === 40)
+      await eventually(() => expect(hanging + ended).equal(40))
       clock.advance(62_000)
       expect(counters.get('retries') + counters.get('retriesDenied')).equal(hanging)
       return counters.get('retriesDenied')

@@ -12,7 +12,7 @@ import { deafServer } from '../../../support/network/deaf-server.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forRoutesAndApis } from '../../../support/proxy/models.ts'
 import { ask, connect } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 forRoutesAndApis('upstream connections', (model) => {
   let gateway: TestGateway
@@ -137,14 +137,14 @@ forRoutesAndApis('upstream connections', (model) => {
     expect(now()).equal('1,1,1,0,0')
     answer()
     await reply
-    await until(() => now() === '1,0,1,0,0')
+    await eventually(() => expect(now()).equal('1,0,1,0,0'))
     upstream.answer = undefined
     await ask(gateway.port, '/')
-    await until(() => now() === '1,0,1,0,1')
+    await eventually(() => expect(now()).equal('1,0,1,0,1'))
     await upstream.stop()
-    await until(() => now() === '0,0,1,0,1')
+    await eventually(() => expect(now()).equal('0,0,1,0,1'))
     expect((await ask(gateway.port, '/')).status).equal(502)
-    await until(() => now() === '0,0,1,1,1')
+    await eventually(() => expect(now()).equal('0,0,1,1,1'))
   })
 
   describe('kept upstream connection', () => {
@@ -160,7 +160,7 @@ forRoutesAndApis('upstream connections', (model) => {
       gateway = await new TestGateway({ outbound: { idleMs: 50, timeouts: { readMs: 200 } } }).start()
       forward(upstream.url)
       await ask(gateway.port, '/')
-      await until(() => new ProxyCounters(gateway.counters).get('upstreamOpen') === 0)
+      await eventually(() => expect(new ProxyCounters(gateway.counters).get('upstreamOpen')).equal(0))
       await ask(gateway.port, '/')
       expect(upstream.connections).equal(2)
     })

@@ -13,6 +13,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 const get = 'GET / HTTP/1.1\r\nHost: test\r\n\r\n'
 const last = 'GET /last HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n'
@@ -276,7 +277,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     const taken: string[] = []
     own.onRead = (bytes) => taken.push(bytes.toString())
     client.write('x'.repeat(150))
-    while (taken.join('').length < 150) await new Promise((resolve) => setImmediate(resolve))
+    await until(() => taken.join('').length >= 150, { pause: () => new Promise(setImmediate) })
     expect(taken.map(({ length }) => length)).deep.equal([100, 50])
     own.onRead = undefined
     client.write('as a stream')

@@ -26,7 +26,7 @@ import { GrpcClient, GrpcServer, tlsCredentials } from '../../../support/proxy/g
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 forRoutesAndApis('gRPC through the gateway', (model) => {
   let server: GrpcServer
@@ -151,17 +151,17 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       forward()
       const told = await client.one('wait', 'x', {}, { deadline: Date.now() + 2000 })
       expect(told).include({ code: status.DEADLINE_EXCEEDED })
-      await until(() => server.cancelled === 1)
+      await eventually(() => expect(server.cancelled).equal(1))
       expect((await gateway.record()).response).include({ status: 499 })
     })
 
     it('cancels a call at the server when the client cancels it', async () => {
       forward()
       const told = client.one('wait', 'x', {}, {}, (call) => {
-        void until(() => server.calls.length === 1).then(() => call.cancel())
+        void eventually(() => expect(server.calls.length).equal(1)).then(() => call.cancel())
       })
       expect(await told).include({ code: status.CANCELLED })
-      await until(() => server.cancelled === 1)
+      await eventually(() => expect(server.cancelled).equal(1))
     })
 
     it('responds with DEADLINE_EXCEEDED if the server is silent', async () => {
@@ -175,7 +175,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
     it('responds with UNAVAILABLE if the server disconnects', async () => {
       forward()
       const told = client.one('wait', 'x')
-      await until(() => server.calls.length === 1)
+      await eventually(() => expect(server.calls.length).equal(1))
       server.stop()
       expect((await told).code).equal(status.UNAVAILABLE)
       expect((await gateway.record()).response).include({ status: 502 })
@@ -245,7 +245,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       for (const told of await Promise.all(calls)) expect(told.code).equal(status.OK)
       expect([count('upstreamOpened'), count('upstreamReused')]).deep.equal([1, 19])
       expect([count('upstreamOpen'), count('upstreamInUse')]).deep.equal([1, 0])
-      await until(() => count('upstreamOpen') === 0)
+      await eventually(() => expect(count('upstreamOpen')).equal(0))
     })
 
     it('closes an idle connection although the server never closes its side', async () => {
@@ -254,7 +254,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       forward({ url: `grpc://127.0.0.1:${relay.port}` })
       expect(await client.one('one', 'x')).include({ code: status.OK })
       relay.blackHole()
-      await until(() => count('upstreamOpen') === 0).finally(() => relay.stop())
+      await eventually(() => expect(count('upstreamOpen')).equal(0)).finally(() => relay.stop())
     })
 
     it('closes a connection that the server has not accepted in time @slow', async () => {
@@ -300,10 +300,10 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       forward()
       for (let i = 1; i <= 3; i++) {
         const told = client.one('wait', 'x', {}, {}, (call) => {
-          void until(() => server.calls.length === i).then(() => call.cancel())
+          void eventually(() => expect(server.calls.length).equal(i)).then(() => call.cancel())
         })
         expect(await told).include({ code: status.CANCELLED })
-        await until(() => server.cancelled === i)
+        await eventually(() => expect(server.cancelled).equal(i))
       }
       expect(await client.one('one', 'x')).include({ code: status.OK })
       // A call that comes before the server has answered gets another.

@@ -18,7 +18,7 @@ import {
   types,
 } from '../../../support/proxy/http2-frames.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 /** More than 64 uploads make the windows shrink. */
 const streamsMax = 70
@@ -51,7 +51,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     gateway.addPlugin(gateway.addApi({ request_host: 'test', upstream_url: upstream.url }), 'slow')
     client = await FrameClient.over(await connect(gateway.port))
     client.send(forStreams(streamsMax, (id) => request(id, ['x-slow', '1'])))
-    await until(() => slowCalls.length === streamsMax)
+    await eventually(() => expect(slowCalls.length).equal(streamsMax))
     client.send(forStreams(streamsMax, (id) => reset(id)))
   })
 
@@ -89,7 +89,7 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
   it('give their places to one successor each', async () => {
     await deliver(forStreams(3, (id) => request(id, ['x-slow', '1']), successor))
     slowCalls[0]?.resolve(undefined)
-    await until(() => slowCalls.length > streamsMax)
+    await eventually(() => expect(slowCalls.length).above(streamsMax))
     await deliver()
     expect(slowCalls).length(streamsMax + 1)
   })
@@ -121,9 +121,9 @@ describe('HTTP/2 requests that were cancelled in a slow plugin', () => {
     const counters = new ProxyCounters(gateway.counters)
     await deliver(request(successor))
     client.close()
-    await until(() => counters.get('active') === 0)
+    await eventually(() => expect(counters.get('active')).equal(0))
     for (const call of slowCalls) call.resolve(undefined)
-    await until(() => counters.get('open') === 0)
+    await eventually(() => expect(counters.get('open')).equal(0))
     expect([quickCalls, counters.get('writing'), counters.get('waiting')]).deep.equal([0, 0, 0])
   })
 

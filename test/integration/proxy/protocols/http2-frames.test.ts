@@ -16,7 +16,7 @@ import {
   types,
 } from '../../../support/proxy/http2-frames.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 /** RFC 9113, 7. */
 const protocolError = 1
@@ -171,29 +171,29 @@ function suite(isEncrypted: boolean): void {
     it('a body shorter than its Content-Length', async () => {
       client.send(upload('content-length', '5'), frame('data', endStream, 1, Buffer.from('abc')))
       expect(await client.fate(1)).equal(`reset ${protocolError}`)
-      await until(() => upstream.requests === complete.length)
+      await eventually(() => expect(upstream.requests).equal(complete.length))
       expect(complete).not.include(true)
     })
 
     it('a body longer than its Content-Length', async () => {
       client.send(upload('content-length', '3'), frame('data', endStream, 1, Buffer.from('abcdef')))
       expect(await client.fate(1)).equal(`reset ${protocolError}`)
-      await until(() => upstream.requests === complete.length)
+      await eventually(() => expect(upstream.requests).equal(complete.length))
       expect(complete).not.include(true)
     })
 
     it('a body followed by pseudo-header fields', async () => {
       client.send(upload(), frame('data', 0, 1, Buffer.from('abc')), head([':path', '/']))
       expect(await client.fate(1)).equal(`reset ${protocolError}`)
-      await until(() => upstream.requests === complete.length)
+      await eventually(() => expect(upstream.requests).equal(complete.length))
       expect(complete).not.include(true)
     })
 
     it('a body whose stream the client resets', async () => {
       client.send(upload(), frame('data', 0, 1, Buffer.from('abc')))
-      await until(() => upstream.requests === 1)
+      await eventually(() => expect(upstream.requests).equal(1))
       client.send(frame('reset', 0, 1, int32(cancel)))
-      await until(() => complete.length === 1)
+      await eventually(() => expect(complete.length).equal(1))
       expect(complete).deep.equal([false])
     })
   })
@@ -321,8 +321,8 @@ function suite(isEncrypted: boolean): void {
       it(what, async () => {
         client.send(...frames)
         expect(await client.fate(1)).equal(fate)
-        await until(() => refusals().http2 === 1)
-        await until(() => new ProxyCounters(gateway.counters).get('active') === 0)
+        await eventually(() => expect(refusals().http2).equal(1))
+        await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
       })
     }
   })
@@ -346,8 +346,8 @@ function suite(isEncrypted: boolean): void {
       it(what, async () => {
         client.send(...frames)
         await client.until(({ type }) => type === types.goaway)
-        await until(() => refusals()['http2-flood'] === 1)
-        await until(() => new ProxyCounters(gateway.counters).get('active') === 0)
+        await eventually(() => expect(refusals()['http2-flood']).equal(1))
+        await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
         expect(upstream.requests).lessThan(1100)
         expect(gateway.lines.map(({ fields: { reason } }) => reason)).include('http2-flood')
       })
@@ -389,8 +389,8 @@ function suite(isEncrypted: boolean): void {
   it('treats a half-closed connection as disconnected', async () => {
     upstream.answer = () => {}
     client.send(request(1))
-    await until(() => upstream.requests === 1)
+    await eventually(() => expect(upstream.requests).equal(1))
     client.end()
-    await until(() => new ProxyCounters(gateway.counters).get('active') === 0)
+    await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
   })
 }

@@ -25,7 +25,7 @@ import {
   type Subject,
 } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
@@ -298,7 +298,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       const answered = await answerOf(stream)
       expect(answered).include({ status: 401, code: 0 })
       expect(upstream.requests).equal(0)
-      await until(() => count('waiting') === 1)
+      await eventually(() => expect(count('waiting')).equal(1))
       expect(await askHttp2(session)).include({ status: 401 })
     })
   })
@@ -420,10 +420,10 @@ function suite(isEncrypted: boolean, model: Model): void {
       let closed = 0
       upstream.answer = (_request, response) => void response.on('close', () => closed++)
       for (let i = 0; i < 5; i++) void askHttp2(session, { ':path': `/${i}` })
-      await until(() => upstream.requests === 5)
+      await eventually(() => expect(upstream.requests).equal(5))
       session.destroy()
-      await until(() => closed === 5)
-      await until(() => count('active') === 0)
+      await eventually(() => expect(closed).equal(5))
+      await eventually(() => expect(count('active')).equal(0))
       expect(open()).deep.equal([0, 0, 0, 0])
     })
   })
@@ -453,7 +453,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       const answers: (() => void)[] = []
       upstream.answer = (_request, response) => void answers.push(() => response.end('x'))
       const first = [askHttp2(session), askHttp2(session)]
-      await until(() => answers.length === 2)
+      await eventually(() => expect(answers.length).equal(2))
       expect(await askHttp2(session)).include({ status: 0, code: 7 })
       for (const answer of answers) answer()
       await Promise.all(first)
@@ -467,14 +467,14 @@ function suite(isEncrypted: boolean, model: Model): void {
       await askHttp2(session)
       const [code] = await once(session, 'goaway')
       expect(code).equal(0)
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('closes an HTTP/2 connection that never sends a request', async () => {
       await restart({ limits: { headMs: 100 } })
       const socket = await connectSilentClient()
       await once(socket.resume(), 'close')
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('responds with 408 to a stalled upload, and keeps the HTTP/2 connection', async () => {
@@ -511,9 +511,9 @@ function suite(isEncrypted: boolean, model: Model): void {
       const goodbyes: [code: number, last: number][] = []
       session.on('goaway', (code, last) => goodbyes.push([code, last]))
       const first = askHttp2(session)
-      await until(() => answers.length === 1)
+      await eventually(() => expect(answers.length).equal(1))
       const drained = inbound().drain()
-      await until(() => goodbyes.length === 2)
+      await eventually(() => expect(goodbyes.length).equal(2))
       expect(goodbyes).deep.equal([
         [0, 2 ** 31 - 1],
         [0, 1],
@@ -546,7 +546,7 @@ function suite(isEncrypted: boolean, model: Model): void {
 
     it('does not wait for an idle client that never responds @slow', async () => {
       const socket = await connectSilentClient()
-      await until(() => count('active') === 2)
+      await eventually(() => expect(count('active')).equal(2))
       session.destroy()
       await inbound().drain()
       expect(count('active')).equal(0)
@@ -558,7 +558,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       forward()
       upstream.answer = () => {}
       const waiting = askHttp2(session)
-      await until(() => upstream.requests === 1)
+      await eventually(() => expect(upstream.requests).equal(1))
       await inbound().stop()
       expect(await waiting).include({ status: 0 })
       expect((await gateway.record()).response).include({ status: 499 })

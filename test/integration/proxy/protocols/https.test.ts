@@ -18,7 +18,7 @@ import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange, type RawResponse } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 forRoutesAndApis('HTTPS listener', (model) => {
   let upstream: Upstream
@@ -167,7 +167,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       await ask(gateway.port, '/')
       expect((['accepted', 'handled', 'requests', 'routed'] as const).map(count)).deep.equal([2, 2, 3, 3])
       agent.destroy()
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
       expect(open()).deep.equal([0, 0, 0, 0])
     })
   })
@@ -235,7 +235,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       socket.write('\x16\x03\x01\x02\x00\x01')
       await once(socket.resume(), 'close')
       expect(performance.now() - since).least(90)
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
       expect(count('handshakesFailed')).equal(1)
       expect(gateway.lines[0]?.fields.reason).equal('TLS handshake timeout')
     })
@@ -408,7 +408,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
         expect(String(gateway.lines[0]?.fields.reason)).match(
           /the plugin broken failed in its phase certificate.*boom/,
         )
-        await until(() => count('active') === 0)
+        await eventually(() => expect(count('active')).equal(0))
         expect(open()).deep.equal([0, 0, 0, 0])
       })
     })

@@ -14,7 +14,7 @@ import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Subject } from '../../../support/proxy/models.ts'
 import { binaryHeader, extensions, ipv4Block, textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { connect, exchange, trusting } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const client = '203.0.113.7'
 const headers = { 'version 1': textHeader(client), 'version 2': binaryHeader('2111', ipv4Block + extensions) }
@@ -80,7 +80,7 @@ inEachLaneAndModel('the PROXY protocol', (lane, model) => {
       subject.addPlugin('recorder')
       expect(await send(header)).to.match(/^HTTP\/1.1 200/)
       expect(lastHeaders()).to.include({ 'x-real-ip': client, 'x-forwarded-for': client })
-      await until(() => gateway.records.length === 1)
+      await eventually(() => expect(gateway.records.length).to.equal(1))
       expect(gateway.records[0]).to.include({ client_ip: client })
     })
 

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { expect } from 'chai'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 /** The client is another process, so that the gateway accepts the connection only after the reset. */
 function sendAndReset(port: number, head: string): void {
@@ -27,7 +27,7 @@ describe('a client that resets its connection after its request', () => {
     await plugin.send('/before')
     sendAndReset(gateway.port, 'GET /inner HTTP/1.1\r\nHost: a.test\r\n\r\n')
     await plugin.send('/after')
-    await until(() => new ProxyCounters(gateway.counters).get('active') === 0)
+    await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
     expect(upstream.seen.map(({ url }) => url)).deep.equal(['/before', '/after'])
   })
 })

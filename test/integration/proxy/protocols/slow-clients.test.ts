@@ -7,7 +7,7 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 inEachLaneAndModel('slow clients', (lane, model) => {
   let upstream: Upstream
@@ -136,7 +136,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     socket.pause()
     // More than the system holds for a reader that does not read.
     socket.write(`${get}\r\n`.repeat(1500))
-    await until(() => refusals()['slow-download'] === 1)
+    await eventually(() => expect(refusals()['slow-download']).equal(1))
     socket.destroy()
   })
 
@@ -144,7 +144,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     await start({ limits: { connectionsMax: 1 } })
     const kept = await connect(gateway.port)
     kept.write(`${get}Connection: close\r\nContent-Length: 2\r\n\r\na`)
-    await until(() => upstream.requests === 1)
+    await eventually(() => expect(upstream.requests).equal(1))
     expect(await exchange(gateway.port, `${get}\r\n`)).equal('')
     expect(refusals().connections).equal(1)
     kept.write('b')

@@ -26,7 +26,7 @@ import { collect, TestGateway, type TestGatewayOptions } from '../../../support/
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { ask, trusting } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 const host = '127.0.0.1'
 const sites = { cert: sitesCertificate, key: sitesCertificateKey }
@@ -310,7 +310,7 @@ describe('a stream route', () => {
       expect(await statusOf(1)).to.equal(400)
       const counters = new ProxyCounters(gateway.counters)
       const silent = received(open(tlsPort))
-      await until(() => counters.get('accepted') === 3)
+      await eventually(() => expect(counters.get('accepted')).to.equal(3))
       clock.advance(10_000)
       expect(await silent).to.equal('')
       expect(accepted).to.have.length(0)
@@ -319,7 +319,7 @@ describe('a stream route', () => {
     it('gives up on a service that does not complete its handshake in time', async () => {
       addRoute({ protocol: 'tls', port: await serve(() => {}), connect_timeout: 500, retries: 0 })
       const answer = say('x')
-      await until(() => accepted.length === 1)
+      await eventually(() => expect(accepted.length).to.equal(1))
       clock.advance(500)
       expect([await answer, await statusOf(1)]).to.deep.equal(['', 504])
     })
@@ -417,7 +417,7 @@ describe('a stream route', () => {
       await once(client, 'data')
       expect(memories[0]?.open).to.equal(1)
       client.resetAndDestroy()
-      await until(() => memories[0]?.open === 0)
+      await eventually(() => expect(memories[0]?.open).to.equal(0))
     })
 
     it("hashes on the client's address", async () => {

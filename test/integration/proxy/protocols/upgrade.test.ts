@@ -16,7 +16,7 @@ import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gat
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Forwarding, Subject } from '../../../support/proxy/models.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually, until } from '../../../support/wait.ts'
 
 inEachLaneAndModel('WebSocket', (lane, model) => {
   let gateway: TestGateway
@@ -114,7 +114,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       socket.close(4001, 'enough')
       const [code, reason] = (await once(socket, 'close')) as [number, Buffer]
       expect([code, String(reason)]).deep.equal([4001, 'enough'])
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('accepts a handshake with Content-Length 0', async () => {
@@ -139,7 +139,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       expect(Number((response as Row).size)).within(10_000, 11_000)
       expect(Number((request as Row).size)).within(10_000, 11_000)
       expect(Number((latencies as Row).proxy)).least(0)
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('works over TLS on both sides', async () => {
@@ -155,7 +155,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       socket.close()
       await once(socket, 'close')
       secure.close()
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('loses no bytes that arrive together with the handshake', async () => {
@@ -273,12 +273,12 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       forward()
       const [one, two] = [client(), client()]
       await Promise.all([once(one, 'open'), once(two, 'open')])
-      await until(() => sockets.clients.size === 2)
+      await eventually(() => expect(sockets.clients.size).equal(2))
       one.terminate()
-      await until(() => sockets.clients.size === 1)
+      await eventually(() => expect(sockets.clients.size).equal(1))
       for (const left of sockets.clients) left.terminate()
       await once(two, 'close')
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
     })
 
     it('delays a drain, and is closed after the grace period of a stop', async () => {
@@ -349,7 +349,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       expect(await read('/empty')).deep.equal([204, 0, undefined])
       expect(await read('/large')).deep.equal([200, total, '42'])
       expect(await read('/broken').catch((error) => error.code)).equal('ECONNRESET')
-      await until(() => count('active') === 0)
+      await eventually(() => expect(count('active')).equal(0))
       await upstream.stop()
     })
 

@@ -4,6 +4,7 @@ import { type Clock, systemClock } from '../../../../src/base/clock.ts'
 import { TroopError } from '../../../../src/base/errors.ts'
 import { RpcConnection, type RpcHandler, type RpcOptions } from '../../../../src/base/rpc/rpc.ts'
 import { encodeFrame } from '../../../../src/base/rpc/wire.ts'
+import { until } from '../../../support/wait.ts'
 
 const refuseAll: RpcHandler = () => {
   throw new Error('nothing is asked here')
@@ -48,7 +49,7 @@ describe('an RPC connection', () => {
       (method, params) => new Promise((resolve) => finish.push(() => resolve({ method, params }))),
     )
     const calls = [1, 2, 3].map((n) => asking.call(`m${n}`, n, 1000))
-    while (finish.length < 3) await new Promise(setImmediate)
+    await until(() => finish.length >= 3, { pause: () => new Promise(setImmediate) })
     for (const end of finish.reverse()) end()
     expect(await Promise.all(calls)).to.deep.equal([
       { method: 'm1', params: 1 },

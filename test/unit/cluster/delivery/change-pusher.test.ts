@@ -9,7 +9,7 @@ import {
 } from '../../../../src/cluster/delivery/change-pusher.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/wait.ts'
+import { eventually } from '../../../support/wait.ts'
 
 const digest = 'a'.repeat(64)
 const later = 'b'.repeat(64)
@@ -146,7 +146,7 @@ describe('the change pusher', () => {
     const { push } = make(() => answered.promise.then(acknowledging({})))
     await push.deliver(stamp, recipients, [event], 20)
     answered.resolve()
-    await until(() => push.counts().acknowledged === 1)
+    await eventually(() => expect(push.counts().acknowledged).to.equal(1))
     expect(push.counts().missed).to.equal(1)
   })
 

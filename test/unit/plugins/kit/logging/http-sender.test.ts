@@ -9,6 +9,7 @@ import { RecordQueue } from '../../../../../src/plugins/kit/logging/record-queue
 import { Upstream } from '../../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../../support/base/manual-clock.ts'
 import { collect } from '../../../../support/proxy/gateway.ts'
+import { until } from '../../../../support/wait.ts'
 
 describe('a receiver that asks for a pause', () => {
   const pauses = [
@@ -44,7 +45,7 @@ describe('a receiver that asks for a pause', () => {
       const host = { clock, logger: collect(lines), random: systemRandom } as unknown as PluginHost
       try {
         new RecordQueue(sender, host).append('a')
-        while (lines.length === 0) await nextTurn()
+        await until(() => lines.length > 0, { pause: nextTurn })
         clock.advance(pauseMs - 1)
         expect(sends).equal(1)
         clock.advance(1)

@@ -1,0 +1,102 @@
+import { EventEmitter, once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect } from 'chai'
+import { askUntil, eventually, runningNodes, until } from './support/wait.ts'
+
+describe('a wait', () => {
+  /** Starts a wait with a limit of 10 ms, and resolves with its error. The test keeps its own timeout. */
+  function failureOf(context: Mocha.Context, wait: () => Promise<unknown>): Promise<Error> {
+    const timeoutMs = context.timeout()
+    context.timeout(30)
+    const waiting = wait()
+    context.timeout(timeoutMs)
+    return waiting.then(
+      () => expect.fail('the wait has succeeded'),
+      (error) => error,
+    )
+  }
+
+  it('ends with the first result that is accepted', async () => {
+    let count = 0
+    expect(
+      await askUntil(
+        async () => ++count,
+        (result) => result > 1,
+      ),
+    ).to.equal(2)
+    await eventually(async () => expect(++count).to.be.above(3))
+    expect(count).to.equal(4)
+  })
+
+  it('fails after a third of the timeout, with its condition and its caller', async function () {
+    const { message, stack } = await failureOf(this, () => until(() => 'a'.includes('b')))
+    expect(message).to.include("Waited 10 ms for () => 'a'.includes('b')\nLast seen: false")
+    expect(stack).to.include(message).and.include('wait.test.ts')
+  })
+
+  it('shows the last result or assertion', async function () {
+    const asked = await failureOf(this, () =>
+      askUntil(
+        () => ({ status: 500 + 3 }),
+        () => false,
+      ),
+    )
+    expect(asked.message).to.include('Last seen: { status: 503 }')
+    const expected = await failureOf(this, () => eventually(() => expect(1).to.equal(2)))
+    expect(expected.message).to.include('Last seen: expected 1 to equal 2')
+  })
+
+  it('shows the last lines of the running nodes', async function () {
+    const node = { pid: 7, output: `old\n${'new\n'.repeat(15)}` }
+    runningNodes.add(node)
+    const { message } = await failureOf(this, () => until(() => false))
+    runningNodes.delete(node)
+    expect(message).to.include('Node with pid 7:\nnew\n')
+  })
+
+  it('fails if its condition hangs', async function () {
+    const { message } = await failureOf(this, () => until(() => new Promise(() => {})))
+    expect(message).to.include('Last seen: no result\nThe latest check has not returned.')
+  })
+
+  it('checks no more after its limit', async function () {
+    let checks = 0
+    const due = Promise.withResolvers<void>()
+    await failureOf(this, () => until(() => ++checks > 1, { pause: () => due.promise }))
+    due.resolve()
+    await nextTurn()
+    expect(checks).to.equal(1)
+  })
+
+  it('passes on the errors that it does not wait out', async function () {
+    expect(await failureOf(this, () => eventually(() => JSON.parse('{')))).to.be.instanceOf(SyntaxError)
+    expect(await failureOf(this, () => until(() => expect.fail('no')))).to.have.property('message', 'no')
+  })
+
+  it('misses no event that directly follows a check', async () => {
+    const events = new EventEmitter()
+    let checks = 0
+    const waiting = until(() => ++checks > 1, { pause: () => once(events, 'change') })
+    expect(events.emit('change')).to.equal(true)
+    await waiting
+  })
+
+  describe('that is open at the end of its test', () => {
+    const due = Promise.withResolvers<void>()
+    const steps: string[] = []
+
+    it('neither checks again nor settles', () => {
+      const waits = [
+        until(() => steps.push('checked') > 1, { pause: () => due.promise }),
+        until(() => due.promise.then(() => expect.fail('the server has stopped'))),
+      ]
+      for (const wait of waits) void wait.finally(() => steps.push('settled'))
+    })
+
+    afterEach(async () => {
+      due.resolve()
+      await nextTurn()
+      expect(steps).to.deep.equal(['checked'])
+    })
+  })
+})
