@@ -34,7 +34,7 @@ export class AddressList {
   }
 }
 
-/** Returns undefined if `text` is valid, else the reason. */
+/** Returns the range, or the reason why `text` is invalid. */
 function parseRange(text: string): Range | string {
   const [address = '', bits, more] = text.trim().split('/')
   const family = isIP(address) === 6 ? 'ipv6' : 'ipv4'

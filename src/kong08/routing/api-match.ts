@@ -24,7 +24,7 @@ import { isStripped, upstreamOf, upstreamPath } from './upstream-path.ts'
 
 export class ApiMatch implements Kong08Match {
   readonly subject: Row
-  /** No plugin sees a request that has one. */
+  /** A response that the router has decided on. If it is set, no plugin runs. */
   readonly answer: GatewayResponse | undefined
   readonly dialect: Dialect
   readonly #found: FoundApi

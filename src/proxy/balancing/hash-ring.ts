@@ -18,7 +18,7 @@ const pointsEach = 160
  * Beyond this share of the slots, points would take long to find a free one. Kong fails all requests then.
  */
 const pointsShareMax = 0.9
-/** The share that they get instead. */
+/** Share of the slots to fill when the wanted points would exceed `pointsShareMax`. */
 const pointsShareUsual = 0.5
 
 export class HashRing<Entry extends RingEntry> {
