@@ -5,6 +5,14 @@ export type { Clock } from './base/clock.ts'
 export type { Json, JsonObject, Row } from './base/json.ts'
 export type { Logger } from './base/logs/logger.ts'
 export type { View } from './catalog/catalog.ts'
+export type {
+  ConsumerRow,
+  PluginRow,
+  RouteRow,
+  ServiceRow,
+  TargetRow,
+  UpstreamRow,
+} from './model/entity-rows.ts'
 export {
   commonFields,
   consumerField,

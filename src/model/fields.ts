@@ -5,15 +5,27 @@ import { Fault } from './fault.ts'
 import { LuaPattern } from './regex/lua-pattern.ts'
 import type { Constraints, EntityCheck, Field, Fields, FieldType } from './schema.ts'
 
+/** Refuses the members of `Given` that `Known` lacks, which a plain `extends Known` lets pass. */
+type Only<Known, Given> = Known & { readonly [Name in Exclude<keyof Given, keyof Known>]: never }
+
 type Attributes = Omit<Field, 'type'>
 
+/** The bound of the attributes that a builder takes. */
+export type KnownAttributes<Given> = Only<Attributes, Given>
+
+/** The default of `Given`. It types the parameters of these functions, and says nothing about the values. */
+type Callbacks = Pick<Attributes, 'format' | 'check' | 'warn' | 'redact' | 'generate'>
+
 /** A field whose literal types stay known, for `ValuesOf`. */
-type Made<Type extends FieldType, Given> = { readonly type: Type } & Given
+type Made<Type extends FieldType, Given> = NoInfer<{ readonly type: Type } & Given>
 
 export const required = { required: true } as const
 
 /** Gives a field its help: sentences that make sense without those of the fields beside it. */
-export function described<const Plain extends Field>(field: Plain, description: string): NoInfer<Plain> {
+export function described<const Plain extends Only<Field, Plain>>(
+  field: Plain,
+  description: string,
+): NoInfer<Plain> {
   return { ...field, description }
 }
 
@@ -21,20 +33,25 @@ export function described<const Plain extends Field>(field: Plain, description: 
  * Marks a field that exists only so that Kong's configurations are accepted, and gives it its help.
  * @param reason  a clause without a full stop
  */
-export function withoutEffect<const Plain extends Field>(field: Plain, reason: string): NoInfer<Plain> {
+export function withoutEffect<const Plain extends Only<Field, Plain>>(
+  field: Plain,
+  reason: string,
+): NoInfer<Plain> {
   return { ...field, description: `Has no effect: ${reason}.`, isWithoutEffect: true }
 }
 
 /** Marks a field that a released version of its plugin lacks; added-fields.ts says why. */
-export function added<const Plain extends Field>(field: Plain): NoInfer<Plain> {
+export function added<const Plain extends Only<Field, Plain>>(field: Plain): NoInfer<Plain> {
   return { ...field, isAdded: true }
 }
 
-export function text<const Given extends Attributes>(attributes = {} as Given): Made<'string', Given> {
+export function text<const Given extends KnownAttributes<Given> = Callbacks>(
+  attributes = {} as Given,
+): Made<'string', Given> {
   return { type: 'string', ...attributes }
 }
 
-export function integer<const Given extends Attributes>(
+export function integer<const Given extends KnownAttributes<Given> = Callbacks>(
   least: number,
   most: number,
   attributes = {} as Given,
@@ -42,7 +59,7 @@ export function integer<const Given extends Attributes>(
   return { type: 'integer', between: [least, most], ...attributes }
 }
 
-export function number<const Given extends Attributes>(
+export function number<const Given extends KnownAttributes<Given> = Callbacks>(
   least: number,
   most: number,
   attributes = {} as Given,
@@ -55,21 +72,21 @@ export function flag(usual: boolean) {
   return { type: 'boolean', required: true, default: usual } as const
 }
 
-export function list<const Elements extends Field, const Given extends Attributes>(
-  elements: Elements,
-  attributes = {} as Given,
-): Made<'array', Given & { readonly elements: Elements }> {
+export function list<
+  const Elements extends Only<Field, Elements>,
+  const Given extends KnownAttributes<Given> = Callbacks,
+>(elements: Elements, attributes = {} as Given): Made<'array', Given & { readonly elements: Elements }> {
   return { type: 'array', elements, ...attributes }
 }
 
-export function set<const Elements extends Field, const Given extends Attributes>(
-  elements: Elements,
-  attributes = {} as Given,
-): Made<'set', Given & { readonly elements: Elements }> {
+export function set<
+  const Elements extends Only<Field, Elements>,
+  const Given extends KnownAttributes<Given> = Callbacks,
+>(elements: Elements, attributes = {} as Given): Made<'set', Given & { readonly elements: Elements }> {
   return { type: 'set', elements, ...attributes }
 }
 
-export function record<const Inner extends Fields, const Given extends Attributes>(
+export function record<const Inner extends Fields, const Given extends KnownAttributes<Given> = Callbacks>(
   fields: Inner,
   attributes = {} as Given,
 ): Made<'record', Given & { readonly required: true; readonly fields: Inner }> {
@@ -77,12 +94,15 @@ export function record<const Inner extends Fields, const Given extends Attribute
 }
 
 /** A reference to a row of another entity. */
-export function to(reference: string, attributes: Attributes = {}): Field {
+export function to<const Given extends KnownAttributes<Given> = Callbacks>(
+  reference: string,
+  attributes = {} as Given,
+): Made<'foreign', Given> {
   return { type: 'foreign', reference, ...attributes }
 }
 
 /** What all entities have. */
-export const identity: Fields = {
+export const identity = {
   id: described(
     text({ auto: true, uuid: true }),
     'The UUID of the entity. Troop makes one if it is not set.',
@@ -99,7 +119,7 @@ export const identity: Fields = {
     set(text({ required: true, format: tag })),
     'Words by which lists and files can select the entity.',
   ),
-}
+} satisfies Fields
 
 const { updated_at: _, ...unchanging } = identity
 
@@ -138,15 +158,17 @@ export const sni = text({ format: serverName })
 export const noEmptySegments = { pattern: new LuaPattern('//'), fault: new Fault('empty-segments') }
 
 /** The path of a request to an upstream. */
-export function upstreamPath(attributes: Attributes = {}): Field {
-  return text({ starts_with: '/', match_none: [noEmptySegments], format: path, ...attributes })
+export function upstreamPath<const Given extends KnownAttributes<Given> = Callbacks>(
+  attributes = {} as Given,
+): Made<'string', Given> {
+  return { type: 'string', starts_with: '/', match_none: [noEmptySegments], format: path, ...attributes }
 }
 
 export const header = text({ format: headerName })
 
 /** By name, each with its values. */
-export function headers(keys: Field, attributes: Attributes = {}): Field {
-  return { type: 'map', keys, values: list(text()), ...attributes }
+export function headers(keys: Field, attributes: Omit<Attributes, 'values'> = {}) {
+  return { type: 'map', keys, values: list(text()), ...attributes } as const
 }
 
 export function when(

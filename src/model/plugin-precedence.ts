@@ -1,5 +1,6 @@
 // Ranks the configurations of one plugin that apply to a request. Only the highest runs.
-import type { Json, Row } from '../base/json.ts'
+import type { Json } from '../base/json.ts'
+import type { PluginRow, Unchecked } from './entity-rows.ts'
 
 /** By the callers. Each list has the ranks for: anywhere, a service, a route, and a route with a service. */
 const ranks = {
@@ -8,7 +9,7 @@ const ranks = {
   consumer: [4, 8, 9, 11],
 } as const
 
-export function precedenceOf({ route, service, consumer, consumer_group }: Row): number {
+export function precedenceOf({ route, service, consumer, consumer_group }: Unchecked<PluginRow>): number {
   const callers = consumer ? ranks.consumer : consumer_group ? ranks.group : ranks.all
   return callers[(service ? 1 : 0) + (route ? 2 : 0)] as number
 }
@@ -17,6 +18,6 @@ export function precedenceOf({ route, service, consumer, consumer_group }: Row):
  * Returns the id of the consumer or the group that a configuration is limited to, or null if it is for all
  * callers.
  */
-export function callersOf({ consumer, consumer_group }: Row): Json {
+export function callersOf({ consumer, consumer_group }: Unchecked<PluginRow>): Json {
   return consumer ?? consumer_group ?? null
 }

@@ -115,6 +115,13 @@ export interface Field extends Constraints {
   /** The entity that a foreign field refers to. */
   readonly reference?: string
   readonly on_delete?: 'cascade'
+  /** Marks a field or an alias that Kong is going to remove. */
+  readonly deprecation?: {
+    readonly replaced_with?: readonly { readonly path: readonly string[] }[]
+    /** The Admin UI hides the field while it has this value. */
+    readonly old_default?: Json
+    readonly removal_in_version?: string
+  }
 }
 
 export type Fields = Readonly<Record<string, Field>>
@@ -126,10 +133,6 @@ export interface Alias extends Field {
    * alias itself, the value is refused with `fault`.
    */
   readonly replace?: (value: Json) => JsonObject
-  readonly deprecation?: {
-    readonly replaced_with?: readonly { readonly path: readonly string[] }[]
-    readonly removal_in_version?: string
-  }
 }
 
 /** A rule over several fields. Fields of records are named with dots: `config.redis.host`. */

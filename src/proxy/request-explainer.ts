@@ -6,6 +6,7 @@ import { http } from '../base/http/http.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { formatAddress } from '../base/net/address.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import type { PluginRow, Unchecked } from '../model/entity-rows.ts'
 import { readersColumns } from '../model/secrets/masked-table.ts'
 import { holdsSecret, mask, maskUrl } from '../model/tables/masks.ts'
 import type { PluginHost } from '../plugins/api/host.ts'
@@ -284,7 +285,7 @@ function ownerOf({ consumer, credential }: PluginRequest, credentialName: string
 }
 
 function groupOf(
-  { consumer_group }: Row,
+  { consumer_group }: Unchecked<PluginRow>,
   match: Resolution['match'],
 ): Pick<ExplainedPlugin, 'consumer_group'> {
   const group = consumer_group ? match?.groups?.get(String(consumer_group)) : undefined
@@ -292,7 +293,14 @@ function groupOf(
 }
 
 /** Columns of both models. */
-function scopeOf({ consumer, consumer_id, consumer_group, route, service, api_id }: Row): string {
+function scopeOf({
+  consumer,
+  consumer_id,
+  consumer_group,
+  route,
+  service,
+  api_id,
+}: Unchecked<PluginRow & { api_id: string; consumer_id: string }>): string {
   if (consumer ?? consumer_id) return 'consumer'
   if (consumer_group) return 'consumer_group'
   if (route) return 'route'

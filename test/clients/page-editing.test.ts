@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import type { Page, Route } from 'playwright-core'
 import type { JsonObject } from '../../src/base/json.ts'
 import { entitiesWith } from '../../src/model/entities/entities.ts'
+import type { Entity } from '../../src/model/schema.ts'
 import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
 import { entitySamples } from '../support/admin/entity-samples.ts'
 import {
@@ -618,7 +619,7 @@ describe('forms of the page', () => {
     it('create, change and delete each one', async function () {
       this.timeout(Math.max(this.timeout(), 300_000))
       const shipped = [
-        ...Object.values(entitiesWith([])),
+        ...Object.values<Entity>(entitiesWith([])),
         ...gatewayPlugins.flatMap(({ gatewayEntities = [] }) => gatewayEntities),
       ]
       const configurable = shipped.filter(({ isIssued }) => !isIssued).map(({ name }) => name)

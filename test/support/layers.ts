@@ -74,7 +74,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'plugins/lua',
   ],
   limits: ['base', 'datastore/postgres', 'cluster', 'plugins/api', 'plugins/kit'],
-  'proxy/balancing': ['base', 'reports'],
+  'proxy/balancing': ['base', 'reports', 'model (types)'],
   proxy: ['base', 'reports', 'model/tables', 'catalog', 'proxy/balancing', 'model', ...pluginInterface],
   'admin/declarative': ['base', 'reports', 'model/tables', 'datastore/rows', 'model'],
   'admin/history': [
@@ -193,7 +193,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   'bin.ts': ['base'],
   'kong-bin.ts': ['cli'],
-  'index.ts': ['base', 'model/tables', 'catalog', 'plugins/api', 'plugins/kit'],
+  'index.ts': ['base', 'model/tables', 'model/entity-rows.ts', 'catalog', 'plugins/api', 'plugins/kit'],
 }
 
 /** The files that lie directly in a folder. */

@@ -2,6 +2,7 @@
 // rule for its kind finds it harmless: a needless question costs less than an open route.
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
+import type { PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Opening } from '../../reports/undo.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
@@ -13,6 +14,7 @@ import { Guards, overrides } from './guards.ts'
 import type { Inverse } from './inverse.ts'
 import { isGuard, roleOf } from './plugin-roles.ts'
 import { canShadow } from './route-overlap.ts'
+import type { ChangeOf } from './typed-rows.ts'
 
 export interface OpeningOptions {
   readonly model: GatewayModel
@@ -67,7 +69,7 @@ const forwardingFields: Readonly<Record<string, readonly string[]>> = {
     'preserve_host',
     'request_buffering',
     'response_buffering',
-  ],
+  ] satisfies (keyof RouteRow)[],
   services: [
     'name',
     'protocol',
@@ -79,7 +81,7 @@ const forwardingFields: Readonly<Record<string, readonly string[]>> = {
     'ca_certificates',
     'tls_verify',
     'tls_verify_depth',
-  ],
+  ] satisfies (keyof ServiceRow)[],
 }
 
 /** So many pairs of routes take about a second. Beyond that, any two routes count as overlapping. */
@@ -142,13 +144,13 @@ class OpeningFinder {
       case 'harmless':
         return undefined
       case 'service':
-        return this.#effectOfService(change)
+        return this.#effectOfService(change as ChangeOf<'services'>)
       case 'route':
-        return this.#effectOfRoute(change)
+        return this.#effectOfRoute(change as ChangeOf<'routes'>)
       case 'plugin':
-        return this.#effectOfPlugin(change)
+        return this.#effectOfPlugin(change as ChangeOf<'plugins'>)
       case 'consumer':
-        return this.#effectOfConsumer(change)
+        return this.#effectOfConsumer(change as ChangeOf<'consumers'>)
       case 'group':
         return callers.ofGroup(change, this.#passingIds.has(change.before?.consumer))
       case 'plan':
@@ -167,7 +169,7 @@ class OpeningFinder {
   }
 
   /** The routes of a service that is deleted or comes back have changes of their own. */
-  #effectOfService(change: Change): string | undefined {
+  #effectOfService(change: ChangeOf<'services'>): string | undefined {
     const { before, after, fields } = change
     if (!after || !restoresAccess(change)) return undefined
     if (!before) return comesBackWithout(this.#former.ofRestoredService(after))
@@ -181,22 +183,22 @@ class OpeningFinder {
   }
 
   /** The routes of a disabled service take no requests. */
-  #effectOfSwitch(service: Row, route: Row): string | undefined {
+  #effectOfSwitch(service: ServiceRow, route: RouteRow): string | undefined {
     return service.enabled ? this.#requestsTakenBy(route) : this.#requestsLostBy(route)
   }
 
-  #effectOfRoute(change: Change): string | undefined {
+  #effectOfRoute(change: ChangeOf<'routes'>): string | undefined {
     const { before, after, fields } = change
     if (!after) return before && this.#requestsLostBy(before)
     if (!restoresAccess(change)) return undefined
     const lost = before ? this.#former.ofRoute(after) : this.#former.ofRestoredRoute(after)
     const moved = (before && this.#requestsLostBy(before)) ?? this.#requestsTakenBy(after)
     // The addresses of the clients of a TCP route do the work of ip-restriction.
-    const isUnfenced = fields.includes('sources') && (before?.sources as Row[] | null)?.length
+    const isUnfenced = fields.includes('sources') && before?.sources?.length
     return comesBackWithout(lost) ?? moved ?? (isUnfenced ? 'gets its former sources' : undefined)
   }
 
-  #requestsLostBy(route: Row): string | undefined {
+  #requestsLostBy(route: RouteRow): string | undefined {
     if (this.#now.runningOn(route).length === 0) return undefined
     for (const group of this.#afterwards.routeGroups) {
       const heir = group.find((other) => this.#canShadow(route, other))
@@ -208,7 +210,7 @@ class OpeningFinder {
     return undefined
   }
 
-  #requestsTakenBy(route: Row): string | undefined {
+  #requestsTakenBy(route: RouteRow): string | undefined {
     for (const group of this.#now.routeGroups) {
       const owner = group.find((other) => this.#canShadow(route, other))
       const weakness = owner && this.#comparison.weaknessOf(owner, route)
@@ -218,7 +220,7 @@ class OpeningFinder {
     return undefined
   }
 
-  #effectOfPlugin({ before, after, fields }: Change): string | undefined {
+  #effectOfPlugin({ before, after, fields }: ChangeOf<'plugins'>): string | undefined {
     if (before && isGuard(before)) {
       if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
       return this.#passesWithSubject(before) ? undefined : 'is deleted'
@@ -226,7 +228,7 @@ class OpeningFinder {
     return (after && this.#effectOnOthers(after)) ?? (before && this.#effectOnOthers(before))
   }
 
-  #effectOnOthers(plugin: Row): string | undefined {
+  #effectOnOthers(plugin: PluginRow): string | undefined {
     if (roleOf(plugin) === 'harmless' || this.#passesWithSubject(plugin)) return undefined
     const others = this.#now.beside(plugin)
     const wider = isGuard(plugin) && others.find((guard) => overrides(plugin, guard))
@@ -239,11 +241,11 @@ class OpeningFinder {
    * True if the plugin comes or goes with its route, service, consumer or group. The owner's change then
    * tells the effect.
    */
-  #passesWithSubject({ route, service, consumer, consumer_group }: Row): boolean {
+  #passesWithSubject({ route, service, consumer, consumer_group }: PluginRow): boolean {
     return [route, service, consumer, consumer_group].some((id) => id && this.#passingIds.has(id))
   }
 
-  #effectOfConsumer(change: Change): string | undefined {
+  #effectOfConsumer(change: ChangeOf<'consumers'>): string | undefined {
     const { before, after } = change
     const isDenied = (group: Row[string] | undefined) => this.#callers.isDenied(group)
     const lost = after && !before ? this.#former.ofRestoredConsumer(after, isDenied) : undefined

@@ -1,11 +1,13 @@
 // Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and
 // vaults.
-import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { isObject, type Json, type Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
+import type { ConsumerRow } from '../../model/entity-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { Change } from '../declarative/planning/plan.ts'
 import type { Guards } from './guards.ts'
 import { roleOf } from './plugin-roles.ts'
+import { type ChangeOf, rowsOf } from './typed-rows.ts'
 
 export interface CallerOptions {
   readonly stored: StoredRows
@@ -37,22 +39,22 @@ export class CallerOpenings {
    */
   readonly #favoursSomeone: boolean
   /** The consumers that the settings of guards name, such as `anonymous`. */
-  readonly #standIns: readonly Row[]
+  readonly #standIns: readonly ConsumerRow[]
   readonly #favoursStandIn: boolean
   /** The name of a guard that depends on a consumer group, by the id of the group. */
   readonly #planGuards: ReadonlyMap<Id, string>
 
   constructor(options: CallerOptions) {
     const { stored, final, now, afterwards } = options
-    const nameWith = (role: string) => afterwards.all.find((guard) => roleOf(guard) === role)?.name as string
+    const nameWith = (role: string) => afterwards.all.find((guard) => roleOf(guard) === role)?.name
     const identifying = afterwards.all.filter((guard) => roleOf(guard) !== 'refuses')
     this.#options = options
     this.#unknown = nameWith('unknown')
     this.#finder = nameWith('finds-consumers') ?? this.#unknown
     this.#namers = new Map(
-      identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name as string])),
+      identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name])),
     )
-    this.#standIns = final.get('consumers')?.filter((consumer) => this.#namerOf(consumer)) ?? []
+    this.#standIns = rowsOf(final, 'consumers').filter((consumer) => this.#namerOf(consumer))
 
     this.#planGuards = new Map([...planGuardsOf(stored, now), ...planGuardsOf(final, afterwards)])
     // A plan can favour its members or restrict them.
@@ -80,7 +82,7 @@ export class CallerOpenings {
     return this.#denied.has(group) || this.#planGuards.has(group)
   }
 
-  ofConsumer(change: Change): string | undefined {
+  ofConsumer(change: ChangeOf<'consumers'>): string | undefined {
     const { before, after } = change
     if (!after) return this.#ofLostName(before?.id)
     const reader = this.#namerOf(after) ?? this.#finder
@@ -168,16 +170,16 @@ function validity({ before, fields }: Change): string {
 
 function groupsListed({ all }: Pick<Guards, 'all'>, list: 'allow' | 'deny'): ReadonlySet<Id> {
   const acls = all.filter(({ name }) => name === 'acl')
-  return new Set(acls.flatMap(({ config }) => ((config as JsonObject)[list] ?? []) as string[]))
+  return new Set(acls.flatMap(({ config }) => (config[list] ?? []) as string[]))
 }
 
 function planGuardsOf(rows: StoredRows, guards: Guards): (readonly [group: Id, guard: string])[] {
-  const all = guards.all.filter(({ config }) => (config as JsonObject).include_consumer_groups)
+  const all = guards.all.filter(({ config }) => config.include_consumer_groups)
   const listed = new Set([...groupsListed({ all }, 'allow'), ...groupsListed({ all }, 'deny')])
   const named = rows.get('consumer_groups')?.filter(({ name }) => listed.has(name)) ?? []
   return [
     ...named.map(({ id }) => [id, 'acl'] as const),
-    ...guards.ofGroups.map(({ consumer_group, name }) => [consumer_group, String(name)] as const),
+    ...guards.ofGroups.map(({ consumer_group, name }) => [consumer_group, name] as const),
   ]
 }
 

@@ -8,14 +8,16 @@ import type { Json, Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
+import type { ConsumerRow, PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import { callersOf } from '../../model/plugin-precedence.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { ChangeLog } from './change-log.ts'
 import { readTables, type TableEvent } from './change-search.ts'
 import { hasSameSettings } from './guard-comparison.ts'
-import { Guards, isOn, lastOfEach } from './guards.ts'
+import { Guards, isOn, lastOfEach, type RouteScope } from './guards.ts'
 import { isGuard } from './plugin-roles.ts'
+import { rowsOf } from './typed-rows.ts'
 
 /**
  * A route that has served for longer without a guard was meant to. The longest sync by decK takes minutes.
@@ -57,8 +59,8 @@ export async function readGuardHistory(
 type Id = Json | undefined
 
 /** A guard, or the membership in a group. */
-interface Loss {
-  readonly row: Row
+interface Loss<Lost extends Row = Row> {
+  readonly row: Lost
   /** The event that has removed or altered it. */
   readonly event: TableEvent | undefined
 }
@@ -73,7 +75,7 @@ export class FormerGuards {
   /** By the id of the plugin. */
   readonly #lastEvents: ReadonlyMap<Id, TableEvent>
   /** The removed guards from before the last undone event, by the id of their consumer, route or service. */
-  readonly #removed: ReadonlyMap<Id, readonly Loss[]>
+  readonly #removed: ReadonlyMap<Id, readonly Loss<PluginRow>[]>
   /** By the id of the consumer. */
   readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
   /**
@@ -91,7 +93,7 @@ export class FormerGuards {
     const eventsOf = (...tables: readonly string[]) => events.filter(({ entity }) => tables.includes(entity))
     const plugins = eventsOf(pluginTable)
     const since = plugins.filter(({ position }) => position >= first)
-    this.#before = new Guards(new Map([['plugins', rewind(stored.get('plugins') ?? [], since)]]))
+    this.#before = new Guards(new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]))
     this.#afterwards = afterwards
     this.#lastEvents = new Map(plugins.map((event) => [event.old?.id, event]))
 
@@ -99,7 +101,7 @@ export class FormerGuards {
     // A change between the undone ones can add a guard, which `#before` then lacks.
     const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
     const wasThere = ({ position, old }: TableEvent) => position <= last || added.has(old?.id)
-    const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss)
+    const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss<PluginRow>)
     this.#removed = Map.groupBy(
       lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
       ({ row }) => callersOf(row) ?? row.route ?? row.service ?? null,
@@ -120,11 +122,11 @@ export class FormerGuards {
    * Names the guards that the route had before the undone changes, and that other changes have removed or
    * altered.
    */
-  ofRoute(route: Row): string | undefined {
+  ofRoute(route: RouteRow): string | undefined {
     return this.#missingOn(route, this.#hadBefore(route))
   }
 
-  ofRestoredRoute(route: Row): string | undefined {
+  ofRestoredRoute(route: RouteRow): string | undefined {
     const subjects = [null, route.service ?? undefined, route.id]
     const removed = subjects.flatMap((subject) => this.#lostBy(route, this.#removed.get(subject)))
     return this.#missingOn(route, [
@@ -133,32 +135,32 @@ export class FormerGuards {
     ])
   }
 
-  ofRestoredService(service: Row): string | undefined {
-    const anyRoute = { service: service.id ?? null }
+  ofRestoredService(service: ServiceRow): string | undefined {
+    const anyRoute = { service: service.id }
     return this.#missingOn(anyRoute, this.#lostBy(service, this.#removed.get(service.id)))
   }
 
   /** @param isDenied  tells whether an acl group, or the consumer group with this id, can be a ban */
-  ofRestoredConsumer(consumer: Row, isDenied: (group: Id) => boolean): string | undefined {
+  ofRestoredConsumer(consumer: ConsumerRow, isDenied: (group: Id) => boolean): string | undefined {
     const bans =
       this.#groupsLeft.get(consumer.id)?.filter(({ row }) => isDenied(row.group ?? row.consumer_group)) ?? []
     return describe(this.#lostBy(consumer, [...(this.#removed.get(consumer.id) ?? []), ...bans]))
   }
 
   /** Leaves out the losses from before the owner was created. */
-  #lostBy(owner: Row, losses: readonly Loss[] = []): Loss[] {
+  #lostBy<Lost extends Row>(owner: Row, losses: readonly Loss<Lost>[] = []): Loss<Lost>[] {
     const createdAt = this.#createdAt.get(owner.id) ?? 0
     return losses.filter(({ event }) => event && event.position > createdAt)
   }
 
-  #hadBefore(route: Row): Loss[] {
+  #hadBefore(route: RouteRow): Loss<PluginRow>[] {
     const guards = this.#before.runningOn(route).filter(isGuard)
     return guards.map((row) => ({ row, event: this.#lastEvents.get(row.id) }))
   }
 
-  #missingOn(route: Row, losses: readonly Loss[]): string | undefined {
+  #missingOn(route: RouteScope, losses: readonly Loss<PluginRow>[]): string | undefined {
     const remaining = this.#afterwards.runningOn(route)
-    const replaces = (other: Row, guard: Row) =>
+    const replaces = (other: PluginRow, guard: PluginRow) =>
       hasSameSettings(other, guard) && isDeepStrictEqual(other.protocols, guard.protocols)
     return describe(losses.filter(({ row }) => !remaining.some((other) => replaces(other, row))))
   }
@@ -175,15 +177,17 @@ function rewind(rows: readonly Row[], events: readonly LoggedChange[]): Row[] {
 }
 
 /** True if the event deletes a guard, switches it off or moves it. */
-function removesGuard({ old, new: next }: LoggedChange): boolean {
+function removesGuard(event: LoggedChange): boolean {
+  const old = event.old as PluginRow | null
+  const next = event.new as PluginRow | null
   return old !== null && isGuard(old) && !(next && isGuard(next) && placeOf(next) === placeOf(old))
 }
 
-function toLoss(event: TableEvent): Loss {
-  return { row: event.old as Row, event }
+function toLoss<Lost extends Row>(event: TableEvent): Loss<Lost> {
+  return { row: event.old as Lost, event }
 }
 
-function placeOf({ name, route, service, consumer, consumer_group }: Row): string {
+function placeOf({ name, route, service, consumer, consumer_group }: PluginRow): string {
   return [name, route, service, consumer, consumer_group].join(' ')
 }
 

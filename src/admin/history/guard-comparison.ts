@@ -1,8 +1,8 @@
 // Compares the guards that a request meets now with those that it meets after an undo.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
+import type { PluginRow, RouteRow } from '../../model/entity-rows.ts'
 import { isStreamProtocol } from '../../model/fields.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
@@ -28,9 +28,9 @@ export class GuardComparison {
   }
 
   /** For a request that the route `from` takes now, and the route `to` afterwards. */
-  weaknessOf(from: Row, to: Row): Weakness | undefined {
+  weaknessOf(from: RouteRow, to: RouteRow): Weakness | undefined {
     const [met, meets] = [this.#now.runningOn(from), this.#afterwards.runningOn(to)]
-    const stays = (plugin: Row, other: Row) =>
+    const stays = (plugin: PluginRow, other: PluginRow) =>
       // A plugin that the undo itself changes has an opening of its own.
       (other.id === plugin.id || this.#isEqual(plugin, other)) &&
       protocolsMissed(to, other).every((protocol) => protocolsMissed(from, plugin).includes(protocol))
@@ -47,7 +47,7 @@ export class GuardComparison {
   }
 
   /** Whether `guard` can admit more requests because `plugin` runs beside it, or stops intercepting them. */
-  canGetPast(plugin: Row, guard: Row): boolean {
+  canGetPast(plugin: PluginRow, guard: PluginRow): boolean {
     switch (roleOf(plugin)) {
       case 'harmless':
       case 'refuses':
@@ -62,7 +62,7 @@ export class GuardComparison {
     }
   }
 
-  #isEqual(plugin: Row, other: Row): boolean {
+  #isEqual(plugin: PluginRow, other: PluginRow): boolean {
     return (
       hasSameSettings(plugin, other) &&
       (precedenceOf(plugin) === precedenceOf(other) || !this.#afterwards.differsByGroup(plugin)) &&
@@ -70,7 +70,7 @@ export class GuardComparison {
     )
   }
 
-  #isIntercepted(guard: Row, plugin: Row): boolean {
+  #isIntercepted(guard: PluginRow, plugin: PluginRow): boolean {
     if (refusesAll(guard) && plugin.name === 'request-transformer') return false
     const [own = 0, other = 0] = [guard, plugin].map(({ name }) => this.#model.priorityOf(name))
     return own <= other
@@ -79,29 +79,29 @@ export class GuardComparison {
   /**
    * The guards of a consumer need another guard that identifies it, and that one does not ignore the caller.
    */
-  #ignoresCaller(guard: Row): boolean {
+  #ignoresCaller(guard: PluginRow): boolean {
     if (roleOf(guard) !== 'refuses' || guard.name === 'acl') return false
     return Boolean(callersOf(guard)) || !this.#afterwards.differsByConsumer(guard)
   }
 }
 
-export function hasSameSettings(one: Row, other: Row): boolean {
+export function hasSameSettings(one: PluginRow, other: PluginRow): boolean {
   const isForSameCallers = callersOf(one) === callersOf(other)
   return one.name === other.name && isForSameCallers && isDeepStrictEqual(one.config, other.config)
 }
 
-export function namesOf(plugins: readonly Row[]): string {
-  return joinWithAnd([...new Set(plugins.map(({ name }) => name as string))])
+export function namesOf(plugins: readonly PluginRow[]): string {
+  return joinWithAnd([...new Set(plugins.map(({ name }) => name))])
 }
 
 /**
  * Returns the protocols of the route that the plugin is not configured for. See `concernsStreams` for
  * connections.
  */
-function protocolsMissed(route: Row, plugin: Row): string[] {
-  const covered = (plugin.protocols ?? []) as string[]
+function protocolsMissed(route: RouteRow, plugin: PluginRow): string[] {
+  const covered = plugin.protocols ?? []
   const isGlobal = !plugin.route && !plugin.service
-  return ((route.protocols ?? []) as string[]).filter(
+  return (route.protocols ?? []).filter(
     (protocol) => !covered.includes(protocol) && (isGlobal || !isStreamProtocol(protocol)),
   )
 }

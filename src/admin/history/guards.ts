@@ -1,37 +1,42 @@
 // The plugins of a configuration that bear on who is let in, and the requests that they run for.
 
-import type { Json, Row } from '../../base/json.ts'
+import type { Json } from '../../base/json.ts'
+import type { PluginRow, RouteRow } from '../../model/entity-rows.ts'
 import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
+import { rowsOf } from './typed-rows.ts'
 
 type Id = Json | undefined
 
+/** A route. Without `id`, it stands for any route of the service. */
+export type RouteScope = Partial<Pick<RouteRow, 'id' | 'service'>>
+
 export class Guards {
-  readonly all: readonly Row[]
+  readonly all: readonly PluginRow[]
   /** The guards and the intercepting plugins of consumer groups. */
-  readonly ofGroups: readonly Row[]
+  readonly ofGroups: readonly PluginRow[]
   /** The routes of a group have the same protocols and equal plugins, so one of them can stand for all. */
-  readonly routeGroups: readonly (readonly Row[])[]
+  readonly routeGroups: readonly (readonly RouteRow[])[]
   /**
    * Consumers can have a million guards on all routes. This list has one of each kind, which stands for the
    * rest.
    */
-  readonly ofConsumersAnywhere: readonly Row[]
+  readonly ofConsumersAnywhere: readonly PluginRow[]
   /**
    * The guards and the plugins that intercept, except those that a consumer has on all routes. By the id of
    * the route, else of the service. Null is the key of the global ones.
    */
-  readonly #bySubject: ReadonlyMap<Id, readonly Row[]>
+  readonly #bySubject: ReadonlyMap<Id, readonly PluginRow[]>
   /** The guards that a consumer has on all routes, by its id. */
-  readonly #byConsumer: ReadonlyMap<Id, readonly Row[]>
-  readonly #routes: ReadonlyMap<Id, Row>
-  readonly #routesByService: ReadonlyMap<Id, readonly Row[]>
+  readonly #byConsumer: ReadonlyMap<Id, readonly PluginRow[]>
+  readonly #routes: ReadonlyMap<Id, RouteRow>
+  readonly #routesByService: ReadonlyMap<Id, readonly RouteRow[]>
   readonly #namesOfConsumers: ReadonlySet<Id>
 
   constructor(rows: StoredRows) {
-    const plugins = rows.get('plugins')?.filter((plugin) => roleOf(plugin) !== 'harmless') ?? []
-    const routes = rows.get('routes') ?? []
+    const plugins = rowsOf(rows, 'plugins').filter((plugin) => roleOf(plugin) !== 'harmless')
+    const routes = rowsOf(rows, 'routes')
     const placed = plugins.filter((plugin) => !isOfConsumerAnywhere(plugin))
     this.all = plugins.filter(isGuard)
     this.ofGroups = plugins.filter(({ consumer_group }) => consumer_group)
@@ -45,12 +50,12 @@ export class Guards {
     this.routeGroups = [...Map.groupBy(routes, (route) => this.#groupKeyOf(route)).values()]
   }
 
-  routesOf(service: Id): readonly Row[] {
+  routesOf(service: Id): readonly RouteRow[] {
     return this.#routesByService.get(service) ?? []
   }
 
   /** Whether some consumer or group has its own configuration of this guard. */
-  differsByConsumer({ name }: Row): boolean {
+  differsByConsumer({ name }: PluginRow): boolean {
     return this.#namesOfConsumers.has(name)
   }
 
@@ -59,14 +64,14 @@ export class Guards {
    * all callers, and the narrowest for each consumer and group. Plugins that a consumer has on all routes are
    * left out.
    */
-  runningOn(route: Row): readonly Row[] {
+  runningOn(route: RouteScope): readonly PluginRow[] {
     const plugins = this.#on([null, route.service ?? undefined, route.id]).filter((one) => isOn(one, route))
     const widestFirst = plugins.sort((one, other) => precedenceOf(one) - precedenceOf(other))
     return lastOfEach(widestFirst, (plugin) => `${plugin.name} ${callersOf(plugin)}`)
   }
 
   /** Returns the other guards that can run for a request for which `plugin` runs. */
-  beside(plugin: Row): readonly Row[] {
+  beside(plugin: PluginRow): readonly PluginRow[] {
     const { route, service, consumer } = plugin
     const placed = this.#on(this.#subjectsAround(route, service))
     const near = placed.filter((other) => !consumer || !other.consumer || other.consumer === consumer)
@@ -75,12 +80,12 @@ export class Guards {
   }
 
   /** Whether a group has a configuration of this plugin. Its rank then decides who gets it. */
-  differsByGroup({ name }: Row): boolean {
+  differsByGroup({ name }: PluginRow): boolean {
     return this.ofGroups.some((plugin) => plugin.name === name)
   }
 
   /** Whether the guard applies in place of those that consumers have on all routes. */
-  hidesConsumers(guard: Row): boolean {
+  hidesConsumers(guard: PluginRow): boolean {
     return this.ofConsumersAnywhere.some((other) => overrides(guard, other))
   }
 
@@ -90,7 +95,7 @@ export class Guards {
     return [...this.#bySubject.keys()]
   }
 
-  #groupKeyOf(route: Row): string {
+  #groupKeyOf(route: RouteRow): string {
     const plugins = this.runningOn(route).map((plugin) => {
       const { name, config, protocols } = plugin
       return [name, config, protocols, callersOf(plugin), precedenceOf(plugin)]
@@ -98,17 +103,17 @@ export class Guards {
     return JSON.stringify([route.protocols, plugins])
   }
 
-  #on(subjects: readonly Id[]): Row[] {
+  #on(subjects: readonly Id[]): PluginRow[] {
     return subjects.flatMap((subject) => (subject === undefined ? [] : (this.#bySubject.get(subject) ?? [])))
   }
 }
 
-export function isOn(plugin: Row, { id, service }: Row): boolean {
+export function isOn(plugin: PluginRow, { id, service }: RouteScope): boolean {
   return (plugin.route ?? id) === id && (plugin.service ?? service) === service
 }
 
 /** Whether `plugin` can run in place of `other` for a request that both are configured for. */
-export function overrides(plugin: Row, other: Row): boolean {
+export function overrides(plugin: PluginRow, other: PluginRow): boolean {
   const lead = precedenceOf(plugin) - precedenceOf(other)
   // Between two groups their names decide, so either may win.
   const isRival =
@@ -116,7 +121,7 @@ export function overrides(plugin: Row, other: Row): boolean {
   return plugin.name === other.name && (lead > 0 || isRival)
 }
 
-function isOfConsumerAnywhere({ route, service, consumer }: Row): boolean {
+function isOfConsumerAnywhere({ route, service, consumer }: PluginRow): boolean {
   return Boolean(consumer) && !route && !service
 }
 

@@ -1,6 +1,7 @@
 // Says for each shipped plugin how it bears on who is let in. A plugin that is not listed here can do
 // anything.
-import type { Json, JsonObject, Row } from '../../base/json.ts'
+import type { Json } from '../../base/json.ts'
+import type { PluginRow } from '../../model/entity-rows.ts'
 
 const namesByRole = {
   /** These plugins decide about no request. */
@@ -63,31 +64,26 @@ export const pluginRoles: ReadonlyMap<Json | undefined, PluginRole> = new Map(
 
 const compressionFields = ['types', 'min_length', 'encodings']
 
-export function roleOf({ name, enabled, config }: Row): PluginRole {
+export function roleOf({ name, enabled, config }: Partial<PluginRow>): PluginRole {
   if (enabled === false) return 'harmless'
-  const { skip_consumer_lookup, consumer_claim, queue_timeout } = (config ?? {}) as JsonObject
+  const { skip_consumer_lookup, consumer_claim, queue_timeout } = config ?? {}
   if (name === 'mtls-auth' && skip_consumer_lookup === true) return 'identifies'
   if (name === 'openid-connect' && !(consumer_claim as Json[] | null)?.length) return 'identifies'
   // A custom plugin may have had one of these names before Troop shipped it.
-  if (name === 'canary' && config && !('canary_by_header_name' in (config as JsonObject))) return 'unknown'
-  if (name === 'rate-limiting-advanced' && (config as JsonObject | null)?.disable_penalty === undefined)
-    return 'unknown'
+  if (name === 'canary' && config && !('canary_by_header_name' in config)) return 'unknown'
+  if (name === 'rate-limiting-advanced' && config?.disable_penalty === undefined) return 'unknown'
   if (name === 'limit-conn' && queue_timeout === undefined) return 'unknown'
-  if (
-    name === 'compression' &&
-    config &&
-    !compressionFields.every((field) => field in (config as JsonObject))
-  )
+  if (name === 'compression' && config && !compressionFields.every((field) => field in config))
     return 'unknown'
   return pluginRoles.get(name) ?? 'unknown'
 }
 
-export function isGuard(plugin: Row): boolean {
+export function isGuard(plugin: PluginRow): boolean {
   const role = roleOf(plugin)
   return role !== 'harmless' && role !== 'intercepts'
 }
 
 /** Whether the guard refuses every request, so that no edit of a request gets it past. */
-export function refusesAll({ name, config }: Row): boolean {
-  return name === 'request-termination' && !(config as JsonObject).trigger
+export function refusesAll({ name, config }: PluginRow): boolean {
+  return name === 'request-termination' && !config.trigger
 }

@@ -1,14 +1,14 @@
 // Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match
 // everything.
 
-import type { Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'
+import type { RouteRow } from '../../model/entity-rows.ts'
 
 /** A route that has one of these can win over a route with a longer path. */
-const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations']
+const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinations'] as const
 
 /** Whether `winner` can take requests that would go to `loser` without it. */
-export function canShadow(winner: Row, loser: Row): boolean {
+export function canShadow(winner: RouteRow, loser: RouteRow): boolean {
   // Routes with an expression win over all others. Two states of one route do not compete.
   if (loser.expression && !winner.expression && winner.id !== loser.id) return false
   if (!somePair(winner, loser, 'protocols', (one, other) => isWeb(one) === isWeb(other))) return false
@@ -19,9 +19,9 @@ export function canShadow(winner: Row, loser: Row): boolean {
 }
 
 /** Whether `one` has a criterion of priority.ts in its favour that counts more than the length of a path. */
-function isNarrower(one: Row, other: Row): boolean {
-  const headersOf = ({ headers }: Row) => Object.keys(headers ?? {}).length
-  const hasWildcard = ({ hosts }: Row) => ((hosts ?? []) as string[]).some((host) => host.includes('*'))
+function isNarrower(one: RouteRow, other: RouteRow): boolean {
+  const headersOf = ({ headers }: RouteRow) => Object.keys(headers ?? {}).length
+  const hasWildcard = ({ hosts }: RouteRow) => (hosts ?? []).some((host) => host.includes('*'))
   return (
     conditions.some((field) => isSet(one, field) && !isSet(other, field)) ||
     headersOf(one) > headersOf(other) ||
@@ -30,12 +30,17 @@ function isNarrower(one: Row, other: Row): boolean {
 }
 
 /** A route without the field takes all values. */
-function somePair(one: Row, other: Row, field: string, fits: (a: string, b: string) => boolean): boolean {
+function somePair(
+  one: RouteRow,
+  other: RouteRow,
+  field: 'protocols' | 'hosts' | 'methods' | 'paths',
+  fits: (a: string, b: string) => boolean,
+): boolean {
   if (!isSet(one, field) || !isSet(other, field)) return true
-  return (one[field] as string[]).some((a) => (other[field] as string[]).some((b) => fits(a, b)))
+  return (one[field] ?? []).some((a) => other[field]?.some((b) => fits(a, b)))
 }
 
-function isSet(route: Row, field: string): boolean {
+function isSet(route: RouteRow, field: keyof RouteRow): boolean {
   const value = route[field]
   return Object.keys(value ?? {}).length > 0
 }

@@ -1,7 +1,7 @@
 import { described, identity, text } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-export const consumers: Entity = {
+export const consumers = {
   name: 'consumers',
   description:
     'A consumer is a person or a program that sends requests. Credentials, groups and plugin configurations can belong to it.',
@@ -19,4 +19,4 @@ export const consumers: Entity = {
     ),
   },
   entity_checks: [{ at_least_one_of: ['custom_id', 'username'] }],
-}
+} satisfies Entity

@@ -45,7 +45,7 @@ export interface PluginType extends Shape {
 
 const subject = { default: null, on_delete: 'cascade' } as const
 
-const allFields: Fields = {
+export const pluginFields = {
   ...identity,
   name: described(text(required), 'The plugin that is configured, such as `key-auth`.'),
   instance_name: described(
@@ -71,11 +71,11 @@ const allFields: Fields = {
     'Limits the configuration to requests with these protocols.',
   ),
   enabled: described(flag(true), 'Whether the configuration applies to requests.'),
-}
+} satisfies Fields
 
 export function pluginsOf(types: readonly PluginType[]): Entity {
-  const { consumer_group: _, ...withoutGroup } = allFields
-  const fields = hasGroups(types) ? allFields : withoutGroup
+  const { consumer_group: _, ...withoutGroup } = pluginFields
+  const fields = hasGroups(types) ? pluginFields : withoutGroup
   const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type, fields)]))
   const normalizers = new Map<Json | undefined, PluginType['normalize']>(
     types.map(({ name, normalize }) => [name, normalize]),

@@ -58,7 +58,7 @@ const paths = list(
   }),
 )
 
-const fields: Fields = {
+export const routeFields = {
   ...identity,
   name: described(
     text({ unique: true, format: name }),
@@ -152,7 +152,7 @@ const fields: Fields = {
     to('services'),
     'The service that gets the requests. Without one, a plugin has to respond.',
   ),
-}
+} satisfies Fields
 
 const entityChecks: readonly EntityCheck[] = [
   {
@@ -221,7 +221,7 @@ export const routes: Entity = {
     'A route says which requests go to a service. It needs at least one condition, such as `paths` or `hosts`, and takes the requests that meet all of its conditions.',
   whole: true,
   key: 'name',
-  fields,
+  fields: routeFields,
   entity_checks: entityChecks,
   variants: { by: 'protocols', shapeOf },
 }
@@ -240,14 +240,18 @@ function shapeOf(value: Json): Shape | Fault {
   return found?.shape ?? new Fault('protocol', given[0] ?? null)
 }
 
-function group(protocols: readonly string[], refused: readonly string[], ...checks: EntityCheck[]) {
+function group(
+  protocols: readonly string[],
+  refused: readonly (keyof typeof routeFields)[],
+  ...checks: EntityCheck[]
+) {
   const refuse = (field: string) => new Fault('protocols-refuse', field, protocols)
   const changed = refused.map(
-    (name) => [name, { ...fields[name], eq: null, fault: refuse(name) } as Field] as const,
+    (name) => [name, { ...routeFields[name], eq: null, fault: refuse(name) } as Field] as const,
   )
   const shape: Shape = {
     fields: {
-      ...fields,
+      ...routeFields,
       ...Object.fromEntries(changed),
       // The path of a gRPC request names its method.
       ...(protocols.includes('grpc') && {

@@ -17,7 +17,7 @@ import type { Entity } from '../schema.ts'
 
 const milliseconds = integer(1, 2_147_483_646, { default: 60_000 })
 
-export const services: Entity = {
+export const services = {
   name: 'services',
   description:
     'A service is an application that Troop passes requests to. When you write one, `url` can stand for `protocol`, `host`, `port` and `path` together.',
@@ -71,7 +71,7 @@ export const services: Entity = {
     ),
   ],
   expand: splitUrl,
-}
+} satisfies Entity
 
 const urlParts = new RegExp(
   [

@@ -9,7 +9,7 @@ const defaultPort = 8000
 /** With fractions: the newest of several targets is the one that counts. */
 const time = { type: 'number', auto: true, timestamp: true } as const
 
-export const targets: Entity = {
+export const targets = {
   name: 'targets',
   description: 'A target is one of the servers of an upstream.',
   key: 'target',
@@ -34,7 +34,7 @@ export const targets: Entity = {
     ),
   },
   normalize: (row) => ({ ...row, target: formatTarget(row.target as string) }),
-}
+} satisfies Entity
 
 /** Always with a port, and IPv6 addresses in full, so that equal addresses are equal texts. */
 export function formatTarget(address: string): string {

@@ -20,10 +20,10 @@ import {
   withoutEffect,
 } from '../fields.ts'
 import { LuaPattern } from '../regex/lua-pattern.ts'
-import type { Constraints, Entity, Field, Fields } from '../schema.ts'
+import type { Constraints, Entity, Fields } from '../schema.ts'
 import { maskAll } from '../tables/masks.ts'
 
-const sources = ['none', 'consumer', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture']
+const sources = ['none', 'consumer', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture'] as const
 const sourceOf = text({ default: 'none', one_of: sources })
 
 /** Ways to balance that do not look at the request. */
@@ -112,7 +112,7 @@ const passiveChecks = withDefault({
   }),
 })
 
-export const upstreams: Entity = {
+export const upstreams = {
   name: 'upstreams',
   description:
     'An upstream is a name for several servers, its targets. Troop balances the requests of each service with this `host` between them, and can check their health.',
@@ -214,7 +214,7 @@ export const upstreams: Entity = {
     { distinct: ['hash_on_uri_capture', 'hash_fallback_uri_capture'] },
   ],
   settle: chooseAlgorithm,
-}
+} satisfies Entity
 
 /**
  * Only consistent hashing looks at `hash_on`, so each of the two decides about the other. An algorithm that
@@ -233,7 +233,7 @@ function is(source: string): Constraints {
 }
 
 /** Documents repeat the defaults of a record's fields as one object. */
-function withDefault(fields: Fields): Field {
+function withDefault<const Inner extends Fields>(fields: Inner) {
   return record(fields, { default: defaultsOf(fields) })
 }
 

@@ -5,6 +5,7 @@ import type { Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { ChangeListener, ChangeMessage } from '../../catalog/change-broadcaster.ts'
 import type { Patch } from '../../catalog/projected-tables.ts'
+import type { TargetRow, UpstreamRow } from '../../model/entity-rows.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import { GroupedRows } from '../../proxy/routing/plans/grouped-rows.ts'
@@ -17,7 +18,7 @@ export class UpstreamFeed implements ChangeListener {
   readonly #catalog: Pick<AgentCatalog, 'rows'>
   readonly #monitor: Pick<HealthMonitor, 'update'>
   readonly #vaultOptions: VaultOptions
-  #upstreams = new Map<string, Row>()
+  #upstreams = new Map<string, UpstreamRow>()
   #certificates = new Map<string, Row>()
   #vaults: Vaults
   #targets = groupedTargets()
@@ -40,12 +41,12 @@ export class UpstreamFeed implements ChangeListener {
 
   #replaceAll(): void {
     const before = this.#upstreams.keys()
-    this.#upstreams = byId(this.#catalog.rows(upstreams))
+    this.#upstreams = byId(this.#catalog.rows(upstreams) as readonly UpstreamRow[])
     this.#certificates = byId(this.#catalog.rows(certificates))
     this.#vaults = new Vaults(() => this.#vaultOptions)
     for (const row of this.#catalog.rows(vaults)) this.#vaults.insert(row)
     this.#targets = groupedTargets()
-    for (const row of this.#catalog.rows(targets)) this.#targets.insert(row)
+    for (const row of this.#catalog.rows(targets) as readonly TargetRow[]) this.#targets.insert(row)
     this.#update(new Set([...before, ...this.#upstreams.keys()]), true)
   }
 
@@ -53,21 +54,22 @@ export class UpstreamFeed implements ChangeListener {
     const changed = new Set<string>()
     for (const { entity, id, row } of patches) {
       if (entity === upstreams.name) {
-        setRow(this.#upstreams, id, row)
+        setRow(this.#upstreams, id, row as UpstreamRow | null)
         changed.add(id)
       } else if (entity === targets.name) {
-        for (const one of [this.#targets.get(id), row]) if (one) changed.add(upstreamOf(one))
-        if (row) this.#targets.insert(row)
+        const target = row as TargetRow | null
+        for (const one of [this.#targets.get(id), target]) if (one) changed.add(one.upstream)
+        if (target) this.#targets.insert(target)
         else this.#targets.remove(id)
       } else if (entity === certificates.name) {
         setRow(this.#certificates, id, row)
         for (const upstream of this.#upstreams.values())
-          if (upstream.client_certificate === id) changed.add(upstream.id as string)
+          if (upstream.client_certificate === id) changed.add(upstream.id)
       } else if (entity === vaults.name) {
         if (row) this.#vaults.insert(row)
         else this.#vaults.remove(id)
         for (const upstream of this.#upstreams.values())
-          if (upstream.client_certificate) changed.add(upstream.id as string)
+          if (upstream.client_certificate) changed.add(upstream.id)
       }
     }
     if (changed.size > 0) this.#update(changed, patches.some(isRerouting))
@@ -77,10 +79,10 @@ export class UpstreamFeed implements ChangeListener {
     const rows = [...ids].map((id) => this.#upstreams.get(id)).filter((row) => row !== undefined)
     this.#monitor.update(
       rows.map((upstream) => {
-        const certificate = this.#certificates.get(upstream.client_certificate as string)
+        const certificate = this.#certificates.get(upstream.client_certificate ?? '')
         return {
           upstream,
-          targets: this.#targets.list(upstream.id as string),
+          targets: this.#targets.list(upstream.id),
           certificate: certificate ? this.#vaults.fillCertificate(certificate) : null,
         }
       }),
@@ -94,19 +96,15 @@ function isRerouting({ entity }: Patch): boolean {
   return entity === services.name || entity === routes.name
 }
 
-function groupedTargets(): GroupedRows {
-  return new GroupedRows(upstreamOf, tableLimits.mapMax)
+function groupedTargets(): GroupedRows<TargetRow> {
+  return new GroupedRows(({ upstream }) => upstream, tableLimits.mapMax)
 }
 
-function upstreamOf({ upstream }: Row): string {
-  return upstream as string
-}
-
-function byId(rows: readonly Row[]): Map<string, Row> {
+function byId<Kept extends Row>(rows: readonly Kept[]): Map<string, Kept> {
   return new Map(rows.map((row) => [row.id as string, row]))
 }
 
-function setRow(rows: Map<string, Row>, id: string, row: Row | null): void {
+function setRow<Kept>(rows: Map<string, Kept>, id: string, row: Kept | null): void {
   if (row) rows.set(id, row)
   else rows.delete(id)
 }

@@ -107,30 +107,30 @@ export interface Plugin {
  * `AccessTools.once`. `headers` and `log` run for every request, even if the gateway or an earlier plugin
  * answered it.
  */
-export interface Phases<Config = JsonObject> {
+export interface Phases<Config = JsonObject, Request = PluginRequest, Tools = AccessTools> {
   /**
    * Like `access`, but before that phase of all plugins, and also for requests without a route. It gets the
    * configuration for all routes, even if the route has its own. It cannot change the route, and does not run
    * for APIs.
    */
   rewrite?(
-    request: PluginRequest,
+    request: Request,
     config: Config,
-    tools: AccessTools,
+    tools: Tools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
   access?(
-    request: PluginRequest,
+    request: Request,
     config: Config,
-    tools: AccessTools,
+    tools: Tools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer>
-  headers?(response: PluginResponse, config: Config, request: PluginRequest): void
+  headers?(response: PluginResponse, config: Config, request: Request): void
   /** The record of a connection comes without `request` and `times`. */
-  log?(record: LogRecord, config: Config, request?: PluginRequest, times?: RequestTimes): void | Promise<void>
+  log?(record: LogRecord, config: Config, request?: Request, times?: RequestTimes): void | Promise<void>
   /**
    * False if `log` has nothing to do with this configuration or request, which can save the making of the
    * record.
    */
-  logs?(config: Config, request?: PluginRequest): boolean
+  logs?(config: Config, request?: Request): boolean
   /**
    * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns
    * one wins. Return the same object for the same pair, as its TLS context is cached by it. An error ends the
@@ -139,7 +139,7 @@ export interface Phases<Config = JsonObject> {
   certificate?(
     serverName: string,
     config: Config,
-    tools: AccessTools,
+    tools: Tools,
   ): undefined | KeyPair | Promise<undefined | KeyPair>
   /**
    * Runs for a new connection if the plugin has `streams`, before any TLS handshake. An answer, a Refusal or
@@ -212,12 +212,14 @@ export class Refusal extends Error {
 type Optional = 'priority' | 'perConsumer' | 'entities' | 'migrations'
 
 /** The argument of `definePlugin`, without `config` and `schema`, from which `Config` is inferred. */
-export type Definition<Config, Kind extends Plugin = Plugin, Host = PluginHost> = Omit<
-  Kind,
-  Optional | 'config' | 'schema' | 'open'
-> &
+export type Definition<
+  Config,
+  Kind extends Plugin = Plugin,
+  Host = PluginHost,
+  Opened = Phases<Config>,
+> = Omit<Kind, Optional | 'config' | 'schema' | 'open'> &
   Partial<Pick<Plugin, Optional>> &
-  ({ readonly open: (host: Host) => Phases<Config> } | { readonly phases: Phases<Config> })
+  ({ readonly open: (host: Host) => Opened } | { readonly phases: Opened })
 
 /** The configuration that a `schema` describes. */
 export type ConfigOfSchema<Schema> = ValuesOf<

@@ -7,6 +7,7 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import type { WriteLines } from '../../base/logs/line-buffer.ts'
 import type { SharedCache } from '../../base/threads/shared-cache.ts'
 import type { WindowCount, WindowLimit } from '../../base/window-count.ts'
+import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import type { RecordFaults } from '../../model/fault.ts'
 import type { Entity, Shape } from '../../model/schema.ts'
 import type { Table, TableFields } from '../../model/tables/define.ts'
@@ -193,8 +194,20 @@ export interface NotedRequest extends PluginRequest {
   variantKey?: string
 }
 
+/** A request with the types of its rows. The released `PluginRequest` keeps `Row` for them. */
+export interface TypedRequest extends NotedRequest {
+  readonly route: RouteRow | null
+  readonly service: ServiceRow | null
+  consumer: Unchecked<ConsumerRow> | null
+}
+
+/** The tools of a plugin for routes. For an API, `plugin` has other fields. */
+export interface TypedTools extends AccessTools {
+  readonly plugin: PluginRow
+}
+
 /** The request that the phases of a node get. */
-export interface NodeRequest extends NotedRequest {
+export interface NodeRequest extends TypedRequest {
   /**
    * Aborts when the client has left or the response has ended. The first read creates it, so read it only
    * before a wait.
@@ -251,18 +264,23 @@ export function compressBy(response: PluginResponse, rule: CompressionRule): voi
   nodeResponse.compression = rule
 }
 
-type ShippedDefinition<Config> = Definition<Config, ShippedPlugin, NodeHost>
+type ShippedDefinition<Config, Tools = AccessTools> = Definition<
+  Config,
+  ShippedPlugin,
+  NodeHost,
+  Phases<Config, TypedRequest, Tools>
+>
 
 /**
  * Like `definePlugin`. TypeScript infers the type of the configuration if `schema` or `config` stands before
  * the phases.
  */
 export function defineShippedPlugin<const Schema extends Shape>(
-  definition: ShippedDefinition<ConfigOfSchema<Schema>> & { readonly schema: Schema },
+  definition: ShippedDefinition<ConfigOfSchema<Schema>, TypedTools> & { readonly schema: Schema },
 ): ShippedPlugin
 export function defineShippedPlugin<const C extends TableFields>(
   definition: ShippedDefinition<ConfigOf<C>> & { readonly config?: C },
 ): ShippedPlugin
 export function defineShippedPlugin(definition: ShippedDefinition<never>): ShippedPlugin {
-  return definePlugin(definition)
+  return definePlugin(definition as Definition<never>)
 }

@@ -6,6 +6,7 @@ import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { formatAddress, parseAddress } from '../../base/net/address.ts'
+import type { TargetRow, UpstreamRow } from '../../model/entity-rows.ts'
 import type { AddressFailure, Outage } from '../../reports/cluster-activity.ts'
 import type { Outcome } from './health.ts'
 import { MonitoredAddress, type ProbeContext } from './monitored-address.ts'
@@ -16,8 +17,8 @@ import { type BalancerSettings, isEnough, type UpstreamState } from './upstream-
 
 /** An upstream with its targets, and the row that its `client_certificate` names. */
 export interface UpstreamRows {
-  readonly upstream: Row
-  readonly targets: readonly Row[]
+  readonly upstream: UpstreamRow
+  readonly targets: readonly TargetRow[]
   readonly certificate: Row | null
 }
 
@@ -36,7 +37,7 @@ export interface MonitoredUpstreamDeps {
 }
 
 interface MonitoredTarget {
-  row: Row
+  row: TargetRow
   readonly host: string
   readonly port: number
   resolved: readonly ResolvedAddress[] | undefined
@@ -55,7 +56,7 @@ export interface AddressHealth {
 }
 
 export interface TargetHealth {
-  readonly target: Row
+  readonly target: TargetRow
   readonly health: Health
   readonly host: string
   readonly port: number
@@ -96,7 +97,7 @@ export class MonitoredUpstream {
   #probes: ProbeContext | undefined
 
   constructor(rows: UpstreamRows, deps: MonitoredUpstreamDeps) {
-    this.id = String(rows.upstream.id)
+    this.id = rows.upstream.id
     this.#deps = deps
     this.update(rows)
   }
@@ -121,7 +122,7 @@ export class MonitoredUpstream {
 
   update({ upstream, targets, certificate }: UpstreamRows): void {
     const { clock, tlsFor, hasTrials = true } = this.#deps
-    this.#name = String(upstream.name)
+    this.#name = upstream.name
     this.#settings = upstreamSettings(upstream, certificate)
     const { probe, balancer } = this.#settings
     const isNew = !isDeepStrictEqual(this.#probes?.settings, probe)
@@ -139,7 +140,7 @@ export class MonitoredUpstream {
           status,
         }),
     }
-    const texts = new Set(targets.map(({ target }) => String(target)))
+    const texts = new Set(targets.map(({ target }) => target))
     for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
     for (const row of targets) this.#setTarget(row)
     // Otherwise the intervals go on, or frequent changes would prevent all probes.
@@ -246,8 +247,8 @@ export class MonitoredUpstream {
 
   get addressReports(): AddressReport[] {
     return [...this.#targets].flatMap(([target, { row, resolved, addresses }]): AddressReport[] => {
-      const common = { id: String(row.id), target }
-      const weight = Number(row.weight)
+      const common = { id: row.id, target }
+      const weight = row.weight ?? 0
       if (addresses.size === 0)
         return [
           {
@@ -294,8 +295,8 @@ export class MonitoredUpstream {
     return [...this.#targets.values()].flatMap(({ addresses }) => [...addresses.values()])
   }
 
-  #setTarget(row: Row): void {
-    const text = String(row.target)
+  #setTarget(row: TargetRow): void {
+    const text = row.target
     const known = this.#targets.get(text)
     if (known) {
       known.row = row
@@ -336,7 +337,7 @@ export class MonitoredUpstream {
     const before = new Map(addresses)
     for (const { address, service } of preferPort(target.resolved ?? [], target.port)) {
       const port = service?.port || target.port
-      const rowWeight = Number(row.weight ?? 100)
+      const rowWeight = row.weight ?? 100
       const weight = rowWeight > 0 && service ? service.weight : rowWeight
       const name = service && this.#settings.usesServiceNames ? service.name : host
       const key = formatAddress({ host: address, port })

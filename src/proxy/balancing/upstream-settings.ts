@@ -1,5 +1,6 @@
 // Reads how to balance and to check from the row of an upstream (Kong 3's fields).
-import type { JsonObject, Row } from '../../base/json.ts'
+import type { Row } from '../../base/json.ts'
+import type { UpstreamRow } from '../../model/entity-rows.ts'
 import type { Checks, ReportLimits } from './health.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
 
@@ -31,11 +32,14 @@ export interface UpstreamSettings {
   readonly usesServiceNames: boolean
 }
 
+type ActiveChecks = UpstreamRow['healthchecks']['active']
+type PassiveChecks = UpstreamRow['healthchecks']['passive']
+
 /** @param certificate  the row that `client_certificate` names */
-export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSettings {
+export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | null): UpstreamSettings {
   const { active, passive, threshold } = objectOf(row.healthchecks)
   const passiveChecks = checksOf(objectOf(passive))
-  const hostHeader = (row.host_header as string | null) ?? undefined
+  const hostHeader = row.host_header ?? undefined
   const probe = {
     ...probeSettings(objectOf(active)),
     hostHeader,
@@ -43,16 +47,16 @@ export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSet
   }
   const { http, tcp, timeout } = passiveChecks.limits
   const hashOn = sourceOf(row, 'hash_on')
-  const algorithm = (row.algorithm ?? 'round-robin') as BalancerSettings['algorithm']
+  const algorithm = row.algorithm ?? 'round-robin'
   return {
     balancer: {
       // Without a value to hash, all requests would go to one address.
       algorithm: algorithm === 'consistent-hashing' && hashOn.kind === 'none' ? 'round-robin' : algorithm,
       hashOn,
       hashFallback: sourceOf(row, 'hash_fallback'),
-      cookiePath: String(row.hash_on_cookie_path ?? '/'),
-      slots: Number(row.slots ?? 10_000),
-      threshold: Number(threshold ?? 0),
+      cookiePath: row.hash_on_cookie_path ?? '/',
+      slots: row.slots ?? 10_000,
+      threshold: threshold ?? 0,
       hostHeader,
       clientCertificate: certificate
         ? { certificate: String(certificate.cert), key: String(certificate.key) }
@@ -65,25 +69,26 @@ export function upstreamSettings(row: Row, certificate: Row | null): UpstreamSet
   }
 }
 
-function sourceOf(row: Row, field: 'hash_on' | 'hash_fallback'): HashSource {
-  const kind = (row[field] ?? 'none') as HashSource['kind']
+function sourceOf(row: Partial<UpstreamRow>, field: 'hash_on' | 'hash_fallback'): HashSource {
+  const kind = row[field] ?? 'none'
   // Both use the same cookie.
-  const name = row[kind === 'cookie' ? 'hash_on_cookie' : `${field}_${kind}`]
-  return { kind, name: String(name ?? '') }
+  if (kind === 'cookie') return { kind, name: row.hash_on_cookie ?? '' }
+  const isNamed = kind === 'header' || kind === 'query_arg' || kind === 'uri_capture'
+  return { kind, name: isNamed ? (row[`${field}_${kind}`] ?? '') : '' }
 }
 
 /** For a timeout of 0. */
 const unlimitedMs = 60_000
 
-function probeSettings(active: JsonObject): Omit<ProbeSettings, 'hostHeader' | 'requestsReset'> {
-  const seconds = (value: unknown) => Number(value ?? 0) * 1000
+function probeSettings(active: Partial<ActiveChecks>): Omit<ProbeSettings, 'hostHeader' | 'requestsReset'> {
+  const seconds = (value: number | null | undefined) => (value ?? 0) * 1000
   return {
-    type: (active.type ?? 'http') as ProbeSettings['type'],
-    path: String(active.http_path ?? '/'),
-    headers: objectOf(active.headers) as Record<string, string[]>,
+    type: active.type ?? 'http',
+    path: active.http_path ?? '/',
+    headers: active.headers ?? {},
     timeoutMs: seconds(active.timeout ?? 1) || unlimitedMs,
-    concurrency: Number(active.concurrency ?? 10),
-    serverName: (active.https_sni as string | null) ?? undefined,
+    concurrency: active.concurrency ?? 10,
+    serverName: active.https_sni ?? undefined,
     verifiesTls: active.https_verify_certificate !== false,
     healthyMs: seconds(objectOf(active.healthy).interval),
     unhealthyMs: seconds(objectOf(active.unhealthy).interval),
@@ -91,22 +96,25 @@ function probeSettings(active: JsonObject): Omit<ProbeSettings, 'hostHeader' | '
   }
 }
 
-function checksOf(part: JsonObject): Checks {
+function checksOf(part: Partial<ActiveChecks | PassiveChecks>): Checks {
   const healthy = objectOf(part.healthy)
   const unhealthy = objectOf(part.unhealthy)
   const limits: ReportLimits = {
-    success: Number(healthy.successes ?? 0),
-    http: Number(unhealthy.http_failures ?? 0),
-    tcp: Number(unhealthy.tcp_failures ?? 0),
-    timeout: Number(unhealthy.timeouts ?? 0),
+    success: healthy.successes ?? 0,
+    http: unhealthy.http_failures ?? 0,
+    tcp: unhealthy.tcp_failures ?? 0,
+    timeout: unhealthy.timeouts ?? 0,
   }
   return {
     limits,
-    healthyStatuses: (healthy.http_statuses ?? []) as number[],
-    unhealthyStatuses: (unhealthy.http_statuses ?? []) as number[],
+    healthyStatuses: healthy.http_statuses ?? [],
+    unhealthyStatuses: unhealthy.http_statuses ?? [],
   }
 }
 
-function objectOf(value: unknown): JsonObject {
-  return (value ?? {}) as JsonObject
+/**
+ * A row that SQL or an older version has written can lack any record of `healthchecks`, and any field of one.
+ */
+function objectOf<Values>(record: Values | null | undefined): Partial<Values> {
+  return record ?? {}
 }

@@ -3,9 +3,10 @@
 // its protocol is unknown: the connection is closed, and the status is in the log record only.
 
 import type { Socket } from 'node:net'
-import type { JsonObject, Row } from '../../base/json.ts'
+import type { JsonObject } from '../../base/json.ts'
 import type { LogFields } from '../../base/logs/logger.ts'
 import { formatAddress } from '../../base/net/address.ts'
+import type { RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import type { PluginConnection } from '../../plugins/api/request.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'
@@ -26,8 +27,8 @@ import { streamLogRecord } from './stream-log-record.ts'
 
 export interface StreamMatch {
   /** Null if no route matches. The chain then has the plugins for all connections. */
-  readonly route: Row | null
-  readonly service: Row | null
+  readonly route: RouteRow | null
+  readonly service: ServiceRow | null
   /** The service gets the client's TLS as it is. */
   readonly passesTls: boolean
   /** Undefined without a service that takes connections. */
@@ -128,7 +129,7 @@ export class ActiveStream implements OpenRequest {
       clientAddress: source.host,
       localPort: destination.port,
       serverName: serverName || undefined,
-      route: route as Row,
+      route: route as RouteRow,
       service,
     }
     for (const { plugin, phases, config } of chain.steps) {
@@ -143,7 +144,7 @@ export class ActiveStream implements OpenRequest {
     return undefined
   }
 
-  async #forward(route: Row, upstream: Upstream): Promise<number> {
+  async #forward(route: RouteRow, upstream: Upstream): Promise<number> {
     const { clock, sendsProxyHeader } = this.#deps
     if (this.#client.destroyed) return clientClosedRequest
     this.#sentAt = clock.monotonic()
@@ -168,7 +169,7 @@ export class ActiveStream implements OpenRequest {
    * Resolves with the connection to the service, or with the status of the session if there will be no
    * connection.
    */
-  #connect(route: Row, request: StreamRequest): Promise<Socket | number> {
+  #connect(route: RouteRow, request: StreamRequest): Promise<Socket | number> {
     const { outbound, upstreamFailures, counters } = this.#deps
     const match = { subject: route, dialect: { subject: 'route' } } as const
     return new Promise((resolve) => {

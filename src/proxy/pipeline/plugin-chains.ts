@@ -3,6 +3,7 @@
 // kong08/routing/api-plugins.ts for an API.
 
 import type { JsonObject, Row } from '../../base/json.ts'
+import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { tableOf } from '../../model/stored.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
@@ -23,12 +24,15 @@ interface OpenedPlugin {
 
 /** A plugin with the configuration that applies to the request. */
 export interface PluginStep extends OpenedPlugin {
-  /** Of the configuration. */
-  readonly row: Row
+  /** The row of the configuration. For an API it is a row of Kong 0.8's plugins. */
+  readonly row: Unchecked<PluginRow>
   readonly config: JsonObject
   /** Undefined for APIs. */
   readonly vaults: VaultValues | undefined
 }
+
+/** The fields that the rows of plugins have for routes and for APIs alike. */
+type StepRow = Pick<PluginRow, 'id' | 'name' | 'config'>
 
 /** The steps of a list of rows, in order. */
 export interface Chain {
@@ -114,7 +118,7 @@ export class PluginChains {
     const steps: PluginStep[] = []
     let unusable: RowUnusable | undefined
     let unusableRewrite: RowUnusable | undefined
-    for (const row of rows) {
+    for (const row of rows as Iterable<StepRow>) {
       const step = this.#makeStep(row, vaults)
       if (step instanceof RowUnusable) {
         unusable ??= step
@@ -126,16 +130,16 @@ export class PluginChains {
   }
 
   /** Lua opens with all phases, so only its plugin can tell whether a configuration has code for this one. */
-  #hasRewrite({ name, config }: Row): boolean {
-    const installed = this.#installed.get(name as string)
-    return installed?.plugin.rewritesFirst?.(config as JsonObject) ?? installed?.phases.rewrite !== undefined
+  #hasRewrite({ name, config }: StepRow): boolean {
+    const installed = this.#installed.get(name)
+    return installed?.plugin.rewritesFirst?.(config) ?? installed?.phases.rewrite !== undefined
   }
 
-  #makeStep(row: Row, vaults: VaultValues | undefined): PluginStep | RowUnusable {
-    const installed = this.#installed.get(row.name as string)
+  #makeStep(row: StepRow, vaults: VaultValues | undefined): PluginStep | RowUnusable {
+    const installed = this.#installed.get(row.name)
     if (!installed) return new RowUnusable('plugin', row, notInstalled)
     const { plugin, phases } = installed
-    const complete = cachedConfig(installed, row.config as JsonObject)
+    const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
     const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)
     return fault?.closes

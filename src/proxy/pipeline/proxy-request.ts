@@ -2,6 +2,7 @@
 
 import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
+import type { ConsumerRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent, type BodyHold, uncountedHold } from '../../plugins/api/body-hold.ts'
 import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugins/api/request.ts'
 import type { NodeRequest } from '../../plugins/api/shipped.ts'
@@ -35,8 +36,8 @@ export class ProxyRequest implements NodeRequest {
   /** Port of the client's URL; undefined if the upstream doesn't get the client's host either. */
   readonly port: string | undefined
   api: Row
-  route: Row | null
-  service: Row | null
+  route: RouteRow | null
+  service: ServiceRow | null
   /** Of requests to services: 32 hex digits. */
   readonly id: string | undefined
   /** As received. Undefined for a match with an API. */
@@ -61,7 +62,7 @@ export class ProxyRequest implements NodeRequest {
   /** Undefined: the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined
   /** Set by an authentication plugin. */
-  consumer: Row | null = null
+  consumer: Unchecked<ConsumerRow> | null = null
   credential: Row | null = null
   callerToken: string | undefined = undefined
   verifiedJwt: string | undefined = undefined

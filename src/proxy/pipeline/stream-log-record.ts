@@ -1,6 +1,7 @@
 // The record of one connection of a stream route, in the form of Kong 3.9.
 import type { Socket } from 'node:net'
-import type { JsonObject, Row } from '../../base/json.ts'
+import type { JsonObject } from '../../base/json.ts'
+import type { RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import { loggedSubject, workspace } from '../../model/logged-row.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
@@ -9,8 +10,8 @@ import { triesOf } from './log-record.ts'
 /** The state of a connection after its close. Times are in ms on one monotonic clock. */
 export interface CompletedStream {
   readonly stream: IncomingStream
-  readonly route: Row | null
-  readonly service: Row | null
+  readonly route: RouteRow | null
+  readonly service: ServiceRow | null
   readonly client: Socket
   /** Undefined unless TLS has ended at the gateway. */
   readonly tls: JsonObject | undefined

@@ -2,8 +2,8 @@
 // certificate dialog on other server names. Plugins check each request, regardless of the server name of its
 // connection.
 import { isIP } from 'node:net'
-import type { JsonObject, Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'
+import type { PluginRow } from '../../model/entity-rows.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'
@@ -56,8 +56,8 @@ export class CertificateRequests {
   #findDemands(): Demand[] {
     const { plugins, routes } = this.#tables
     let byService: Map<unknown, Route[]> | undefined
-    const namesFor = ({ route, service }: Row): NamePattern[] => {
-      if (route != null) return namesOf(routes.get(route as string))
+    const namesFor = ({ route, service }: PluginRow): NamePattern[] => {
+      if (route != null) return namesOf(routes.get(route))
       if (service == null) return [anyName]
       byService ??= Map.groupBy(routes.all(), (one) => one.service)
       return (byService.get(service) ?? []).flatMap(namesOf)
@@ -68,7 +68,7 @@ export class CertificateRequests {
         .filter(({ enabled }) => enabled !== false)
         .map((row) => ({
           names: namesFor(row),
-          announced: asksForCertificate?.(row.config as JsonObject) ?? [],
+          announced: asksForCertificate?.(row.config) ?? [],
         })),
     )
   }

@@ -15,7 +15,7 @@ import { ProxyRequest } from '../pipeline/proxy-request.ts'
 import { claims } from './dialect/forwarded-headers.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import type { RoutePlans } from './plans/route-plans.ts'
-import { serviceUpstream } from './plans/service-upstream.ts'
+import { changedService, serviceUpstream } from './plans/service-upstream.ts'
 import { upstreamHost, upstreamPath } from './plans/upstream-request.ts'
 import type { RouteMatch } from './router/route-index.ts'
 
@@ -78,7 +78,7 @@ export class MatchedRoute implements Match {
   upstreamOf({ service, serviceChanges }: ProxyRequest): Upstream | undefined {
     const { upstream, certificate, authorities } = this.#plan
     return service && serviceChanges
-      ? serviceUpstream({ ...service, ...serviceChanges }, certificate, authorities)
+      ? serviceUpstream(changedService(service, serviceChanges), certificate, authorities)
       : upstream
   }
 
@@ -102,8 +102,7 @@ export class MatchedRoute implements Match {
   ): ProxyRequest {
     const { incoming, target } = request
     const { route, service, upstream, api } = this.#plan
-    const forwarded =
-      this.#found && upstreamPath(this.#found, this.#path, (service?.path as string | null) ?? undefined)
+    const forwarded = this.#found && upstreamPath(this.#found, this.#path, service?.path ?? undefined)
     return new ProxyRequest({
       incoming,
       target,

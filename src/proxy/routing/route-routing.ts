@@ -203,7 +203,7 @@ export class RouteRouting implements Routing {
 
   /** @throws {PathAmbiguous} if the service could read its path as one outside its own `path` */
   #requireBelowService({ target }: RoutedRequest, found: RouteMatch, path: string): void {
-    const own = this.#options.tables.service(found.route.service)?.path as string | null | undefined
+    const own = this.#options.tables.service(found.route.service)?.path
     const base = encodePath((own ?? '').replace(/\/$/, ''))
     if (!staysBelow(base, upstreamPath(found, path, own ?? undefined).path))
       throw new PathAmbiguous(target.path, 'service')

@@ -1,7 +1,7 @@
 // Matches connections to routes, and works out their service, plugins and upstream.
 
-import type { Row } from '../../base/json.ts'
 import { comparedName } from '../../base/net/host-name.ts'
+import type { PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import {
   cannotRunOnStreams,
   closesStreams,
@@ -16,7 +16,6 @@ import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
 import { selectPlugins } from './plans/plugin-scopes.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { serviceUpstream } from './plans/service-upstream.ts'
-import type { Route } from './router/route.ts'
 import { findAddressFault } from './router/stream-index.ts'
 
 export interface StreamRoutingOptions {
@@ -29,7 +28,7 @@ export interface StreamRoutingOptions {
 export class StreamRouting {
   readonly #options: StreamRoutingOptions
   /** Holds for `#revision` of the tables. */
-  readonly #matches = new Map<Route | null, StreamMatch>()
+  readonly #matches = new Map<RouteRow | null, StreamMatch>()
   #revision = -1
 
   constructor(options: StreamRoutingOptions) {
@@ -47,32 +46,32 @@ export class StreamRouting {
   }
 
   /** As in Kong, `port_maps` applies to plain connections only. */
-  #findRoute({ source, destination, serverName }: IncomingStream): Route | null {
+  #findRoute({ source, destination, serverName }: IncomingStream): RouteRow | null {
     const { tables, publicPorts } = this.#options
     const port = publicPorts.get(destination.port) ?? destination.port
     const attributes =
       serverName === undefined
         ? { source, destination: { ...destination, port }, serverName }
         : { source, destination, serverName: comparedName(serverName) }
-    return tables.routes.streams.match(attributes, (route) => tables.isServed(route))
+    return tables.routes.streams.match(attributes, (route) => tables.isServed(route)) as RouteRow | null
   }
 
-  #matchOf(route: Route | null): StreamMatch {
+  #matchOf(route: RouteRow | null): StreamMatch {
     const service = this.#options.tables.service(route?.service)
     const passesTls = route?.protocols?.includes('tls_passthrough') ?? false
     const chain = this.#chainOf(route, service)
     const fault = route && findAddressFault(route)
     return {
-      route: route as Row | null,
+      route,
       service,
       passesTls,
       upstream: service ? this.#upstreamOf(service, passesTls) : undefined,
-      chain: fault ? { ...chain, unusable: new RowUnusable('route', route as Row, fault.reason) } : chain,
+      chain: fault ? { ...chain, unusable: new RowUnusable('route', route, fault.reason) } : chain,
     }
   }
 
   /** Bytes that pass through are encrypted already. */
-  #upstreamOf(service: Row, passesTls: boolean): Upstream | undefined {
+  #upstreamOf(service: ServiceRow, passesTls: boolean): Upstream | undefined {
     if (service.protocol === 'udp') return undefined
     const { tables } = this.#options
     const certificate = tables.certificate(service.client_certificate)
@@ -81,14 +80,14 @@ export class StreamRouting {
     return { ...upstream, isGrpc: false, isStream: true, encrypted }
   }
 
-  #chainOf(route: Route | null, service: Row | null): Chain {
+  #chainOf(route: RouteRow | null, service: ServiceRow | null): Chain {
     const { tables, chains } = this.#options
-    const roleOf = ({ name }: Row) => chains.pluginNamed(name as string)?.streams
+    const roleOf = ({ name }: PluginRow) => chains.pluginNamed(name)?.streams
     const scopes = ['', service?.id, route?.id].filter((id) => typeof id === 'string')
     const rows = scopes
       .flatMap((id) => tables.plugins.list(id))
       .filter((row) => concernsStreams(row, roleOf(row)))
-    const selected = selectPlugins(rows, route as Row | null, service)
+    const selected = selectPlugins(rows, route, service)
     const runnable = selected.filter((row) => runsOnStreams(roleOf(row)))
     const chain = chains.makeChain(runnable, tables.vaults)
     const closing =

@@ -4,6 +4,7 @@
 import { TroopError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
+import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { type RefusedRequest, shed } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'
@@ -31,7 +32,7 @@ export interface Refused extends Cause {
   readonly incoming: IncomingRequest
   readonly id: string | undefined
   readonly route: Row | null | undefined
-  readonly consumer: Row | null | undefined
+  readonly consumer: Unchecked<ConsumerRow> | null | undefined
   readonly status: number
   /** The last one. */
   readonly attempt: AttemptRecord | undefined
@@ -122,7 +123,7 @@ function describe(entry: Entry): RefusedRequest {
   }
 }
 
-function consumerName({ username }: Row): string | null {
+function consumerName({ username }: Unchecked<ConsumerRow>): string | null {
   return typeof username === 'string' && username.length <= textMax ? username : null
 }
 

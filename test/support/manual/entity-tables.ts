@@ -6,7 +6,7 @@ import { schemaRef } from '../../../src/admin/server/admin-operation.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { identity } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
-import type { Entity } from '../../../src/model/schema.ts'
+import type { Entity, Fields } from '../../../src/model/schema.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import { ManualClock } from '../base/manual-clock.ts'
 import { fieldTable, inCode, leavesOf } from './field-table.ts'
@@ -49,7 +49,7 @@ ${names.map((name) => section(entities.get(name) as Entity)).join('\n')}`
 }
 
 function section(entity: Entity): string {
-  const own = leavesOf(entity.fields).filter(([name, field]) => field !== identity[name])
+  const own = leavesOf(entity.fields).filter(([name, field]) => field !== (identity as Fields)[name])
   const facts = [pathsOf(entity), fileNameOf(entity), ...peculiaritiesOf(entity)]
   return `## ${entity.name}
 

@@ -2,6 +2,7 @@
 // main thread.
 
 import type { JsonObject, Row } from '../../../src/base/json.ts'
+import type { TargetRow, UpstreamRow } from '../../../src/model/entity-rows.ts'
 import { AddressMemory } from '../../../src/proxy/balancing/address-memory.ts'
 import { Balancer } from '../../../src/proxy/balancing/balancer.ts'
 import type { TargetAddress } from '../../../src/proxy/balancing/target-address.ts'
@@ -19,14 +20,16 @@ export interface GivenChecks {
 export function upstreamRow(
   name: string,
   { healthchecks, ...fields }: Row & { healthchecks?: GivenChecks } = {},
-): Row {
+): UpstreamRow {
   const { active = {}, passive = {}, threshold = 0 } = healthchecks ?? {}
-  return { id: `id of ${name}`, name, healthchecks: { active, passive, threshold }, ...fields }
+  return { id: `id of ${name}`, name, healthchecks: { active, passive, threshold }, ...fields } as UpstreamRow
 }
 
 /** @param weights  by `host:port` */
-export function targetRows(weights: Readonly<Record<string, number>>): Row[] {
-  return Object.entries(weights).map(([target, weight]) => ({ id: `id of ${target}`, target, weight }))
+export function targetRows(weights: Readonly<Record<string, number>>): TargetRow[] {
+  return Object.entries(weights).map(
+    ([target, weight]) => ({ id: `id of ${target}`, target, weight }) as TargetRow,
+  )
 }
 
 /** The passive checks of an upstream that takes a target out after some failures. */
@@ -49,7 +52,7 @@ export class SharedUpstream {
   /** Verdicts that requests have changed. */
   readonly changes: string[] = []
   readonly epoch = new Int32Array(new SharedArrayBuffer(4))
-  readonly #row: Row
+  readonly #row: UpstreamRow
   readonly #addresses: readonly AddressState[]
 
   constructor(weights: readonly number[], row: Parameters<typeof upstreamRow>[1] = {}, workers = 1) {

@@ -3,6 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Timer } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
+import type { ServiceRow } from '../../../src/model/entity-rows.ts'
 import { Balancing } from '../../../src/proxy/balancing/balancing.ts'
 import { HealthMonitor } from '../../../src/proxy/balancing/health-monitor.ts'
 import type { MonitoredUpstream } from '../../../src/proxy/balancing/monitored-upstream.ts'
@@ -83,7 +84,7 @@ export class TimedService {
     this.monitor = new HealthMonitor({ resolver, workers, hasTrials, clock, logger, tlsFor: () => ({}) })
     if (upstream) this.configure(upstream)
     const row = { id: 's', host: 'up', port: 80, connect_timeout: 1000, read_timeout: 1000, ...service }
-    this.#upstream = serviceUpstream(row, null)
+    this.#upstream = serviceUpstream(row as ServiceRow, null)
     const budget = retryBudgetBuffer()
     this.#contexts = Array.from({ length: workers }, (_, i) => {
       const random = seededRandom(i)

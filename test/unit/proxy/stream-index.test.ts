@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import type { RouteRow } from '../../../src/model/entity-rows.ts'
 import type { Route } from '../../../src/proxy/routing/router/route.ts'
 import { RouteIndex } from '../../../src/proxy/routing/router/route-index.ts'
 
@@ -33,7 +34,9 @@ describe('the index of stream routes', () => {
       { destinations: [{ ip: '10.9.0.0/16' }] },
     ]
     // The higher id wins a tie, so the ids work against the expected order.
-    const index = indexOf(...ordered.map((route, i) => ({ id: String(i), protocols: ['tls'], ...route })))
+    const index = indexOf(
+      ...ordered.map((route, i): Route => ({ id: String(i), protocols: ['tls'], ...route })),
+    )
     for (const id of Object.keys(ordered)) {
       expect(match(index, 'db.example')).to.equal(id)
       index.remove(id)
@@ -56,7 +59,7 @@ describe('the index of stream routes', () => {
   })
 
   it('keeps plain connections and TLS to their protocols, and serves no udp', () => {
-    const takes = (protocol: string) =>
+    const takes = (protocol: RouteRow['protocols'][number]) =>
       [undefined, ''].map((serverName) => matches({ protocols: [protocol], destinations: port }, serverName))
     expect(takes('tcp')).to.deep.equal([true, false])
     expect(takes('tls')).to.deep.equal([false, true])

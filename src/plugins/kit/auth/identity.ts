@@ -3,6 +3,7 @@
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { consumer as consumerEntity } from '../../../model/tables/consumer.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
@@ -51,7 +52,7 @@ export function identifyByCredential(request: PluginRequest, credential: Row): v
 }
 
 /** Attributes without a value have no header. */
-export function identifyConsumer(request: PluginRequest, consumer: Row | null): void {
+export function identifyConsumer(request: PluginRequest, consumer: Unchecked<ConsumerRow> | null): void {
   request.consumer = consumer
   const { id, customId, username } = consumerHeaders(consumer ?? nobody)
   put(request.headers, 'X-Consumer-ID', id)
@@ -61,7 +62,7 @@ export function identifyConsumer(request: PluginRequest, consumer: Row | null): 
 
 const nobody: Row = {}
 
-const consumerHeaders = memoize(({ id, custom_id, username }: Row) => ({
+const consumerHeaders = memoize(({ id, custom_id, username }: Unchecked<ConsumerRow>) => ({
   id: spelled(id),
   customId: spelled(custom_id),
   username: spelled(username),

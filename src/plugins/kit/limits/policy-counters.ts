@@ -1,6 +1,6 @@
 // Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
-import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Counting } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { countInRedis, type RedisKey } from './redis-batch.ts'
@@ -12,7 +12,9 @@ export interface PolicyConfig extends RedisConfig {
 
 const everywhere = '00000000-0000-0000-0000-000000000000'
 
-const redisPlace = memoize(({ route, service }: Row) => `${route ?? everywhere}:${service ?? everywhere}`)
+const redisPlace = memoize(
+  ({ route, service }: Unchecked<PluginRow>) => `${route ?? everywhere}:${service ?? everywhere}`,
+)
 
 export class PolicyCounters {
   readonly #host: NodeHost
@@ -32,7 +34,7 @@ export class PolicyCounters {
    * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all
    * routes, counts their requests together.
    */
-  placeOf(plugin: Row, { policy }: PolicyConfig): string {
+  placeOf(plugin: Unchecked<PluginRow>, { policy }: PolicyConfig): string {
     return policy === 'redis' ? redisPlace(plugin) : String(plugin.route ?? plugin.service ?? everywhere)
   }
 

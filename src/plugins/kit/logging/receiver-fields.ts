@@ -2,7 +2,7 @@
 
 import { parseHost } from '../../../base/net/address.ts'
 import { Fault } from '../../../model/fault.ts'
-import { described, integer, text } from '../../../model/fields.ts'
+import { described, integer, type KnownAttributes, text } from '../../../model/fields.ts'
 import type { Format } from '../../../model/schema.ts'
 import { defaultKeepaliveMs, defaultTimeoutMs } from './record-queues.ts'
 
@@ -11,13 +11,13 @@ const hostAlone: Format = (value) =>
     ? new Fault('plugin', `expected a name or an address alone, got '${value}'; the port goes into port`)
     : undefined
 
-export function host<const Given extends object>(attributes: Given) {
-  return text({ format: hostAlone, ...attributes })
+export function host<const Given extends KnownAttributes<Given>>(attributes: Given) {
+  return text<Given>({ format: hostAlone, ...attributes })
 }
 
 /** Kong takes 0 as well, and then sends nothing. */
-export function port<const Given extends object>(attributes: Given) {
-  return integer(0, 65_535, { check: positive, ...attributes })
+export function port<const Given extends KnownAttributes<Given>>(attributes: Given) {
+  return integer<Given>(0, 65_535, { check: positive, ...attributes })
 }
 
 export const timeout = described(

@@ -6,7 +6,8 @@ import { memoize } from '../../../base/memoize.ts'
 import { parseHost } from '../../../base/net/address.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { Phases } from '../../api/plugin.ts'
-import type { LogRecord, PluginRequest, RequestTimes } from '../../api/request.ts'
+import type { LogRecord, RequestTimes } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const defaultTimeoutMs = 10_000
@@ -51,10 +52,10 @@ export function sendRecords<Config extends object, Options extends object>(
   textsOf: (
     record: LogRecord,
     config: NoInfer<Config>,
-    request?: PluginRequest,
+    request?: TypedRequest,
     times?: RequestTimes,
   ) => string | readonly string[] = (record) => JSON.stringify(record),
-): Phases<Config> {
+): Phases<Config, TypedRequest> {
   const queues = new Map<string, RecordQueue>()
   const keyOf = memoize((config: Config) => JSON.stringify(optionsOf(config)))
   const openFor = (config: Config) => {

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os'
 import type { Clock } from '../../../base/clock.ts'
 import type { JsonObject } from '../../../base/json.ts'
-import { described, text } from '../../../model/fields.ts'
+import { type KnownAttributes, text } from '../../../model/fields.ts'
 import { recordStatus } from './record-member.ts'
 
 /** The index is the number of the severity. */
@@ -15,13 +15,19 @@ export const defaultSeverity = 'info'
 const facility = 1 * 8
 
 /** The fields that choose the severity of a record, and the least urgent one that is sent. */
-export function severityTexts<const Given extends object>(attributes: Given) {
-  const severity = text({ default: defaultSeverity, one_of: severities.toReversed(), ...attributes })
+export function severityTexts<const Given extends KnownAttributes<Given>>(attributes: Given) {
+  const severity = { ...text({ default: defaultSeverity, one_of: severities.toReversed() }), ...attributes }
   return {
-    log_level: described(severity, 'The least urgent severity that is sent.'),
-    successful_severity: described(severity, 'The severity of requests with a status below 400.'),
-    client_errors_severity: described(severity, 'The severity of requests with a status from 400 to 499.'),
-    server_errors_severity: described(severity, 'The severity of requests with a status of 500 or more.'),
+    log_level: { ...severity, description: 'The least urgent severity that is sent.' },
+    successful_severity: { ...severity, description: 'The severity of requests with a status below 400.' },
+    client_errors_severity: {
+      ...severity,
+      description: 'The severity of requests with a status from 400 to 499.',
+    },
+    server_errors_severity: {
+      ...severity,
+      description: 'The severity of requests with a status of 500 or more.',
+    },
   }
 }
 

@@ -1,5 +1,6 @@
 // Finds the status of a gRPC call. Its HTTP status is 200 even if it has failed.
 import type { LogRecord, PluginHeaders, PluginRequest, ResponseObserver } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../per-request.ts'
 
 /** Both are undefined for a request that is no call, and for a call that has broken off. */
@@ -18,9 +19,9 @@ const serverFaults: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14,
 const observers = new PerRequest<StatusObserver>()
 
 /** Other requests get no observer, since it slows the copying of their bodies. */
-export function observeGrpcCall(request: PluginRequest): void {
+export function observeGrpcCall(request: TypedRequest): void {
   const isCall =
-    String(request.service?.protocol).startsWith('grpc') ||
+    request.service?.protocol.startsWith('grpc') ||
     request.headers.get('content-type')?.startsWith('application/grpc')
   if (!isCall || observers.get(request)) return
   const observer = new StatusObserver()

@@ -5,6 +5,7 @@ import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { PluginHeaders, PluginRequest, RequestTrace } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../per-request.ts'
 import { observeGrpcCall } from './grpc-call.ts'
 import type { Propagation } from './propagation.ts'
@@ -93,7 +94,7 @@ export class Tracer<Config extends object> {
     this.#optionsOf = memoize(optionsOf)
   }
 
-  get phases(): Phases<Config> {
+  get phases(): Phases<Config, TypedRequest> {
     return {
       access: (request, config, { explain }) => {
         const trace = this.traceOf(request, config)

@@ -4,6 +4,7 @@ import type { Row } from '../../../base/json.ts'
 import { appendChunk } from '../../api/body-hold.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { LogRecord } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { holdBodyOf, type NotedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import type { LuaRef } from '../runtime/values.ts'
@@ -26,14 +27,14 @@ const states = new PerRequest<RequestState>()
 export function stateOf(request: NotedRequest): RequestState {
   let state = states.get(request)
   if (!state) {
-    state = new RequestState(request)
+    state = new RequestState(request as TypedRequest)
     states.set(request, state)
   }
   return state
 }
 
 export class RequestState {
-  readonly request: NotedRequest
+  readonly request: TypedRequest
   readonly fields: RequestFields
   /** Set in `rewrite` and `access`. */
   tools: AccessTools | undefined
@@ -55,7 +56,7 @@ export class RequestState {
   #isEvicted = false
   #isKeeping = false
 
-  constructor(request: NotedRequest) {
+  constructor(request: TypedRequest) {
     this.request = request
     this.fields = new RequestFields(request)
   }

@@ -1,6 +1,6 @@
 // Allows or refuses callers by their groups.
 
-import type { Row } from '../../../base/json.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
@@ -80,7 +80,7 @@ const byConsumer = lookupBy(acls, 'consumer')
 const groupHeaders = ['X-Consumer-Groups', 'X-Authenticated-Groups']
 
 function groupsOf(
-  consumer: Row,
+  consumer: Unchecked<ConsumerRow>,
   includesConsumerGroups: boolean,
   { catalog, groups }: AccessTools,
 ): readonly string[] | Promise<readonly string[]> {

@@ -1,5 +1,6 @@
 // Allows or refuses callers by their groups.
 import type { Row } from '../../../base/json.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 
@@ -21,7 +22,12 @@ export function checkGroups(groups: readonly string[], allow: Groups, deny: Grou
 }
 
 /** Says why a consumer may pass or not. */
-export function explainGroups(consumer: Row, groups: readonly string[], allow: Groups, deny: Groups): string {
+export function explainGroups(
+  consumer: Unchecked<ConsumerRow>,
+  groups: readonly string[],
+  allow: Groups,
+  deny: Groups,
+): string {
   const name = consumer.username ?? consumer.id
   const list = (allow?.length ? allow : deny) ?? []
   const own = groups.find((group) => list.includes(group))

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import { gatewayTables, tableOf } from '../../../model/stored.ts'
 import type { JobRows, JobTools } from '../../api/job.ts'
 import { acmeChallenges, acmeOrders, type OrderRow } from './acme-entities.ts'
@@ -25,7 +26,7 @@ const extensionMs = holdMs / 4
  * A change of the settings or the certificate ends any wait. Other names being added or removed is no such
  * change.
  */
-export function basisOf(plugin: Row, pem: unknown): string {
+export function basisOf(plugin: Unchecked<PluginRow>, pem: unknown): string {
   const { domains: _, allow_any_domain: __, ...settings } = plugin.config as Row
   return createHash('sha256')
     .update(JSON.stringify([settings, pem ?? null]))

@@ -1,8 +1,8 @@
 // Sends a share of the callers to another version of the service, and counts the responses of both variants.
 import type { SeriesMetric } from '../../api/host.ts'
-import { type AccessTools, andThen } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
-import { defineShippedPlugin, type NodeHost, type NotedRequest } from '../../api/shipped.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { TypedRequest, TypedTools } from '../../api/shipped.ts'
+import { defineShippedPlugin, type NodeHost } from '../../api/shipped.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { changeService } from '../../kit/service-change.ts'
 import { type CanaryConfig, canarySchema } from './canary-schema.ts'
@@ -31,7 +31,7 @@ export const canary = defineShippedPlugin({
   schema: canarySchema,
   metrics: [responses],
   open: (host) => ({
-    noteVariant: (request: NotedRequest, config: CanaryConfig, tools: AccessTools) =>
+    noteVariant: (request: TypedRequest, config: CanaryConfig, tools: TypedTools) =>
       andThen(chooseOnce(request, config, tools, host), () => undefined),
     access: (request, config, tools) =>
       andThen(chooseOnce(request, config, tools, host), (choice) => {
@@ -45,17 +45,17 @@ export const canary = defineShippedPlugin({
       if (!choice || !request.route || times?.sentAt === undefined) return
       const { id, name } = request.route
       const { status } = response as { status: number }
-      host.countVariant?.(variantOf(choice), String(id), status, times.endedAt - times.startedAt)
-      host.series?.add(responses, [String(name ?? id), variantOf(choice), String(status)], 1)
+      host.countVariant?.(variantOf(choice), id, status, times.endedAt - times.startedAt)
+      host.series?.add(responses, [name ?? id, variantOf(choice), String(status)], 1)
     },
   }),
 })
 
 /** Time and health can change after proxy-cache has made its key, so the first choice holds. */
 function chooseOnce(
-  request: NotedRequest,
+  request: TypedRequest,
   config: CanaryConfig,
-  tools: AccessTools,
+  tools: TypedTools,
   host: NodeHost,
 ): Choice | Promise<Choice> {
   return andThen(choices.get(request) ?? variantChoice(request, config, tools, host), (choice) => {
@@ -70,7 +70,7 @@ function variantOf({ isCanary }: Choice): 'canary' | 'original' {
   return isCanary ? 'canary' : 'original'
 }
 
-function sendToCanary(request: PluginRequest, config: CanaryConfig): void {
+function sendToCanary(request: TypedRequest, config: CanaryConfig): void {
   const { upstream_host: host, upstream_port: port, upstream_uri: path } = config
   if (host !== null) changeService(request, { host })
   if (port !== null) changeService(request, { port })

@@ -2,9 +2,8 @@
 import { xxHash } from '../../../base/xx-hash.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
-import { type AccessTools, andThen } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
-import type { NodeHost } from '../../api/shipped.ts'
+import { andThen } from '../../api/plugin.ts'
+import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
 import type { CanaryConfig } from './canary-schema.ts'
 
 export interface Choice {
@@ -17,9 +16,9 @@ export interface Choice {
 const roundingError = 1e-9
 
 export function variantChoice(
-  request: PluginRequest,
+  request: TypedRequest,
   config: CanaryConfig,
-  tools: AccessTools,
+  tools: TypedTools,
   host: NodeHost,
 ): Choice | Promise<Choice> {
   const { canary_by_header_name: header, upstream_host: upstream, hash } = config
@@ -43,16 +42,14 @@ export function variantChoice(
  * nodes agree.
  */
 function choiceByShare(
-  request: PluginRequest,
+  request: TypedRequest,
   config: CanaryConfig,
-  { plugin, once }: AccessTools,
+  { plugin, once }: TypedTools,
   { clock, random }: NodeHost,
 ): Choice {
   const { percentage, start, duration, steps, hash } = config
   const share =
-    percentage === null
-      ? (clock.now() / 1000 - (start ?? Number(plugin.created_at))) / duration
-      : percentage / 100
+    percentage === null ? (clock.now() / 1000 - (start ?? plugin.created_at)) / duration : percentage / 100
   const buckets = Math.floor(Math.min(1, Math.max(0, share)) * steps + roundingError)
   const [source, caller] = hash === 'none' ? ['chance'] : callerOf(request, config)
   const fraction =
@@ -65,7 +62,7 @@ function choiceByShare(
 }
 
 function callerOf(
-  { headers, consumer, clientAddress }: PluginRequest,
+  { headers, consumer, clientAddress }: TypedRequest,
   { hash, hash_header }: CanaryConfig,
 ): [source: string, caller: string] {
   const value = hash === 'header' && headers.get(hash_header ?? '')
@@ -75,8 +72,8 @@ function callerOf(
 
 /** Finds the same groups as acl does by default. */
 function groupsOf(
-  { consumer, credential, authenticatedGroups }: PluginRequest,
-  { catalog }: AccessTools,
+  { consumer, credential, authenticatedGroups }: TypedRequest,
+  { catalog }: TypedTools,
   { tables }: NodeHost,
 ): readonly string[] | Promise<readonly string[]> {
   if (authenticatedGroups && !(consumer && credential)) return authenticatedGroups

@@ -1,10 +1,10 @@
 // Limits the number of requests that are open at once. src/limits/concurrency keeps the count.
 import { hash } from 'node:crypto'
-import type { Row } from '../../../base/json.ts'
+import type { PluginRow } from '../../../model/entity-rows.ts'
 import { described, integer, record, required, text, when } from '../../../model/fields.ts'
 import { callersOf } from '../../../model/plugin-precedence.ts'
 import { type AccessTools, Refusal } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import {
   abortSignalOf,
   defineShippedPlugin,
@@ -103,12 +103,8 @@ function queueOf(conn: number, burst: number, waitMs: number): Pick<PermitAsk, '
 }
 
 /** The prefix of a header keeps its sender from taking the permits of an address. */
-function subjectOf(
-  request: PluginRequest,
-  by: Subject | 'service' | 'header',
-  header: string | null,
-): string {
-  if (by === 'service') return String(request.service?.id ?? request.clientAddress)
+function subjectOf(request: TypedRequest, by: Subject | 'service' | 'header', header: string | null): string {
+  if (by === 'service') return request.service?.id ?? request.clientAddress
   if (by !== 'header') return addressOr(request, by)
   const value = request.headers.get(header ?? '')
   return value === undefined ? request.clientAddress : `header ${value}`
@@ -118,7 +114,7 @@ function subjectOf(
  * The key has the plugin's scope instead of its id, so that permits survive when a file replaces the row. It
  * is hashed, since a header can be long or secret.
  */
-function keyOf(plugin: Row, subject: string): string {
+function keyOf(plugin: PluginRow, subject: string): string {
   return hash('sha256', [plugin.route, plugin.service, callersOf(plugin), subject].join(' '), 'base64url')
 }
 
@@ -126,7 +122,7 @@ function keyOf(plugin: Row, subject: string): string {
 function claimOnce(
   permits: Permits,
   ask: PermitAsk,
-  request: PluginRequest,
+  request: TypedRequest,
   { once }: AccessTools,
 ): RequestPermit {
   const last = once('permit', (): { key?: string; permit?: RequestPermit } => ({}))

@@ -1,6 +1,7 @@
 // Finds the consumer of a verified certificate.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { gatewayTables, tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { andThen } from '../../api/plugin.ts'
@@ -50,7 +51,11 @@ export function findNamesake(client: Client, config: OwnerConfig, catalog: View)
   })
 }
 
-export function credentialOf(client: Client, consumer: Row | null, name = client.subjectNames[0]): Row {
+export function credentialOf(
+  client: Client,
+  consumer: Unchecked<ConsumerRow> | null,
+  name = client.subjectNames[0],
+): Row {
   return { id: client.fingerprint, consumer: consumer?.id ?? null, subject_name: name ?? null }
 }
 

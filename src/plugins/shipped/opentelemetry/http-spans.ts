@@ -1,7 +1,9 @@
 // The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can
 // hold a key.
-import type { Row } from '../../../base/json.ts'
-import type { LogRecord, PluginRequest } from '../../api/request.ts'
+
+import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
+import type { LogRecord } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { grpcStatusesOf, isServerFault } from '../../kit/tracing/grpc-call.ts'
 import { clientCharsMax } from '../../kit/tracing/span-receiver.ts'
@@ -11,7 +13,7 @@ import type { RandomIds, Trace } from '../../kit/tracing/tracer.ts'
 import type { Attributes, Span } from './otlp.ts'
 
 export interface TracedRequest {
-  readonly request: PluginRequest
+  readonly request: TypedRequest
   readonly record: LogRecord
   readonly trace: Trace
   readonly timeline: Timeline
@@ -71,7 +73,7 @@ function requestSpan(traced: TracedRequest): Span {
 
 function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number, id: string): Span {
   const { request, record, trace } = traced
-  const { protocol, host } = { ...request.service, ...request.serviceChanges } as Row
+  const { protocol, host } = { ...request.service, ...request.serviceChanges } as Unchecked<ServiceRow>
   const scheme = protocol === 'https' || protocol === 'grpcs' ? 'https' : 'http'
   const name = String(host)
   const grpcStatus = attempt.status === undefined ? undefined : grpcStatusesOf(request, record).ofService
@@ -118,8 +120,8 @@ function errorTypeOf({ failure, status = 0 }: TimedAttempt): string | undefined 
 }
 
 /** Returns the longest plain path of the route that fits, or else its first regular expression. */
-function routePathOf({ route, matchedPath = '' }: PluginRequest): string | undefined {
-  const paths = (route?.paths ?? []) as readonly string[]
+function routePathOf({ route, matchedPath = '' }: TypedRequest): string | undefined {
+  const paths = route?.paths ?? []
   const [longest] = paths.filter((path) => matchedPath.startsWith(path)).sort((a, b) => b.length - a.length)
   return longest ?? paths.find((path) => path.startsWith('~')) ?? paths[0]
 }
@@ -139,6 +141,6 @@ function methodAttributes(method: string): Attributes {
   return { 'http.request.method': '_OTHER', 'http.request.method_original': method }
 }
 
-function labelOf(row: Row | null): string | undefined {
-  return (row?.name ?? row?.id) as string | undefined
+function labelOf(row: RouteRow | ServiceRow | null): string | undefined {
+  return row?.name ?? row?.id
 }

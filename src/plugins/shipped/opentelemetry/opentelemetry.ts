@@ -6,6 +6,7 @@ import { described, number, record, required, text, withoutEffect } from '../../
 import type { ValuesOf } from '../../../model/values.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { Phases } from '../../api/plugin.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { HttpSender } from '../../kit/logging/http-sender.ts'
 import { queueFields } from '../../kit/logging/queue-fields.ts'
@@ -106,7 +107,7 @@ export const opentelemetry = defineShippedPlugin({
 /** OTLP forbids a retry after any other status, and the refused batch would hold up all later ones. */
 const retriedStatuses = [429, 502, 503, 504]
 
-function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config> {
+function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config, TypedRequest> {
   return sendRecords(
     host,
     (config: Config) => ({

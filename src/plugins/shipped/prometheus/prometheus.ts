@@ -1,4 +1,6 @@
 // Counts requests by service, route and consumer, for `GET /metrics` of the Admin API.
+
+import type { ConsumerRow, RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import { described, record, withoutEffect } from '../../../model/fields.ts'
 import { workspace } from '../../../model/logged-row.ts'
 import type { LogRecord } from '../../api/request.ts'
@@ -74,14 +76,11 @@ export const prometheus = defineShippedPlugin({
 
 /** The members of a record that are counted. Plugins that log earlier can have changed or removed each. */
 type Counted = LogRecord & {
-  readonly [Name in
-    | 'service'
-    | 'route'
-    | 'consumer'
-    | 'request'
-    | 'response'
-    | 'session'
-    | 'latencies']?: LogRecord
+  readonly [Name in 'request' | 'response' | 'session' | 'latencies']?: LogRecord
+} & {
+  readonly service?: Unchecked<ServiceRow>
+  readonly route?: Unchecked<RouteRow>
+  readonly consumer?: Unchecked<ConsumerRow>
 }
 
 const latencyMetrics = Object.entries(latencies)

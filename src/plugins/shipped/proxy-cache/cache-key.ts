@@ -4,7 +4,7 @@
 import { cookiePairs } from '../../../base/http/cookie.ts'
 import { type CacheKey, SharedCache } from '../../../base/threads/shared-cache.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import type { NotedRequest } from '../../api/shipped.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { Parameters } from '../../kit/query.ts'
 
 export interface KeyConfig {
@@ -15,7 +15,7 @@ export interface KeyConfig {
 }
 
 /** @param body  of the request */
-export function cacheKeyOf(request: NotedRequest, config: KeyConfig, plugin: string, body: Buffer): CacheKey {
+export function cacheKeyOf(request: TypedRequest, config: KeyConfig, plugin: string, body: Buffer): CacheKey {
   const { incoming, route, service, consumer, credential, callerToken } = request
   const sent = incoming.headers.toObject()
   const parts = [

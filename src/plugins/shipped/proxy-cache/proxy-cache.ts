@@ -124,7 +124,7 @@ export const proxyCache = defineShippedPlugin({
       if (isWrite(request, config.request_method)) request.observeResponse(outdating(request, cache))
       if (!isCacheable(request, config.request_method, directives)) return undefined
       const { purges } = cache
-      const id = plugin.id as string
+      const id = plugin.id
       return andThen(bodyOf(request), (body): PluginAnswer | undefined => {
         const key = cacheKeyOf(request, config, id, body)
         outcome.key = key

@@ -1,7 +1,8 @@
 // Decides which requests share a count.
 import { hash } from 'node:crypto'
-import type { Json, Row } from '../../../base/json.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { Json } from '../../../base/json.ts'
+import type { PluginRow } from '../../../model/entity-rows.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { addressOr } from '../../kit/limits/limit-key.ts'
 import { type Identifier, identifiersOf, type WindowConfig } from './window-fields.ts'
 
@@ -9,7 +10,7 @@ import { type Identifier, identifiersOf, type WindowConfig } from './window-fiel
  * The key is hashed, since a header can be long or secret. It holds no limit, so counts survive a change of
  * the limits.
  */
-export function counterKey(request: PluginRequest, config: WindowConfig, plugin: Row): string {
+export function counterKey(request: TypedRequest, config: WindowConfig, plugin: PluginRow): string {
   const subjects = identifiersOf(config).map(
     (identifier) => subjectOf(identifier, request, config, plugin) ?? request.clientAddress,
   )
@@ -20,15 +21,15 @@ export function counterKey(request: PluginRequest, config: WindowConfig, plugin:
  * The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another
  * group.
  */
-function namespaceOf({ id, route, service, consumer_group }: Row): unknown {
+function namespaceOf({ id, route, service, consumer_group }: PluginRow): unknown {
   return consumer_group ? [route, service] : [id]
 }
 
 function subjectOf(
   identifier: Identifier,
-  request: PluginRequest,
+  request: TypedRequest,
   { header_name, path }: WindowConfig,
-  plugin: Row,
+  plugin: PluginRow,
 ): Json | undefined {
   switch (identifier) {
     case 'service':

@@ -2,15 +2,15 @@
 import { type Period, type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Ask, Counting, Limits, Tally } from '../../api/host.ts'
 import type { AccessTools, Phases, Refusal } from '../../api/plugin.ts'
-import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
-import type { NodeHost } from '../../api/shipped.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { takeOnce } from './request-tallies.ts'
 
 /** Differences between the two models. */
 export interface LimitRules<Config> {
   countingOf(config: Config): Counting
-  askOf(request: PluginRequest, config: Config, tools: AccessTools): Ask
+  askOf(request: TypedRequest, config: Config, tools: AccessTools): Ask
   refusal(config: Config): Refusal
   /** Throws unless requests pass that cannot be counted. */
   onFailure(error: unknown, config: Config): void
@@ -30,7 +30,7 @@ export interface Decision {
 export function limitRequests<Config>(
   { clock, pluginCounters }: NodeHost,
   rules: LimitRules<Config>,
-): Phases<Config> {
+): Phases<Config, TypedRequest> {
   const decisions = new PerRequest<Decision>()
   return {
     access(request, config, tools) {

@@ -5,7 +5,8 @@ import type { JsonObject } from '../../../base/json.ts'
 import { described, record, required, text, when } from '../../../model/fields.ts'
 import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
 import { Refusal } from '../../api/plugin.ts'
-import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { addressOr } from '../../kit/limits/limit-key.ts'
 import { limitRefusal, refusalFields } from '../../kit/limits/limit-refusal.ts'
@@ -106,10 +107,10 @@ interface KeyConfig {
   readonly path: string | null
 }
 
-function identifierOf(request: PluginRequest, { policy, limit_by, header_name, path }: KeyConfig): string {
+function identifierOf(request: TypedRequest, { policy, limit_by, header_name, path }: KeyConfig): string {
   switch (limit_by) {
     case 'service':
-      return String(request.service?.id ?? request.clientAddress)
+      return request.service?.id ?? request.clientAddress
     case 'header': {
       const value = request.headers.get(header_name ?? '')
       if (value === undefined) return request.clientAddress

@@ -7,8 +7,7 @@ import { gatewayTables } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { dependsOnConsumer, isOldHash } from '../../../model/tables/password-hash.ts'
 import { andThen } from '../../api/plugin.ts'
-import type { PluginRequest } from '../../api/request.ts'
-import type { NodeHost } from '../../api/shipped.ts'
+import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { credentialTableOf, hasExpired } from '../../kit/auth/authenticator.ts'
 import type { Caller } from './ticket.ts'
 
@@ -19,7 +18,7 @@ const consumerById = lookupBy(consumers, 'id')
  * Returns undefined for a request that has not authenticated as a consumer.
  * @param secret  of the plugin
  */
-export function callerOf(request: PluginRequest, secret: string): Caller | undefined {
+export function callerOf(request: TypedRequest, secret: string): Caller | undefined {
   const { consumer, credential, authenticatedGroups } = request
   if (!consumer || !credential) return undefined
   const table = credentialTableOf(request)?.name

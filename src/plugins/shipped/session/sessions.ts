@@ -3,11 +3,13 @@
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import { andThen } from '../../api/plugin.ts'
-import type { PluginAnswer, PluginHeaders, PluginRequest } from '../../api/request.ts'
+import type { PluginAnswer, PluginHeaders } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { identifyConsumer, setIdentityHeader } from '../../kit/auth/identity.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { callerOf, consumerOf, isSameCaller } from './caller.ts'
@@ -30,7 +32,7 @@ export class Sessions {
 
   /** Identifies the request if it has a session, or ends the session if it asks for that. */
   access(
-    request: PluginRequest,
+    request: TypedRequest,
     config: SessionConfig,
     { catalog, explain, once }: AccessTools,
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
@@ -58,7 +60,7 @@ export class Sessions {
   }
 
   /** Sets the cookies that the client lacks, or that are due. */
-  headers({ headers }: PluginResponse, config: SessionConfig, request: PluginRequest): void {
+  headers({ headers }: PluginResponse, config: SessionConfig, request: TypedRequest): void {
     const held = this.#held.get(request)
     if (held === 'ended') {
       for (const cookie of cookiesOf(config)) cookie.clear(headers)
@@ -92,7 +94,7 @@ export class Sessions {
   }
 
   async #end(
-    request: PluginRequest,
+    request: TypedRequest,
     { storage }: SessionConfig,
     shown: readonly Shown[],
     logout: { isDone: boolean },
@@ -103,12 +105,17 @@ export class Sessions {
     return this.#answerLogout(request)
   }
 
-  #answerLogout(request: PluginRequest): PluginAnswer {
+  #answerLogout(request: TypedRequest): PluginAnswer {
     this.#held.set(request, 'ended')
     return ended
   }
 
-  #identify(request: PluginRequest, config: SessionConfig, consumer: Row, held: Held): void {
+  #identify(
+    request: TypedRequest,
+    config: SessionConfig,
+    consumer: Unchecked<ConsumerRow>,
+    held: Held,
+  ): void {
     const { credential, groups } = held.session.caller
     this.#held.set(request, held)
     request.headers.remove('X-Anonymous-Consumer')
@@ -191,7 +198,7 @@ function setSessionHeaders(
   headers: PluginHeaders,
   names: readonly SessionAttribute[] | null,
   { audience, ...config }: SessionConfig,
-  { id, username, custom_id }: Row,
+  { id, username, custom_id }: Unchecked<ConsumerRow>,
   ticket: Ticket,
   now: number,
 ): void {

@@ -1,8 +1,9 @@
 // The spans of one request or connection in Zipkin's JSON of version 2, with the names and tags that Kong
 // gives them.
 import { isIP } from 'node:net'
-import type { Row } from '../../../base/json.ts'
-import type { LogRecord, PluginRequest } from '../../api/request.ts'
+import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
+import type { LogRecord } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { grpcStatusesOf, isServerFault } from '../../kit/tracing/grpc-call.ts'
 import { clientCharsMax, shortened } from '../../kit/tracing/span-receiver.ts'
@@ -12,7 +13,7 @@ import { reservedTags, type ZipkinConfig } from './zipkin-fields.ts'
 
 export interface Traced {
   /** Undefined for a connection. */
-  readonly request: PluginRequest | undefined
+  readonly request: TypedRequest | undefined
   readonly record: LogRecord
   readonly config: ZipkinConfig
   readonly trace: Trace
@@ -78,7 +79,7 @@ function requestSpan(traced: Traced, name: string): SpanParts {
   }
 }
 
-function requestTags(request: PluginRequest, { record, config, timeline }: Traced): Tags {
+function requestTags(request: TypedRequest, { record, config, timeline }: Traced): Tags {
   const { incoming, consumer, credential } = request
   const { host, path } = clientUrl(request)
   const { status } = record.response as { readonly status: number }
@@ -110,7 +111,7 @@ function clientTags(values: readonly string[]): Tags {
 }
 
 /** The port of a trusted proxy is not the client's. */
-function clientPortOf({ incoming, clientAddress }: PluginRequest): number | undefined {
+function clientPortOf({ incoming, clientAddress }: TypedRequest): number | undefined {
   const socket: { readonly remotePort?: number } = incoming.connection ?? {}
   return incoming.remoteAddress.replace(/^::ffff:/, '') === clientAddress ? socket.remotePort : undefined
 }
@@ -133,7 +134,10 @@ function proxySpan(traced: Traced, name: string): SpanParts {
     startUs,
     endUs,
     phases: request ? phases : [['preread', startUs, sentUs]],
-    tags: { ...routeTags(record), 'peer.hostname': last && (record.service as Row | undefined)?.host },
+    tags: {
+      ...routeTags(record),
+      'peer.hostname': last && (record.service as Unchecked<ServiceRow> | undefined)?.host,
+    },
   }
 }
 
@@ -167,7 +171,10 @@ function attemptSpan(
 }
 
 function routeTags(record: LogRecord): Tags {
-  const { route, service } = record as { readonly route?: Row; readonly service?: Row }
+  const { route, service } = record as {
+    readonly route?: Unchecked<RouteRow>
+    readonly service?: Unchecked<ServiceRow>
+  }
   return {
     'kong.route': route?.id,
     'kong.route_name': route?.name,
@@ -177,7 +184,8 @@ function routeTags(record: LogRecord): Tags {
 }
 
 function serviceEndpoint({ record, config }: Traced, { address, port }: TimedAttempt): object {
-  const serviceName = (record.service as Row | undefined)?.name ?? config.default_service_name ?? undefined
+  const serviceName =
+    (record.service as Unchecked<ServiceRow> | undefined)?.name ?? config.default_service_name ?? undefined
   return { serviceName, ...endpointOf(address, port) }
 }
 

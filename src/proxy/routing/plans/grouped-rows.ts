@@ -2,13 +2,13 @@
 import type { Row } from '../../../base/json.ts'
 import { ShardedMap } from '../router/sharded-map.ts'
 
-export class GroupedRows {
-  readonly #groupOf: (row: Row) => string
-  readonly #rows: ShardedMap<string, Row>
+export class GroupedRows<Kept extends Row = Row> {
+  readonly #groupOf: (row: Kept) => string
+  readonly #rows: ShardedMap<string, Kept>
   /** A list is replaced when it changes. */
-  readonly #lists: ShardedMap<string, readonly Row[]>
+  readonly #lists: ShardedMap<string, readonly Kept[]>
 
-  constructor(groupOf: (row: Row) => string, mapMax: number) {
+  constructor(groupOf: (row: Kept) => string, mapMax: number) {
     this.#groupOf = groupOf
     this.#rows = new ShardedMap(mapMax)
     this.#lists = new ShardedMap(mapMax)
@@ -18,19 +18,19 @@ export class GroupedRows {
     return this.#rows.size
   }
 
-  get(id: string): Row | undefined {
+  get(id: string): Kept | undefined {
     return this.#rows.get(id)
   }
 
-  all(): Iterable<Row> {
+  all(): Iterable<Kept> {
     return this.#rows.values()
   }
 
-  list(group: string): readonly Row[] {
+  list(group: string): readonly Kept[] {
     return this.#lists.get(group) ?? none
   }
 
-  insert(row: Row): void {
+  insert(row: Kept): void {
     this.remove(row.id as string)
     this.#rows.set(row.id as string, row)
     const group = this.#groupOf(row)
@@ -48,4 +48,4 @@ export class GroupedRows {
   }
 }
 
-const none: readonly Row[] = []
+const none: readonly never[] = []

@@ -1,15 +1,16 @@
 // The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one
 // plugin.
 
-import type { Row } from '../../../base/json.ts'
+import type { PluginRow, ServiceRow } from '../../../model/entity-rows.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'
+import type { Route } from '../router/route.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
 /** Lists by the id of the consumer group, else of the route, else of the service, else ''. */
-export class PluginScopes extends GroupedRows {
+export class PluginScopes extends GroupedRows<PluginRow> {
   /** A new object after each change of a group's plugin. */
   groupsVersion: object | undefined
-  readonly #countsByName = new Map<unknown, number>()
+  readonly #countsByName = new Map<string, number>()
 
   constructor(mapMax: number) {
     super(scopeOf, mapMax)
@@ -20,11 +21,11 @@ export class PluginScopes extends GroupedRows {
   }
 
   /** Reads all rows. */
-  named(name: string): Row[] {
+  named(name: string): PluginRow[] {
     return [...this.all()].filter((row) => row.name === name)
   }
 
-  override insert(row: Row): void {
+  override insert(row: PluginRow): void {
     super.insert(row)
     this.#count(row, 1)
   }
@@ -35,31 +36,35 @@ export class PluginScopes extends GroupedRows {
     super.remove(id)
   }
 
-  #count({ name, consumer_group }: Row, change: number): void {
+  #count({ name, consumer_group }: PluginRow, change: number): void {
     if (consumer_group) this.groupsVersion = {}
     this.#countsByName.set(name, (this.#countsByName.get(name) ?? 0) + change)
   }
 }
 
-function scopeOf({ consumer_group, route, service }: Row): string {
-  return String(consumer_group ?? route ?? service ?? '')
+function scopeOf({ consumer_group, route, service }: PluginRow): string {
+  return consumer_group ?? route ?? service ?? ''
 }
 
 /**
  * Returns for each plugin the most specific configuration that is enabled, and the first of equal ones.
  * @param rows  for all callers, and for one consumer and its groups
  */
-export function selectPlugins(rows: readonly Row[], route: Row | null, service: Row | null): readonly Row[] {
+export function selectPlugins(
+  rows: readonly PluginRow[],
+  route: Route | null,
+  service: ServiceRow | null,
+): readonly PluginRow[] {
   if (rows.length === 0) return []
-  const chosen = new Map<string, Row>()
+  const chosen = new Map<string, PluginRow>()
   for (const row of rows) {
     if (row.enabled === false || !isFor(row.route, route) || !isFor(row.service, service)) continue
-    const other = chosen.get(row.name as string)
-    if (!other || precedenceOf(row) > precedenceOf(other)) chosen.set(row.name as string, row)
+    const other = chosen.get(row.name)
+    if (!other || precedenceOf(row) > precedenceOf(other)) chosen.set(row.name, row)
   }
   return [...chosen.values()]
 }
 
-function isFor(id: Row[string] | undefined, row: Row | null): boolean {
+function isFor(id: string | null | undefined, row: Route | ServiceRow | null): boolean {
   return id == null || id === row?.id
 }

@@ -1,14 +1,14 @@
 // What follows from a route, as long as no row changes that it depends on.
 import type { Row } from '../../../base/json.ts'
+import type { PluginRow, RouteRow, ServiceRow } from '../../../model/entity-rows.ts'
 import type { Upstream } from '../../http/upstream.ts'
 import type { Chain, PluginStep } from '../../pipeline/plugin-chains.ts'
-import type { Route } from '../router/route.ts'
 
 export interface RoutePlan {
-  readonly route: Route | null
+  readonly route: RouteRow | null
   /** The route takes requests of all protocols. */
   readonly takesAll: boolean
-  readonly service: Row | null
+  readonly service: ServiceRow | null
   /** Undefined without a service. */
   readonly upstream: Upstream | undefined
   /**
@@ -18,7 +18,7 @@ export interface RoutePlan {
   readonly certificate: Row | null
   readonly authorities: readonly (Row | null)[]
   /** Configurations for all callers that apply to the route, the most specific and others. */
-  readonly plugins: readonly Row[]
+  readonly plugins: readonly PluginRow[]
   /** Those that run. */
   readonly chain: Chain
   /** The configurations that apply to all routes, of plugins with the phase `rewrite`. */
@@ -39,15 +39,15 @@ export interface CachedPlan extends RoutePlan {
 
 /** What a plan depends on besides the route. */
 export type Sources = readonly [
-  service: Row | null,
+  service: ServiceRow | null,
   certificate: Row | null,
   /** Changes the configurations of plugins that refer to vaults. */
   vaults: object,
   /** With these two, a request that waits while a group or its plugins change is resolved again. */
   groups: object,
   groupPlugins: object | undefined,
-  sharedPlugins: readonly Row[],
-  servicePlugins: readonly Row[] | null,
-  routePlugins: readonly Row[] | null,
+  sharedPlugins: readonly PluginRow[],
+  servicePlugins: readonly PluginRow[] | null,
+  routePlugins: readonly PluginRow[] | null,
   ...authorities: (Row | null)[],
 ]

@@ -2,6 +2,7 @@
 // and again only if a row has changed that it depends on.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import { findPatternFault } from '../../../model/regex/route-patterns.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { concernsRequests } from '../../../model/stream-plugins.ts'
@@ -12,7 +13,6 @@ import { RowUnusable } from '../../http/errors.ts'
 import type { Upstream } from '../../http/upstream.ts'
 import type { Chain, PluginChains } from '../../pipeline/plugin-chains.ts'
 import type { Candidate } from '../router/candidate.ts'
-import type { Route } from '../router/route.ts'
 import { selectPlugins } from './plugin-scopes.ts'
 import type { CachedPlan, RoutePlan, Sources } from './route-plan.ts'
 import type { RouteTables } from './route-tables.ts'
@@ -33,7 +33,7 @@ export class RoutePlans {
    * By the configurations of a group or a consumer, and by the layer below. So the members of a group share a
    * chain.
    */
-  readonly #layers = new WeakMap<readonly Row[], WeakMap<Layer, Layer>>()
+  readonly #layers = new WeakMap<readonly PluginRow[], WeakMap<Layer, Layer>>()
 
   constructor(tables: RouteTables, chains: PluginChains) {
     this.#tables = tables
@@ -50,7 +50,7 @@ export class RoutePlans {
     const place = candidate ?? this.#unrouted
     const cached = place.plan?.maker === this ? place.plan : undefined
     if (cached?.revision === revision) return cached
-    const route = candidate?.route ?? null
+    const route = routeOf(candidate)
     const sources = this.#sourcesOf(route)
     if (cached?.sources.every((source, i) => source === sources[i])) {
       cached.revision = revision
@@ -61,7 +61,7 @@ export class RoutePlans {
   }
 
   /** Rejects as a lookup does. */
-  chainForConsumer(view: View, consumer: Row, plan: RoutePlan): Chain | Promise<Chain> {
+  chainForConsumer(view: View, consumer: Unchecked<ConsumerRow>, plan: RoutePlan): Chain | Promise<Chain> {
     // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
     if (!isUuid(consumer.id)) return plan.chain
     const groups = this.groups.of(view, consumer)
@@ -74,10 +74,10 @@ export class RoutePlans {
   #chainFor(plan: RoutePlan, groups: readonly Row[], own: readonly Row[]): Chain {
     let layer: Layer = plan
     for (const { id } of groups) layer = this.#add(layer, this.#tables.plugins.list(id as string))
-    return this.#add(layer, own).chain
+    return this.#add(layer, own as readonly PluginRow[]).chain
   }
 
-  #add(below: Layer, rows: readonly Row[]): Layer {
+  #add(below: Layer, rows: readonly PluginRow[]): Layer {
     if (rows.length === 0) return below
     const known = this.#layers.get(rows)?.get(below)
     if (known) return known
@@ -88,13 +88,13 @@ export class RoutePlans {
     return layer
   }
 
-  #chainOf(plugins: readonly Row[], route: Row | null, service: Row | null): Chain {
-    const roleOf = ({ name }: Row) => this.#chains.pluginNamed(name as string)?.streams
+  #chainOf(plugins: readonly PluginRow[], route: RouteRow | null, service: ServiceRow | null): Chain {
+    const roleOf = ({ name }: PluginRow) => this.#chains.pluginNamed(name)?.streams
     const rows = plugins.filter((row) => concernsRequests(row, roleOf(row)))
     return this.#chains.makeChain(selectPlugins(rows, route, service), this.#tables.vaults)
   }
 
-  #sourcesOf(route: Route | null): Sources {
+  #sourcesOf(route: RouteRow | null): Sources {
     const { plugins, vaults, groups } = this.#tables
     const service = this.#tables.service(route?.service)
     return [
@@ -104,14 +104,14 @@ export class RoutePlans {
       groups.version,
       plugins.groupsVersion,
       plugins.list(''),
-      service && plugins.list(service.id as string),
+      service && plugins.list(service.id),
       route && plugins.list(route.id),
       ...this.#tables.authoritiesOf(service),
     ]
   }
 
   #makePlan(candidate: Candidate | undefined, sources: Sources): CachedPlan {
-    const route = candidate?.route ?? null
+    const route = routeOf(candidate)
     const [service, certificate, , , , shared, ofService, ofRoute, ...authorities] = sources
     const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
     // Users can choose ids, so a group can share its list with a service or a route.
@@ -140,6 +140,11 @@ export class RoutePlans {
   }
 }
 
+/** The router returns the catalog's whole rows, although its own type asks for less. */
+function routeOf(candidate: Candidate | undefined): RouteRow | null {
+  return (candidate?.route ?? null) as RouteRow | null
+}
+
 function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrites'> {
   const all = steps.filter(({ phases }) => phases.rewrite)
   const earlyRewrites = all.filter(({ plugin, config }) => plugin.rewritesFirst?.(config))
@@ -156,16 +161,16 @@ function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
     headers: route.headers ?? null,
     expression: route.expression ?? null,
   })
-  return fault && new RowUnusable('route', route as Row, fault.reason)
+  return fault && new RowUnusable('route', route, fault.reason)
 }
 
-function apiOf(route: Route & Row, upstream: Upstream | undefined): Row {
+function apiOf(route: RouteRow, upstream: Upstream | undefined): Row {
   const { id, name, created_at, hosts, paths, strip_path, preserve_host } = route
   const scheme = upstream && `${upstream.isGrpc ? 'grpc' : 'http'}${upstream.encrypted ? 's' : ''}`
   return {
     id,
     name: name ?? id,
-    created_at: Number(created_at) * 1000,
+    created_at: created_at * 1000,
     request_host: hosts?.[0] ?? null,
     request_path: paths?.[0] ?? null,
     strip_request_path: strip_path !== false,

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../../base/json.ts'
 import type { Projection, ProjectionBuilder } from '../../../catalog/catalog.ts'
+import type { ServiceRow } from '../../../model/entity-rows.ts'
 import type { Route } from '../router/route.ts'
 import { RouteIndex } from '../router/route-index.ts'
 import { ShardedMap } from '../router/sharded-map.ts'
@@ -13,7 +14,10 @@ import type { CachedPlan } from './route-plan.ts'
 import { ServerNames } from './server-names.ts'
 import { type VaultOptions, Vaults } from './vaults.ts'
 
-/** Rows by id, with what else finds them. */
+/**
+ * Rows by id, with what else finds them. The catalog's rows get their types here: a table receives only the
+ * rows of its entity, and declares its methods with that type.
+ */
 interface Table {
   readonly size: number
   get(id: string): Row | undefined
@@ -25,7 +29,7 @@ interface Table {
 export class RouteTables {
   readonly #vaultOptions: VaultOptions
   #revision = 0
-  readonly #services = this.#follow(() => new RowTable())
+  readonly #services = this.#follow(() => new RowTable<ServiceRow>())
   readonly #certificates = this.#follow(() => new CertificateTable())
   readonly #authorities = this.#follow(() => new RowTable())
   readonly #vaults = this.#follow(() => new Vaults(() => this.#vaultOptions))
@@ -85,8 +89,8 @@ export class RouteTables {
     return this.#certificates.table.withAlternative.size > 0 || this.routes.hasServerNames
   }
 
-  service(id: Row[string] | undefined): Row | null {
-    return id == null ? null : (this.#services.table.get(id as string) ?? null)
+  service(id: Route['service']): ServiceRow | null {
+    return id == null ? null : (this.#services.table.get(id) ?? null)
   }
 
   /** False if the service of the route is disabled. */
@@ -103,8 +107,8 @@ export class RouteTables {
   }
 
   /** Returns the rows that `ca_certificates` of the service name, null for one that does not exist. */
-  authoritiesOf(service: Row | null): readonly (Row | null)[] {
-    const ids = (service?.ca_certificates ?? none) as readonly string[]
+  authoritiesOf(service: ServiceRow | null): readonly (Row | null)[] {
+    const ids = service?.ca_certificates ?? none
     return ids.length === 0 ? none : ids.map((id) => this.authority(id))
   }
 
@@ -158,18 +162,18 @@ class FollowedTable<T extends Table> implements Projection {
   }
 }
 
-class RowTable implements Table {
-  readonly #rows = new ShardedMap<string, Row>(tableLimits.mapMax)
+class RowTable<Kept extends Row = Row> implements Table {
+  readonly #rows = new ShardedMap<string, Kept>(tableLimits.mapMax)
 
   get size(): number {
     return this.#rows.size
   }
 
-  get(id: string): Row | undefined {
+  get(id: string): Kept | undefined {
     return this.#rows.get(id)
   }
 
-  insert(row: Row): void {
+  insert(row: Kept): void {
     this.#rows.set(row.id as string, row)
   }
 

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
+import type { ServiceRow } from '../../../model/entity-rows.ts'
 import type { ClientCertificate, Upstream } from '../../http/upstream.ts'
 
 /**
@@ -7,14 +8,13 @@ import type { ClientCertificate, Upstream } from '../../http/upstream.ts'
  * @param authorities  the rows that its `ca_certificates` name, null for one that does not exist
  */
 export function serviceUpstream(
-  service: Row,
+  service: ServiceRow,
   certificate: Row | null,
   authorities: readonly (Row | null)[] = [],
 ): Upstream {
-  const { protocol, retries, tls_verify, tls_verify_depth } = service
+  const { protocol, port, retries, tls_verify, tls_verify_depth } = service
   const encrypted = protocol === 'https' || protocol === 'grpcs'
-  const port = Number(service.port)
-  const host = String(service.host).replace(/^\[|\]$/g, '')
+  const host = service.host.replace(/^\[|\]$/g, '')
   const name = host.includes(':') ? `[${host}]` : host
   return {
     isGrpc: protocol === 'grpc' || protocol === 'grpcs',
@@ -22,16 +22,16 @@ export function serviceUpstream(
     host,
     port,
     authority: port === (encrypted ? 443 : 80) ? name : `${name}:${port}`,
-    path: String(service.path ?? '/'),
+    path: service.path ?? '/',
     query: undefined,
     service: {
-      connectMs: Number(service.connect_timeout ?? timeoutMs),
-      sendMs: Number(service.write_timeout ?? timeoutMs),
-      readMs: Number(service.read_timeout ?? timeoutMs),
-      key: hash('sha256', String(service.id), 'buffer').readInt32LE(),
-      retries: Number(retries ?? 5),
-      verifiesTls: (tls_verify as boolean | null | undefined) ?? null,
-      verifyDepth: (tls_verify_depth as number | null | undefined) ?? null,
+      connectMs: service.connect_timeout ?? timeoutMs,
+      sendMs: service.write_timeout ?? timeoutMs,
+      readMs: service.read_timeout ?? timeoutMs,
+      key: hash('sha256', service.id, 'buffer').readInt32LE(),
+      retries: retries ?? 5,
+      verifiesTls: tls_verify ?? null,
+      verifyDepth: tls_verify_depth ?? null,
       authorities:
         authorities.length > 0 ? authorities.flatMap((row) => (row ? [String(row.cert)] : [])) : undefined,
       clientCertificate: clientCertificateOf(service, certificate),
@@ -39,16 +39,30 @@ export function serviceUpstream(
   }
 }
 
+/** Applies `serviceChanges` of a request. Nothing has validated these, so a port may be a text. */
+export function changedService(service: ServiceRow, changes: Row): ServiceRow {
+  const changed = { ...service, ...changes }
+  changed.id = String(changed.id)
+  changed.host = String(changed.host)
+  changed.port = Number(changed.port)
+  for (const name of optionalTexts) if (changed[name] != null) changed[name] = String(changed[name])
+  for (const name of optionalNumbers) if (changed[name] != null) changed[name] = Number(changed[name])
+  return changed
+}
+
+const optionalTexts = ['path', 'client_certificate'] as const
+const optionalNumbers = ['retries', 'connect_timeout', 'write_timeout', 'read_timeout'] as const
+
 /**
  * A row or a vault's value that is missing stays empty, so that the service is not called without its
  * certificate.
  */
 function clientCertificateOf(
-  { client_certificate: id }: Row,
+  { client_certificate: id }: ServiceRow,
   row: Row | null,
 ): ClientCertificate | undefined {
   if (id == null) return undefined
-  return { id: String(id), certificate: String(row?.cert ?? ''), key: String(row?.key ?? '') }
+  return { id, certificate: String(row?.cert ?? ''), key: String(row?.key ?? '') }
 }
 
 /** Kong's default. */

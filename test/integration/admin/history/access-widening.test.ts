@@ -14,6 +14,7 @@ import { isGuard, pluginRoles, roleOf } from '../../../../src/admin/history/plug
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
+import type { PluginRow } from '../../../../src/model/entity-rows.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import type { Entity } from '../../../../src/model/schema.ts'
 import { configuredKinds } from '../../../../src/model/stored.ts'
@@ -49,7 +50,7 @@ const modelOf = (plugins = pluginTypes([])) =>
   new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
 const model = modelOf()
 const kinds = configuredKinds(model.entities)
-const guardNames = gatewayPlugins.map(({ name }) => name).filter((name) => isGuard({ name }))
+const guardNames = gatewayPlugins.map(({ name }) => name).filter((name) => isGuard({ name } as PluginRow))
 
 type Target = (typeof targets)[number]
 type Request = readonly [Target, Caller]

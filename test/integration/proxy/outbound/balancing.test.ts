@@ -10,6 +10,7 @@ import type { Row } from '../../../../src/base/json.ts'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { Deadline, deadlineBuffer } from '../../../../src/base/threads/deadline.ts'
+import type { TargetRow } from '../../../../src/model/entity-rows.ts'
 import type { Balancer } from '../../../../src/proxy/balancing/balancer.ts'
 import { Balancing } from '../../../../src/proxy/balancing/balancing.ts'
 import { HealthMonitor } from '../../../../src/proxy/balancing/health-monitor.ts'
@@ -125,7 +126,7 @@ describe('balancing', () => {
     update(targetRows(Object.fromEntries(present)), row)
   }
 
-  function update(rows: readonly Row[], row: Parameters<typeof upstreamRow>[1] = {}): void {
+  function update(rows: readonly TargetRow[], row: Parameters<typeof upstreamRow>[1] = {}): void {
     monitor.update([{ upstream: upstreamRow('up', row), targets: rows, certificate: null }], [])
   }
 

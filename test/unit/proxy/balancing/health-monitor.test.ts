@@ -40,7 +40,7 @@ describe('HealthMonitor', () => {
     weights: Record<string, number>,
     row: Parameters<typeof upstreamRow>[1] = {},
   ) {
-    const upstream = { ...upstreamRow(name, row), id: row.id ?? name }
+    const upstream = { ...upstreamRow(name, row), id: String(row.id ?? name) }
     monitor.update([{ upstream, targets: targetRows(weights), certificate: null }], [])
   }
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
+import type { RouteRow } from '../../../../src/model/entity-rows.ts'
 import { validateExpression } from '../../../../src/model/expression/checks.ts'
 import { Explanation } from '../../../../src/proxy/routing/router/explanation.ts'
 import { isExpressionMet } from '../../../../src/proxy/routing/router/expression-evaluation.ts'
@@ -96,12 +97,12 @@ describe('routes with an expression', () => {
   })
 
   it('match only their protocols, unless they are for https alone', () => {
-    const takes = (protocol: string) =>
+    const takes = (protocol: RouteRow['protocols'][number]) =>
       [undefined, 's.test'].map(
         (serverName) =>
           matchOf([{ expression: 'http.path ^= "/"', protocols: [protocol] }], { serverName }) !== null,
       )
-    expect(['http', 'https', 'grpc', 'grpcs'].map(takes).join(' ')).to.equal(
+    expect((['http', 'https', 'grpc', 'grpcs'] as const).map(takes).join(' ')).to.equal(
       'true,false true,true true,false false,true',
     )
   })

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { serviceUpstream } from '../../../../../src/proxy/routing/plans/service-upstream.ts'
+import type { ServiceRow } from '../../../../../src/model/entity-rows.ts'
+import { changedService, serviceUpstream } from '../../../../../src/proxy/routing/plans/service-upstream.ts'
 import {
   type UpstreamPath,
   upstreamHost,
@@ -83,7 +84,17 @@ describe('serviceUpstream', () => {
       { protocol: 'grpc', port: 80 },
       { protocol: 'https', port: 443 },
     ]
-    const names = services.map((one) => serviceUpstream({ host: 'u.test', ...one }, null).authority)
+    const names = services.map(
+      (one) => serviceUpstream({ id: 's', host: 'u.test', ...one } as ServiceRow, null).authority,
+    )
     expect(names).deep.equal(['u.test:8080', 'u.test', 'u.test'])
+  })
+
+  it('takes numbers as texts from the changes of a plugin, and null for the default', () => {
+    const service = { id: 's', protocol: 'http', host: 'u.test', port: 8080, retries: 1 } as ServiceRow
+    const changed = changedService(service, { port: '80', read_timeout: '250', retries: null })
+    const upstream = serviceUpstream(changed, null)
+    expect(upstream).include({ port: 80, authority: 'u.test' })
+    expect(upstream.service).include({ readMs: 250, retries: 5 })
   })
 })

@@ -1,0 +1,24 @@
+// Gives the rows of a configuration, and those of a change, the type of their kind.
+
+import type { ConsumerRow, PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
+import type { StoredRows } from '../declarative/planning/matching.ts'
+import type { Change } from '../declarative/planning/plan.ts'
+
+interface RowByKind {
+  readonly services: ServiceRow
+  readonly routes: RouteRow
+  readonly consumers: ConsumerRow
+  readonly plugins: PluginRow
+}
+
+export interface ChangeOf<Kind extends keyof RowByKind> extends Change {
+  readonly before?: RowByKind[Kind]
+  readonly after?: RowByKind[Kind]
+}
+
+export function rowsOf<Kind extends keyof RowByKind>(
+  rows: StoredRows,
+  kind: Kind,
+): readonly RowByKind[Kind][] {
+  return (rows.get(kind) ?? []) as readonly RowByKind[Kind][]
+}
