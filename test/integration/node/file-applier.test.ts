@@ -19,7 +19,7 @@ import { FileApplier } from '../../../src/node/declarative/file-applier.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
-import { until } from '../../support/wait.ts'
+import { askUntil, until } from '../../support/wait.ts'
 
 const { services } = gatewayTables
 /** The intervals of a second pass quickly. */
@@ -45,11 +45,13 @@ class RecordingLogger implements Logger {
 
   /** Waits for the next line that begins so, and forgets those before it. */
   async next(start: string): Promise<LogFields> {
-    for (;;) {
-      const line = this.lines.shift()
-      if (line?.[0].startsWith(start)) return line[1]
-      if (!line) await this.#added.promise
-    }
+    const find = () => this.lines.findIndex(([sentence]) => sentence.startsWith(start))
+    const index = await askUntil(find, (found) => found >= 0, {
+      claim: `the line "${start}"`,
+      pause: () => this.#added.promise,
+      seen: () => JSON.stringify(this.lines),
+    })
+    return this.lines.splice(0, index + 1)[index]?.[1] as LogFields
   }
 
   #add(sentence: string, fields: LogFields = {}): void {

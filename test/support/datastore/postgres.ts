@@ -10,6 +10,7 @@ import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { EmbeddedServer } from '../../../src/datastore/postgres/embedded/embedded-server.ts'
+import { until } from '../wait.ts'
 
 export interface TestDatabase {
   readonly host: string
@@ -160,7 +161,7 @@ export async function removeServers(): Promise<void> {
 export async function killPostmaster(dir: string): Promise<void> {
   const [pid, , , port] = (await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8')).split('\n')
   process.kill(Number(pid), 'SIGKILL')
-  while (await accepts(Number(port))) await systemClock.sleep(20)
+  await until(async () => !(await accepts(Number(port))))
 }
 
 async function accepts(port: number): Promise<boolean> {

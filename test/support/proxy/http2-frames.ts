@@ -1,6 +1,7 @@
 // Sends single HTTP/2 frames, also invalid ones (RFC 9113, 4 and 6). Header fields are uncompressed (RFC
 // 7541).
 import type { Duplex } from 'node:stream'
+import { askUntil } from '../wait.ts'
 import { connectTls } from './raw-http.ts'
 
 export interface Frame {
@@ -136,12 +137,16 @@ export class FrameClient {
   }
 
   /** Resolves with the first matching frame, or undefined if the connection closes first. */
-  async until(isIt: (frame: Frame) => boolean): Promise<Frame | undefined> {
-    for (;;) {
-      const found = this.frames.find(isIt)
-      if (found || this.#isClosed) return found
-      await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    }
+  until(isIt: (frame: Frame) => boolean): Promise<Frame | undefined> {
+    return askUntil(
+      () => this.frames.find(isIt),
+      (found) => found !== undefined || this.#isClosed,
+      {
+        claim: String(isIt),
+        pause: () => new Promise<void>((resolve) => this.#waiting.push(resolve)),
+        seen: () => `frames of the types ${this.frames.slice(-20).map(({ type }) => type)}`,
+      },
+    )
   }
 
   /** Resolves with `answered`, or the error code of the stream's reset or of the connection's end. */

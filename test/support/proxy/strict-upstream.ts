@@ -1,6 +1,7 @@
 // An upstream that records all bytes, parses them by the strictest reading of RFC 9112 and reports
 // deviations.
 import net, { type AddressInfo, type Socket } from 'node:net'
+import { until } from '../wait.ts'
 
 export interface Recorded {
   /** Request line without the version. */
@@ -31,9 +32,9 @@ export class StrictUpstream {
 
   /** Resolves, when no request is incomplete, with the requests since the last call. */
   async take(): Promise<Recorded[]> {
-    while ([...this.#connections].some(({ isIdle }) => !isIdle)) {
-      await new Promise<void>((resolve) => this.#changed.push(resolve))
-    }
+    await until(() => [...this.#connections].every(({ isIdle }) => isIdle), {
+      pause: () => new Promise<void>((resolve) => this.#changed.push(resolve)),
+    })
     return this.#recorded.splice(0)
   }
 

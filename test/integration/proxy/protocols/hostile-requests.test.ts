@@ -9,6 +9,7 @@ import { inEachLaneAndModel, type Lane } from '../../../support/proxy/lanes.ts'
 import type { Model } from '../../../support/proxy/models.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
 import { type Recorded, StrictUpstream, valuesOf } from '../../../support/proxy/strict-upstream.ts'
+import { until } from '../../../support/wait.ts'
 import { atRoute } from './hostile/at-route.ts'
 import type { HostileRequest, Passed } from './hostile/hostile-request.ts'
 import { hostileRequests } from './hostile/hostile-requests.ts'
@@ -100,11 +101,11 @@ class RawClient {
   }
 
   async heard(what: (client: this) => boolean): Promise<void> {
-    while (!what(this) && !this.isEnded) {
-      await new Promise<void>((resolve) => {
+    const pause = () =>
+      new Promise<void>((resolve) => {
         this.#changed = resolve
       })
-    }
+    await until(() => what(this) || this.isEnded, { claim: String(what), pause, seen: () => this.received })
   }
 }
 

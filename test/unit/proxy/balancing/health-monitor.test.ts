@@ -16,6 +16,7 @@ import { seededRandom } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { passiveChecks, targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('HealthMonitor', () => {
   let clock: ManualClock
@@ -153,11 +154,11 @@ describe('HealthMonitor', () => {
     const { balancer, target } = choose(connect(1), 'a')
     const reason = () => monitor.find('a')?.addressReports[0]?.lastFailure?.reason
     for (const status of [404, 502, 504]) balancer.onStatus(target, status)
-    while (reason() === undefined) await nextTurn()
+    await until(() => reason() !== undefined, { pause: nextTurn })
     expect(reason()).to.equal('status 502')
     clock.advance(1000)
     balancer.onStatus(target, 500)
-    while (reason() === 'status 502') await nextTurn()
+    await until(() => reason() !== 'status 502', { pause: nextTurn })
     expect(reason()).to.equal('status 500')
   })
 
@@ -340,7 +341,7 @@ describe('HealthMonitor', () => {
     expect(healths()).to.deep.equal([true, false])
     // This worker has not yet heard of the change.
     balancer.report(target, { report: 'tcp', reason: 'a test' })
-    while (!healths()?.[0]) await nextTurn()
+    await until(() => Boolean(healths()?.[0]), { pause: nextTurn })
   })
 
   it('waits a full interval with the next probe after requests have taken a target out', async () => {
@@ -357,7 +358,7 @@ describe('HealthMonitor', () => {
     clock.advance(9000)
     balancer.report(target, { report: 'tcp', reason: 'a test' })
     // The worker's message.
-    while (lines.length === 0) await nextTurn()
+    await until(() => lines.length > 0, { pause: nextTurn })
     clock.advance(9000)
     for (let i = 0; i < 20; i++) await nextTurn()
     expect(probes).to.equal(0)
