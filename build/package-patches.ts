@@ -50,16 +50,34 @@ const shareMediaTypes: Plugin = {
 }
 
 /** Packages have no folder in a bundle, so they cannot find their files by `__dirname`. */
+const replacements = [
+  { name: 'pg-format', from: `require(__dirname + '/reserved.js')`, to: `require('./reserved.js')` },
+  { name: '@oclif/core', from: `require(path.join(root, 'package.json'))`, to: `require('../package.json')` },
+]
+
+/** Fails the build if a replacement matches nothing, since the package would fail only when it is loaded. */
 const rewriteFiles: Plugin = {
   name: 'rewrite-files',
   setup(build) {
-    build.onLoad({ filter: /node_modules.*\.[cm]?js$/ }, async ({ path }) => ({
-      contents: keepClassNames(await readFile(path, 'utf8'))
-        // pg-format
-        .replace(`require(__dirname + '/reserved.js')`, `require('./reserved.js')`)
-        // oclif
-        .replace(`require(path.join(root, 'package.json'))`, `require('../package.json')`),
-    }))
+    const unmatched = new Set(replacements)
+    build.onLoad({ filter: /node_modules.*\.[cm]?js$/ }, async ({ path }) => {
+      let contents = keepClassNames(await readFile(path, 'utf8'))
+      for (const replacement of replacements) {
+        if (!contents.includes(replacement.from)) continue
+        contents = contents.replace(replacement.from, replacement.to)
+        unmatched.delete(replacement)
+      }
+      return { contents }
+    })
+    build.onEnd(({ errors }) => {
+      // A build that has failed may not have reached the packages.
+      if (errors.length > 0) return undefined
+      return {
+        errors: [...unmatched].map(({ name, from }) => ({
+          text: `${name} no longer has the text ${from}: update build/package-patches.ts`,
+        })),
+      }
+    })
   },
 }
 
