@@ -83,6 +83,28 @@ describe('the repository', () => {
     expect(linesWith(/^import (?!type ).*'node:http'$/)).to.deep.equal([])
   })
 
+  it('touches private parts of Node only in src/base/node-internals', () => {
+    const isOutside = (path: string) => !path.startsWith('src/base/node-internals/')
+    // Keys of declarative files and names in Lua begin with an underscore, too.
+    const hasOwnUnderscores = (path: string) => /^src\/(admin\/declarative|plugins\/lua)\//.test(path)
+    const privateMember = /[\w)\]?]\._[a-z]|\['_[a-z]\w*'\]|\breadonly _[a-z]|\bconst \{[^}]*\b_[a-z]/
+    const otherAccess = [
+      /\b_(handle|parent|peername|(read|writ)ableState)\b|\breadableFlowing(:| = )/,
+      /\.(listeners|rawListeners)\(|\.removeAllListeners\((?!'(data|error)')/,
+      /node:inspector|\b(executionAsyncResource|getOwnPropertySymbols|setFlagsFromString|process\.binding)\b/,
+    ]
+    expect(linesWith(privateMember, (path) => isOutside(path) && !hasOwnUnderscores(path))).to.deep.equal([])
+    expect(otherAccess.flatMap((pattern) => linesWith(pattern, isOutside))).to.deep.equal([])
+  })
+
+  it('names a test for each file of src/base/node-internals in its DESIGN.md', () => {
+    const folder = 'src/base/node-internals'
+    const page = read(`${folder}/DESIGN.md`)
+    const listed = [...page.matchAll(/^\| `([\w-]+\.ts)` \|.*\.test\.ts`/gm)].map(([, file]) => file)
+    expect(readdirSync(join(root, folder))).to.have.members(['DESIGN.md', ...listed])
+    expect(missingTests(page.slice(page.indexOf('| File |')))).to.deep.equal([])
+  })
+
   it('has no barrels: every name is imported from where it is made', () => {
     const reexports = /^export (\*|(type )?\{[^}]*\}) from /
     expect(linesWith(reexports, (path) => path !== 'src/index.ts')).to.deep.equal([])
@@ -197,16 +219,7 @@ describe('the repository', () => {
   })
 
   it('cites existing tests for the weaknesses in test/weaknesses.md', () => {
-    const page = read('test/weaknesses.md')
-    const citations = [...page.matchAll(/`([\w/.-]+\.test\.ts)`(?: "([^"]+)")?/g)]
-    expect(citations).to.not.be.empty
-    const wrong = citations.filter(
-      ([, path, name = '']) =>
-        !read(`test/${path}`)
-          .replaceAll("\\'", "'")
-          .includes(name || 'describe('),
-    )
-    expect(wrong.map(([cited]) => cited)).to.deep.equal([])
+    expect(missingTests(read('test/weaknesses.md'))).to.deep.equal([])
   })
 
   it('explains every setting in docs/reference/configuration.md', () => {
@@ -264,6 +277,21 @@ function wrongImports(validate: ImportRule): string[] {
       return fault === undefined ? [] : `${path} → ${imported.path}: ${fault}`
     }),
   )
+}
+
+/**
+ * Returns the tests that a page cites, by a path in `test` and a part of the title, and that do not exist.
+ */
+function missingTests(page: string): string[] {
+  const citations = [...page.matchAll(/`([\w/.-]+\.test\.ts)`(?: "([^"]+)")?/g)]
+  expect(citations).to.not.be.empty
+  const wrong = citations.filter(
+    ([, path, name = '']) =>
+      !read(`test/${path}`)
+        .replaceAll("\\'", "'")
+        .includes(name || 'describe('),
+  )
+  return wrong.map(([cited]) => cited)
 }
 
 /** E.g. `3 lines: a 2, b 1`, the largest first. */

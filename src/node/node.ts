@@ -3,7 +3,7 @@
 // reverse.
 
 import { systemClock } from '../base/clock.ts'
-import { releaseStartGarbage } from '../base/os/start-garbage.ts'
+import { releaseStartGarbage } from '../base/node-internals/start-garbage.ts'
 import { openAdmin } from './steps/admin.ts'
 import { createAgent } from './steps/agent.ts'
 import { openControl } from './steps/control.ts'

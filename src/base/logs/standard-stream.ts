@@ -2,6 +2,7 @@
 // `/dev/stdout` cannot be opened if it is a socket or belongs to another user.
 import { fstatSync, type Stats, statSync, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
+import { handleOf } from '../node-internals/stdio-handle.ts'
 import { type Destination, newline } from './line-sink.ts'
 
 const standardOutput = '/dev/stdout'
@@ -22,15 +23,9 @@ const descriptors: ReadonlyMap<string, 1 | 2> = new Map([
  */
 const atomicBytesMax = 4096
 
-/** A stream has this handle unless it is a file. Node has no public way to make a descriptor non-blocking. */
-interface StreamInternals {
-  readonly isTTY?: boolean
-  readonly _handle?: { setBlocking?(isBlocking: boolean): void }
-}
-
 export class StandardStream implements Destination {
   readonly #fd: 1 | 2
-  readonly #stream: StreamInternals
+  readonly #stream: NodeJS.WriteStream
 
   private constructor(fd: 1 | 2) {
     this.#fd = fd
@@ -57,7 +52,7 @@ export class StandardStream implements Destination {
   }
 
   write([first]: readonly Buffer[]): number {
-    const { isTTY, _handle: handle } = this.#stream
+    const handle = handleOf(this.#stream)
     // The mode is shared with other processes: starting a child that inherits the descriptor makes it
     // blocking again.
     handle?.setBlocking?.(false)
@@ -65,7 +60,7 @@ export class StandardStream implements Destination {
       return writeSync(this.#fd, handle ? firstLines(first as Buffer) : (first as Buffer))
     } finally {
       // A shell expects its terminal to block.
-      if (isTTY) handle?.setBlocking?.(true)
+      if (this.#stream.isTTY) handle?.setBlocking?.(true)
     }
   }
 }

@@ -13,6 +13,8 @@ import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
+import { takeNodeListener } from '../../base/node-internals/server-listeners.ts'
+import { parentOf, setServerName } from '../../base/node-internals/tls-socket.ts'
 
 /** The first bytes of connections whose handshake is under way. */
 const hellos = new WeakMap<Socket, Buffer>()
@@ -34,24 +36,22 @@ export function peekAtHellos(
   clock: Clock,
   timeoutMs: number,
 ): void {
-  const [startHandshake] = server.listeners('connection') as [(socket: Socket) => void]
-  server.removeListener('connection', startHandshake)
+  const startHandshake = takeNodeListener(server, 'connection')
   server.on('secureConnection', (socket) => {
     const hello = hellos.get(parentOf(socket))
     hellos.delete(parentOf(socket))
-    if (hello && !socket.servername && socket.isSessionReused())
-      socket.servername = serverNameOf(hello) ?? false
+    if (hello && !socket.servername && socket.isSessionReused()) setServerName(socket, serverNameOf(hello))
   })
   server.on('connection', (socket: Socket) => {
     if (!isNeeded()) {
-      startHandshake.call(server, socket)
+      startHandshake(socket)
       return
     }
     const start = (hello: Buffer) => {
       hellos.set(socket, hello)
       const delegate = delegateFor(serverNameOf(hello) ?? '')
       if (delegate) delegate.emit('connection', socket)
-      else startHandshake.call(server, socket)
+      else startHandshake(socket)
     }
     peek(socket, hasFirstRecord, clock, timeoutMs)
       .then(start)
@@ -148,13 +148,6 @@ export function offerOf(socket: TLSSocket): ClientOffer {
     signatures: socket.getSharedSigalgs(),
     suites: hello ? cipherSuitesOf(hello) : [],
   }
-}
-
-/**
- * node:tls has no documented way from a TLS socket to its TCP socket. Without this one, the hello is unknown.
- */
-export function parentOf(socket: TLSSocket): Socket {
-  return (socket as unknown as { readonly _parent: Socket })._parent
 }
 
 /** The type and the version of a record come first (RFC 5246, 6.2.1). */

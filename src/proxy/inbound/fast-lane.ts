@@ -3,12 +3,12 @@
 // lane never decides a doubtful case, and refuses nothing.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
+import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import type { ClientConnection } from './client-connection.ts'
 import type { FastHead, FastRequestParser } from './fast-head.ts'
 import { FastReply } from './fast-reply.ts'
 import { FixedLengthBody } from './fixed-length-body.ts'
-import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
 
 /** Shared by all connections of an inbound. */

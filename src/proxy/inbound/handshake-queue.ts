@@ -3,7 +3,7 @@
 // them are evicted before they end.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
-import { putBack } from './proxy-protocol.ts'
+import { putBack } from '../../base/node-internals/unread-bytes.ts'
 
 /** Enough to keep a worker busy with clients that are 200 ms away. */
 export const handshakesMax = 256

@@ -13,6 +13,10 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
+import { detachFromNodeHttp, NodeHttpLane } from '../../base/node-internals/node-http-lane.ts'
+import { takeConnectionListeners } from '../../base/node-internals/server-listeners.ts'
+import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
+import { parentOf } from '../../base/node-internals/tls-socket.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
@@ -25,7 +29,6 @@ import { encodeResponse } from '../http/response-encoding.ts'
 import { clientPreface } from '../http2/frames.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { ClientConnection, type ClientReply } from './client-connection.ts'
-import { parentOf } from './client-hello.ts'
 import { ConnectionLimit } from './connection-limit.ts'
 import { type ConnectionSlot, SocketOccupant } from './connection-slot.ts'
 import { DateLine } from './date-line.ts'
@@ -38,9 +41,7 @@ import { HttpReply, hasBody } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
-import { NodeHttpLane } from './node-http-lane.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
-import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import type { ReplyContext } from './socket-reply.ts'
 import { createTlsServer, setCertificate, type TlsOptions } from './tls-server.ts'
 import { type ParserError, withEncodedTarget } from './unencoded-target.ts'
@@ -238,8 +239,7 @@ export class HttpInbound implements Inbound {
   }
 
   #admitBeforeHandshakes(): void {
-    const listeners = this.#server.listeners('connection')
-    this.#server.removeAllListeners('connection')
+    const accept = takeConnectionListeners(this.#server)
     this.#server.on('connection', (socket: Socket) => {
       const slot = this.#connectionLimit.admit(new SocketOccupant(socket))
       if (socket.destroyed) return
@@ -247,7 +247,7 @@ export class HttpInbound implements Inbound {
       socket.once('close', () => slot.release())
       const start = () => {
         slot.markOpening()
-        for (const listener of listeners) listener.call(this.#server, socket)
+        accept(socket)
         this.#onAccept(socket)
       }
       if (this.#connectionLimit.isExceeded) this.#handshakeQueue.add(socket, start)
@@ -468,9 +468,7 @@ export class HttpInbound implements Inbound {
   }
 
   #switchToHttp2(socket: Socket, { rawPacket, bytesParsed }: ParserError): void {
-    // Releases node:http's parser and everything else that belongs to an HTTP/1.1 connection.
-    socket.emit('close')
-    socket.removeAllListeners()
+    detachFromNodeHttp(socket)
     this.#addSocket(socket)
     this.#http2Connections.add(socket, Buffer.concat([clientPreface, rawPacket.subarray(bytesParsed)]))
   }

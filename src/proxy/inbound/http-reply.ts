@@ -1,12 +1,12 @@
 // The reply to a client whose requests node:http parses.
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { ConnectionSlot } from './connection-slot.ts'
 import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
 import type { Reply } from './inbound.ts'
-import { SharedBufferSocket } from './shared-buffer-socket.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
 export class HttpReply extends SocketReply implements Reply {

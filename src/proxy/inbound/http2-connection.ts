@@ -2,6 +2,8 @@
 // docs/reference/proxying.md "Limits" the limits.
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
+import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import type { WriteBatch } from '../../base/write-batch.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'
@@ -18,7 +20,6 @@ import type { Session } from '../http2/session.ts'
 import { type SessionOwner, SessionSocket, type SessionSocketOptions } from '../http2/session-socket.ts'
 import type { Stream } from '../http2/stream.ts'
 import type { Counter, ProxyCounters } from '../stats/proxy-counters.ts'
-import { acceptedBytes } from './accepted-bytes.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
 import type { ConnectionSlot, Occupant } from './connection-slot.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
@@ -27,7 +28,6 @@ import { type Http2Head, readHead } from './http2-head.ts'
 import { Http2Reply, type Http2ReplyContext, type Http2Request } from './http2-reply.ts'
 import type { RequestHandler } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
-import { SharedBufferSocket } from './shared-buffer-socket.ts'
 
 /** Shared by all connections of an inbound. */
 export interface Http2Deps {

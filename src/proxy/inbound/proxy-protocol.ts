@@ -1,11 +1,14 @@
 // Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load
 // balancer names becomes the peer of the socket, so the rest of the gateway treats the connection as if that
 // client had opened it.
-import { isIPv6, type Server, type Socket } from 'node:net'
+import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
+import { takeConnectionListeners } from '../../base/node-internals/server-listeners.ts'
+import { ReplacedPeers } from '../../base/node-internals/socket-peer.ts'
+import { putBack } from '../../base/node-internals/unread-bytes.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
 import { SocketOccupant } from './connection-slot.ts'
 import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
@@ -21,19 +24,6 @@ export interface ProxyProtocolOptions {
   readonly connectionLimit?: ConnectionLimit
   readonly clock: Clock
   readonly logger: Logger
-}
-
-/** Undocumented members of a socket. A socket for TLS and a SharedBufferSocket take over its handle. */
-interface SocketInternals {
-  _handle: Handle | null
-  /** The cached result of `getpeername`. */
-  _peername: unknown
-}
-
-interface Handle {
-  getpeername(result: object): number
-  /** The handle of the TCP connection, if this one is for TLS. */
-  readonly _parent?: Handle
 }
 
 const problems = {
@@ -54,28 +44,26 @@ export class ProxyProtocol {
   /** Connections with an incomplete PROXY header. */
   readonly #waiting = new Set<Socket>()
   /** Connections that no longer report the load balancer as their peer. */
-  readonly #named = new WeakSet<Handle>()
+  readonly #replacedPeers = new ReplacedPeers()
 
   /** @param server  has all its listeners for `connection`, which get each socket after its header */
   constructor(server: Server, options: ProxyProtocolOptions) {
     this.#options = options
     this.#logThrottle = new LogThrottle(options.clock)
-    const listeners = server.listeners('connection')
-    server.removeAllListeners('connection')
+    const accept = takeConnectionListeners(server)
     server.on('connection', async (socket) => {
       const header = await this.#readHeader(socket)
       // A health check resets its connection right after the header, and the socket has no address then.
       if (!header || socket.remoteAddress === undefined) return void socket.destroy()
       const client = this.#clientOf(socket, header) ?? options.unknownClient
-      if (client) this.#replacePeer(socket, client)
-      for (const listener of listeners) listener.call(server, socket)
+      if (client) this.#replacedPeers.replace(socket, client)
+      accept(socket)
     })
   }
 
   /** False if the peer of a socket is still the load balancer, or the socket is closed. */
   knowsClient(socket: object | undefined): boolean {
-    const handle = (socket as SocketInternals | undefined)?._handle
-    return handle ? this.#named.has(handle._parent ?? handle) : false
+    return this.#replacedPeers.has(socket)
   }
 
   /** Closes the connections that have no header yet, since the server would wait for them. */
@@ -126,27 +114,10 @@ export class ProxyProtocol {
     return undefined
   }
 
-  #replacePeer(socket: Socket, { host, port }: Address): void {
-    const internals = socket as unknown as SocketInternals
-    const handle = internals._handle as Handle
-    handle.getpeername = (result) => {
-      Object.assign(result, { address: host, port, family: isIPv6(host) ? 'IPv6' : 'IPv4' })
-      return 0
-    }
-    internals._peername = null
-    this.#named.add(handle)
-  }
-
   #log(problem: keyof typeof problems, { remoteAddress: peer, localPort: port }: Socket): void {
     const { sentence, ...fields } = problems[problem]
     this.#logThrottle.log(problem, (keptBack) =>
       this.#options.logger.warn(sentence, { peer, port, ...fields, keptBack }),
     )
   }
-}
-
-/** A flowing stream would drop the bytes, and a paused one would not start for its next reader. */
-export function putBack(socket: Socket, bytes: Buffer): void {
-  Object.assign(socket, { readableFlowing: null })
-  if (bytes.length > 0) socket.unshift(bytes)
 }

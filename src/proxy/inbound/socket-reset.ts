@@ -1,7 +1,7 @@
 // Closes a connection with a TCP reset.
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { parentOf } from './client-hello.ts'
+import { parentOf } from '../../base/node-internals/tls-socket.ts'
 
 /** Discards unsent data, too. After an orderly end, the peer would take a cut transfer for a whole one. */
 export function resetSocket(socket: Socket): void {

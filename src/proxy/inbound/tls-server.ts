@@ -12,6 +12,7 @@ import {
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { memoize } from '../../base/memoize.ts'
+import { removeHandshakeErrorListener } from '../../base/node-internals/server-listeners.ts'
 import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
 
@@ -68,8 +69,7 @@ export function createTlsServer(http: https.ServerOptions, options: TlsOptions, 
     ...serverOptions(options),
     ALPNProtocols: protocolsOf(options),
   })
-  // The default listener answers a failed handshake as a bad request.
-  server.removeAllListeners('tlsClientError')
+  removeHandshakeErrorListener(server)
   const asking = new AskingServers(server, options)
   askingServers.set(server, asking)
   if (needsHellos)

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
+import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
-import { readAfterFailedWrite } from './failed-writes.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
 
 /** The exchange that a connection carries. */

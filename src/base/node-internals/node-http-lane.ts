@@ -1,6 +1,7 @@
-// Gives connections to node:http, and replaces its parser after an error. The inbound decides when.
+// Gives connections to node:http, and replaces its parser after an error. HttpInbound decides when.
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { type Accept, takeNodeListener } from './server-listeners.ts'
 
 type Listener = (...args: unknown[]) => void
 
@@ -8,21 +9,18 @@ type Listener = (...args: unknown[]) => void
 const events = ['data', 'end', 'close', 'drain', 'error', 'timeout', 'pause', 'resume'] as const
 
 export class NodeHttpLane {
-  readonly #server: Server
-  readonly #accept: Listener
+  readonly #accept: Accept
   /** The listeners that node:http has added to each socket. */
   readonly #added = new WeakMap<Socket, (readonly [event: string, listener: Listener])[]>()
 
   /** @param connected  the event by which the server would take every connection itself */
   constructor(server: Server, connected: 'connection' | 'secureConnection') {
-    this.#server = server
-    this.#accept = server.listeners(connected)[0] as Listener
-    server.removeListener(connected, this.#accept)
+    this.#accept = takeNodeListener(server, connected)
   }
 
   add(socket: Socket): void {
     const others = new Set(listenersOf(socket).map(([, listener]) => listener))
-    this.#accept.call(this.#server, socket)
+    this.#accept(socket)
     this.#added.set(
       socket,
       listenersOf(socket).filter(([, listener]) => !others.has(listener)),
@@ -39,6 +37,15 @@ export class NodeHttpLane {
     this.add(socket)
     socket.unshift(bytes)
   }
+}
+
+/**
+ * Takes an open connection away from node:http, which releases its parser. All listeners of the socket are
+ * told that it has closed, and are removed.
+ */
+export function detachFromNodeHttp(socket: Socket): void {
+  socket.emit('close')
+  socket.removeAllListeners()
 }
 
 function listenersOf(socket: Socket): (readonly [event: string, listener: Listener])[] {

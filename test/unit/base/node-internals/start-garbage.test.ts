@@ -5,7 +5,7 @@ import {
   ownHeap,
   quietMs,
   releaseStartGarbage,
-} from '../../../../src/base/os/start-garbage.ts'
+} from '../../../../src/base/node-internals/start-garbage.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { median } from '../../../support/measure.ts'
 

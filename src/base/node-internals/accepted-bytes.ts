@@ -2,7 +2,7 @@
 // minutes for a large one.
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { parentOf } from './client-hello.ts'
+import { parentOf } from './tls-socket.ts'
 
 /** Undocumented members of a socket. node:net's own timeouts go by them. */
 interface SocketInternals {

@@ -1,0 +1,27 @@
+// The servers of node:http and node:tls do their work in listeners for their own events. Whoever takes such a
+// listener away decides when a connection is served.
+import type { Server, Socket } from 'node:net'
+
+/** Hands a connection to the listeners that were taken from a server. */
+export type Accept = (socket: Socket) => void
+
+/** Takes away the listener by which Node serves a connection. Other listeners stay. */
+export function takeNodeListener(server: Server, event: 'connection' | 'secureConnection'): Accept {
+  const [listener] = server.listeners(event) as [Accept]
+  server.removeListener(event, listener)
+  return listener.bind(server)
+}
+
+/** Takes away all present listeners for `connection`, including Node's. */
+export function takeConnectionListeners(server: Server): Accept {
+  const listeners = server.listeners('connection')
+  server.removeAllListeners('connection')
+  return (socket) => {
+    for (const listener of listeners) listener.call(server, socket)
+  }
+}
+
+/** Keeps a new server of node:https from answering a failed handshake as a bad request. */
+export function removeHandshakeErrorListener(server: Server): void {
+  server.removeAllListeners('tlsClientError')
+}
