@@ -267,11 +267,13 @@ ${requests.map(hostileLine).join('\n')}
 `
 }
 
-function hostileLine({ name, bytes, statuses, passed, closes }: HostileRequest): string {
+function hostileLine({ name, bytes, statuses, passed, closes, alternative }: HostileRequest): string {
   const arrived = passed.map(({ line, whole }) => `${inCode(line)}${whole === false ? ' broken off' : ''}`)
   const upstream = arrived.length > 3 ? `${arrived.length} × ${arrived[0]}` : arrived.join(', ') || '–'
   const answers = statuses.length > 3 ? `${statuses.length} × ${statuses[0]}` : statuses.join(', ')
-  return `| ${cell(name)} | ${inCode(bytes)} | ${answers} | ${upstream} | ${closes ? 'closed' : 'kept'} |`
+  const row = `| ${cell(name)} | ${inCode(bytes)} | ${answers} | ${upstream} | ${closes ? 'closed' : 'kept'} |`
+  if (!alternative) return row
+  return `${row}\n${hostileLine({ ...alternative, name: `${name}, on other versions of Node` })}`
 }
 
 /** Shortens repeated text, and escapes characters that can't be printed. */

@@ -43,10 +43,11 @@ class Pair {
   }
 
   /** What is wrong with what became of the request. */
-  async try(request: HostileRequest, port: 'plain' | 'tls'): Promise<string[]> {
+  async try(sent: HostileRequest, port: 'plain' | 'tls'): Promise<string[]> {
     const socket = await (port === 'tls' ? connectTls(this.gateway.tlsPort) : connect(this.gateway.port))
     const client = new RawClient(socket)
-    socket.write(request.bytes, 'latin1')
+    socket.write(sent.bytes, 'latin1')
+    const request = await chooseOutcome(sent, client)
     if (!request.closes) {
       await client.heard(({ statuses }) => statuses.length >= request.statuses.length)
       socket.write('GET /last HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n')
@@ -107,6 +108,14 @@ class RawClient {
       })
     await until(() => what(this) || this.isEnded, { claim: String(what), pause, seen: () => this.received })
   }
+}
+
+/** Returns the alternative of a request if the first response has its status, and else the request. */
+async function chooseOutcome(request: HostileRequest, client: RawClient): Promise<HostileRequest> {
+  const { alternative } = request
+  if (!alternative) return request
+  await client.heard(({ statuses }) => statuses.length > 0)
+  return client.statuses[0] === alternative.statuses[0] ? alternative : request
 }
 
 function isOurPage(received: string, { isApi }: Model): boolean {

@@ -9,6 +9,7 @@ import {
   passes,
   post,
   refused,
+  refusedOrPasses,
 } from './hostile-request.ts'
 
 const length = (...values: readonly string[]) => values.map((value) => `Content-Length:${value}`)
@@ -117,7 +118,10 @@ export const codings: HostileClass = {
     refused('quotes', post(coding(' "chunked"'), none)),
     refused('single quotes', post(coding(" 'chunked'"), none)),
     refused('a parameter', post(coding(' chunked;q=1'), none)),
-    refused('a tab behind', post(coding(' chunked\t'), none)),
+    refusedOrPasses('a tab behind', post(coding(' chunked\t'), `2\r\nhi\r\n${none}`), {
+      line: 'POST /',
+      body: 'hi',
+    }),
     refused('a vertical tab before', post(coding(' \x0bchunked'), none)),
     refused('a form feed behind', post(coding(' chunked\x0c'), none)),
     refused('a byte of 8 bits before', post(coding(' \xffchunked'), none)),

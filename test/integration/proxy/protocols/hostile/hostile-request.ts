@@ -22,6 +22,8 @@ export interface HostileRequest {
   readonly passed: readonly Passed[]
   /** Whether the gateway closes the connection by itself. */
   readonly closes: boolean
+  /** The same request with another safe outcome, where versions of Node differ. Its first status differs. */
+  readonly alternative?: HostileRequest
 }
 
 export interface HostileClass {
@@ -43,6 +45,11 @@ export function answered(name: string, bytes: string, status: number): HostileRe
 export function passes(name: string, bytes: string, ...passed: readonly (Passed | string)[]): HostileRequest {
   const all = passed.map((one) => (typeof one === 'string' ? { line: one } : one))
   return { name, bytes, statuses: all.map(() => 200), passed: all, closes: false }
+}
+
+/** Refused by some versions of Node's parser, and let through by others. */
+export function refusedOrPasses(name: string, bytes: string, passed: Passed): HostileRequest {
+  return { ...refused(name, bytes), alternative: passes(name, bytes, passed) }
 }
 
 /** Refused when it had begun to go upstream, where it never comes to an end. */
