@@ -13,9 +13,9 @@ const positionBytes = 8
  */
 export function eventDigest(previous: string, position: Position, body: string): string {
   const digested = Buffer.allocUnsafe(previous.length / 2 + positionBytes + Buffer.byteLength(body))
-  const placeAt = digested.write(previous, 'hex')
-  digested.writeBigInt64BE(BigInt(position), placeAt)
-  digested.write(body, placeAt + positionBytes)
+  const positionOffset = digested.write(previous, 'hex')
+  digested.writeBigInt64BE(BigInt(position), positionOffset)
+  digested.write(body, positionOffset + positionBytes)
   return hash('sha256', digested)
 }
 

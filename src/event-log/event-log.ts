@@ -55,9 +55,14 @@ export interface Subscriber {
    * @throws {OtherHistory}
    */
   apply(events: readonly LogEvent[], path: DeliveryPath): void
-  /** Called with events before `apply`, if there is time: pushed ones are applied at once. */
+  /**
+   * Lets the subscriber do slow work before `apply`. Pushed events skip this step and are applied at once.
+   */
   prepare?(events: readonly LogEvent[]): Promise<void>
-  /** Larger transactions are followed by a full reload instead, which blocks no thread for long. */
+  /**
+   * Returns the most events that a transaction may have to be applied. A larger one causes a full reload
+   * instead, which blocks no thread for long.
+   */
   eventsMax?(): number
   /**
    * Performs a full reload: clears the caches at once, then reads the projections.

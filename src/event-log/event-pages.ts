@@ -41,12 +41,15 @@ export interface PageLimits {
 }
 
 /**
- * Measured: 2 µs per body without the search word, 12 µs with it. A page takes the server 0.1 to 0.6 s at
- * most.
+ * The search takes Postgres 2 µs for a body without the filter's word and 12 µs for one with it, as measured.
+ * So these limits bound a page to between 0.1 and 0.6 s.
  */
 export const pageLimits: PageLimits = Object.freeze({ searchedMax: 50_000, pageBytes: 2 ** 20 })
 
-/** Every row repeats the ends of the log. Without events, one row has a null position. */
+/**
+ * Every result row repeats the head and the oldest position. If no event matches, the query returns one row
+ * with a null position.
+ */
 interface Row {
   readonly head: Position
   readonly headDigest: string

@@ -13,8 +13,8 @@ export interface LogEvent {
 }
 
 /**
- * `reset` makes every node perform a full reload, after migrations and restores. Append only, since older
- * nodes read events of newer ones.
+ * `reset` makes every node perform a full reload, after migrations and restores. Operations may only be
+ * added, since older nodes read events of newer ones.
  */
 export type Operation = 'genesis' | 'create' | 'update' | 'delete' | 'reset'
 

@@ -26,7 +26,7 @@ export interface FollowerStats {
   readonly events: number
   readonly transactions: number
   readonly pulls: number
-  /** By reason, with the first load (`start`). */
+  /** Counts full reloads by reason. The first load has the reason `start`. */
   readonly loads: Readonly<Record<string, number>>
 }
 
@@ -45,13 +45,14 @@ const retry: BackoffOptions = { initialMs: 50, maxMs: 5000 }
 /** Backoff between full reloads that a busy datastore has not finished. */
 const busyRetry: BackoffOptions = { initialMs: 1000, maxMs: 5000 }
 
-/** Limit of known heads beyond `applied`. Few reads are ahead at a time, and the newest heads are enough. */
-const aheadMax = 64
+/** Bounds `#expectedDigests`. Few reads are ahead of `applied` at a time, and the newest heads are enough. */
+const expectedDigestsMax = 64
 
 /**
- * Limit of known digests. Pushes arrive seconds late at most, during which a thousand changes per second fit.
+ * Bounds `#pastDigests`, against which late pushes are checked. A push is a few seconds late at most, so this
+ * is enough for a thousand changes per second.
  */
-const pastMax = 4096
+const pastDigestsMax = 4096
 
 export class Follower {
   readonly #deps: FollowerDeps
@@ -64,13 +65,13 @@ export class Follower {
    * Highest position requested since the last read began. The log is read again unless it is applied by then.
    */
   #wanted: Position = beforeFirstLoad.position
-  /** Reason for the next read; the first request sets it. */
+  /** The events of the next read count under this delivery path. The first request for that read sets it. */
   #pullPath: DeliveryPath = 'pull'
   /** True while `#run` loads or reads. */
   #active = false
   /** Ends the current wait. */
   #wake: AbortController | undefined
-  /** True if something happened during the current step. Then no wait follows it. */
+  /** True if `#wakeUp` was called during the current load or read. `#backOff` then does not wait. */
   #isWoken = false
   readonly #stopping = new AbortController()
   #failure: unknown
@@ -275,21 +276,21 @@ export class Follower {
 
   /** The only place that loads and reads, one step at a time. Never rejects. */
   async #run(): Promise<void> {
-    for (let setbacks = 0; this.#state === 'following' && (this.#mustLoad() || this.#mustPull()); ) {
+    for (let retries = 0; this.#state === 'following' && (this.#mustLoad() || this.#mustPull()); ) {
       this.#isWoken = false
       try {
         if (this.#loadReason !== undefined) await this.#load(this.#loadReason)
-        else if (await this.#pull()) setbacks = 0
-        // Another reload right after the last one, so it can wait.
-        else if (setbacks++ > 0) await this.#pause(setbacks)
+        else if (await this.#pull()) retries = 0
+        // The read calls for a full reload. The first one starts at once; further ones in a row back off.
+        else if (retries++ > 0) await this.#backOff(retries)
         this.#failure = undefined
       } catch (error) {
         this.#failure = error
-        this.#report(error, setbacks)
-        // Every push and notification ends a pause, and would make a busy datastore repeat its most expensive
-        // read.
-        if (this.#loadReason !== undefined && isBusy(error)) await this.#rest(setbacks++)
-        else await this.#pause(setbacks++)
+        this.#logFailure(error, retries)
+        // Every push and notification ends `#backOff` early, which would make a busy datastore repeat the
+        // full reload, its most expensive read.
+        if (this.#loadReason !== undefined && isBusy(error)) await this.#backOffWhileBusy(retries++)
+        else await this.#backOff(retries++)
       }
     }
     // Must follow the loop's condition synchronously, or a request in between would be lost.
@@ -318,7 +319,7 @@ export class Follower {
     }
   }
 
-  /** Returns false if the log has another history. */
+  /** Reads and applies one page of the log. Returns false if a full reload is due, for whatever reason. */
   async #pull(): Promise<boolean> {
     this.#wanted = beforeFirstLoad.position
     const path = this.#pullPath
@@ -330,7 +331,7 @@ export class Follower {
       throw error
     })
     this.#counts.pulls++
-    // If it fails, `apply` does too.
+    // An error of `prepare` is ignored here: `apply` fails in the same way, and that failure is handled.
     if (page.kind === 'events') await this.#deps.subscriber.prepare?.(page.events).catch(() => undefined)
     if (this.#state !== 'following') return true
     // A reload requested during the read makes the page useless.
@@ -388,7 +389,7 @@ export class Follower {
   #advance(stamp: Stamp): void {
     this.#applied = stamp
     this.#pastDigests.set(stamp.position, stamp.digest)
-    if (this.#pastDigests.size > pastMax)
+    if (this.#pastDigests.size > pastDigestsMax)
       this.#pastDigests.delete(this.#pastDigests.keys().next().value as Position)
     for (const [position, digest] of this.#expectedDigests) {
       if (position > stamp.position) continue
@@ -399,28 +400,31 @@ export class Follower {
     for (const waiter of this.#waiters) if (waiter.position <= stamp.position) waiter.resolve()
   }
 
-  /** A head is the end of a transaction, so this position will be applied exactly. */
+  /**
+   * Remembers the digest of a head for `#advance` to compare. A head is the end of a transaction, so the
+   * follower stops at exactly this position.
+   */
   #expectHead({ position, digest }: Stamp): void {
     const expected = this.#expectedDigests.get(position)
     if (expected !== undefined && expected !== digest) this.reset('other-history')
     else this.#expectedDigests.set(position, digest)
-    if (this.#expectedDigests.size > aheadMax)
+    if (this.#expectedDigests.size > expectedDigestsMax)
       this.#expectedDigests.delete(this.#expectedDigests.keys().next().value as Position)
   }
 
-  #report(error: unknown, setbacks: number): void {
+  #logFailure(error: unknown, retries: number): void {
     const { logger } = this.#deps
     const sentence = this.#loadReason === undefined ? 'log not read' : 'full reload failed'
     const code = codeOf(error)
     if (code === 'load-overtaken') logger.debug(sentence, { error })
     else if (code !== 'datastore-away') logger.error(sentence, { error })
-    else if (setbacks === 0) logger.warn(sentence, { error })
+    else if (retries === 0) logger.warn(sentence, { error })
     else logger.debug(sentence, { error })
   }
 
-  async #pause(setbacks: number): Promise<void> {
+  async #backOff(retries: number): Promise<void> {
     const { clock, random } = this.#deps
-    const pauseMs = backoffMs(setbacks, retry, random)
+    const pauseMs = backoffMs(retries, retry, random)
     if (this.#isWoken) return
     this.#wake = new AbortController()
     await clock.sleep(pauseMs, this.#wake.signal)
@@ -428,9 +432,9 @@ export class Follower {
   }
 
   /** Only a stop ends this wait early. */
-  #rest(setbacks: number): Promise<void> {
+  #backOffWhileBusy(retries: number): Promise<void> {
     const { clock, random } = this.#deps
-    return clock.sleep(backoffMs(setbacks, busyRetry, random), this.#stopping.signal)
+    return clock.sleep(backoffMs(retries, busyRetry, random), this.#stopping.signal)
   }
 
   #wakeUp(): void {

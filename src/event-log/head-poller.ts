@@ -24,7 +24,7 @@ export interface Reachability {
 }
 
 /** Interval while the datastore is unreachable. Bounds how late its return is noticed. */
-const awayMs = 250
+const unreachableIntervalMs = 250
 
 export class HeadPoller {
   readonly #deps: HeadPollerDeps
@@ -87,7 +87,7 @@ export class HeadPoller {
       this.#pause = new AbortController()
       await this.#readHead(signal)
       await clock.sleep(
-        this.#reachability.reachable ? intervalMs : Math.min(intervalMs, awayMs),
+        this.#reachability.reachable ? intervalMs : Math.min(intervalMs, unreachableIntervalMs),
         this.#pause.signal,
       )
     }

@@ -43,7 +43,7 @@ const stepEvents = 5000
  */
 const restFactor = 9
 
-/** Allows 50,000 events per second. */
+/** The pruner waits at least this long between steps, so it deletes at most 50,000 events per second. */
 const restMinMs = 100
 
 export class LogPruner {
@@ -73,7 +73,7 @@ export class LogPruner {
     return this.#events
   }
 
-  /** A running step ends by itself. */
+  /** Starts no further step. A delete that is running is neither cancelled nor awaited. */
   stop(): void {
     this.#stopping.abort()
     this.#wake.abort()

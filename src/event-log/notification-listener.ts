@@ -38,7 +38,7 @@ export interface NotificationListenerDeps {
   readonly onDelayed: () => void
 }
 
-/** HeadPoller finds changes in the meantime, so there is no hurry. */
+/** Reconnects may back off for seconds, since HeadPoller finds changes in the meantime. */
 const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
 
 export class NotificationListener {

@@ -10,11 +10,11 @@ import type { PrunableLog, Retention } from './log-pruner.ts'
 export interface PageLimits {
   /** Limit of events per page. A larger transaction is returned alone. */
   readonly pageEvents: number
-  /** Same for the bytes of their bodies. */
+  /** Bounds the bytes of the event bodies in a page. A larger transaction is returned alone. */
   readonly pageBytes: number
   /** Larger transactions are not read, since a full reload is cheaper. */
   readonly transactionEventsMax: number
-  /** Same for the bytes of its bodies, which are held in memory together. */
+  /** A transaction with more body bytes is not read either, since its bodies are held in memory together. */
   readonly transactionBytesMax: number
 }
 
@@ -30,8 +30,8 @@ export const pageLimits: PageLimits = Object.freeze({
   transactionBytesMax: 64 * 2 ** 20,
 })
 
-/** Postgres' dates begin at 4714 BC, so 2,700 years mean forever. */
-const keepDaysMost = 1_000_000
+/** Caps `keepDays` at 2,700 years, so that the cutoff is a valid date: those of Postgres begin at 4714 BC. */
+const keepDaysMax = 1_000_000
 
 /** `ends` marks the last event of a transaction, `within` those inside the page's bytes. */
 type Row = LogEvent & { readonly ends: boolean; readonly within: boolean }
@@ -91,7 +91,7 @@ export class PostgresEventLog implements EventLog, PrunableLog {
    */
   async prune({ keepDays, keepEvents }: Retention, eventsMax: number): Promise<number> {
     const keepPositions = Math.min(keepEvents, Number.MAX_SAFE_INTEGER)
-    const keepSeconds = Math.min(keepDays, keepDaysMost) * 86_400
+    const keepSeconds = Math.min(keepDays, keepDaysMax) * 86_400
     const { transactionEventsMax } = this.#limits
     const query = sql`
       with oldest as (select position, first from events order by position limit 1),
