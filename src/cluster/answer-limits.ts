@@ -14,13 +14,19 @@ export interface AnswerLimits {
   readonly verdictMs: number
 }
 
-/** A write that waits less still arrives through the log. A question has no such second way. */
+/**
+ * Queries wait at least this long. A write may wait less because it still arrives through the log; a query
+ * does not.
+ */
 const askMsMin = 1000
 /** Commands and the Admin UI must get a report that names the silent node before they give up themselves. */
 const reportMsMax = 10_000
-/** Prometheus gives up after 10 s. */
+/** Workers must answer well before Prometheus abandons the scrape, which it does after 10 s. */
 const metricsMsMax = 5000
-/** A verdict may have to wait for a change of the owner, or for a share. */
+/**
+ * A verdict of limit-conn gets this extra time, since it may have to wait for a new owner or for a share of
+ * the limit.
+ */
 const ownerChangeMs = 1000
 
 export function answerLimits(ackTimeoutMs: number): AnswerLimits {

@@ -37,7 +37,7 @@ export type NodeReport = z.infer<typeof nodeReport>
 const links = z.array(peerRoundTrip)
 
 export interface ClusterQueryDeps {
-  /** With this node. */
+  /** Returns all members, including this node. */
   readonly members: () => readonly Member[]
   readonly self: () => string
   readonly peer: (name: string) => Peer | undefined
@@ -50,7 +50,7 @@ export interface ClusterQueryDeps {
   readonly report: () => NodeReport
   /** Compares this node's cache with the datastore. The result is forwarded as it is. */
   readonly verify: (limitMs: number) => Promise<unknown>
-  /** Answer further requests, by method. */
+  /** Adds handlers for further query methods, by method name. */
   readonly answers?: Answers | undefined
   /** True to report a lag of 0 that the datastore has not confirmed. */
   readonly assumesNoLag?: boolean | undefined
@@ -107,7 +107,10 @@ export class ClusterQuery {
     return new Map(await Promise.all(replies))
   }
 
-  /** With `isReport`, a datastore that counts as away is not asked. */
+  /**
+   * Reports the position and lag of each member. With `isReport`, it skips a datastore that is known to be
+   * unreachable.
+   */
   async positions(options: Pick<AskOptions, 'isReport'> = {}): Promise<ClusterPositions> {
     const noHead = { position: 0, digest: '' }
     const skipsDatastore = options.isReport && this.#deps.isAway()

@@ -33,7 +33,7 @@ import {
   type PushTarget,
   pushMethod,
 } from './delivery/change-pusher.ts'
-import { Propagation } from './delivery/delivery-times.ts'
+import { DeliveryTimes } from './delivery/delivery-times.ts'
 import { Freshness } from './delivery/freshness.ts'
 import { Heartbeat } from './delivery/heartbeat.ts'
 import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
@@ -46,7 +46,7 @@ import { separateCopy } from './membership/copied-datastore.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
-import { type Member, placeOf } from './membership/member.ts'
+import { type Member, memberRankOf } from './membership/member.ts'
 import { Membership, membershipMethod } from './membership/membership.ts'
 import type { MembershipCounters } from './membership/membership-state.ts'
 import type { Progress } from './membership/message.ts'
@@ -109,7 +109,7 @@ export interface ClusterOptions {
   readonly receipts?: Receipts | undefined
   /** Compares this node's cache with the datastore. Returns JSON. */
   readonly verify: (limitMs: number) => Promise<unknown>
-  /** See `ask`. */
+  /** Handles the queries that nodes send with `Cluster.ask`, by method name. */
   readonly answers?: Answers | undefined
   /** Part of this node's report; returns undefined before it serves. */
   readonly load?: (() => NodeLoad | undefined) | undefined
@@ -130,9 +130,12 @@ export interface ClusterStats {
   readonly renewals: Readonly<Record<RenewalReason, number>>
 }
 
-/** Longer than for discovered nodes, since a user asked for it. */
+/** `joinAt` waits longer than a dial to a discovered node does, since a user has asked for the join. */
 const joinTimeoutMs = 5000
-/** So many fit into one block of the receipt. One that answers is enough, since it introduces the others. */
+/**
+ * This many peers fit into one disk block of the receipt. One that answers is enough, since it introduces the
+ * others.
+ */
 const savedPeersMax = 16
 /** After these errors, a write has certainly not happened. */
 const refusalCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'datastore-error'])
@@ -140,7 +143,7 @@ const refusalCodes: ReadonlySet<string | undefined> = new Set(['datastore-away',
 export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
   readonly log: PeerLog
-  readonly propagation: Propagation
+  readonly propagation: DeliveryTimes
   readonly announcedPushes: AnnouncedPushes
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   readonly #options: ClusterOptions
@@ -149,7 +152,7 @@ export class Cluster {
   readonly #pusher: ChangePusher
   readonly #freshness: Freshness
   readonly #query: ClusterQuery
-  /** From each member's last ack. */
+  /** Holds the applied position and the freshness that each member reported in its last probe ack. */
   readonly #progress = new Map<string, Progress>()
   readonly #memberWatchers = new Set<(member: Member) => void>()
   readonly #peerWatchers = new Set<(name: string) => void>()
@@ -176,7 +179,7 @@ export class Cluster {
   #instance: string | undefined
   #mayHaveRegistered = false
   #isStale = false
-  /** As last read from the datastore. */
+  /** This is the position of the log's head, as last read from the datastore. */
   #head: Position = 0
 
   constructor(options: ClusterOptions) {
@@ -190,10 +193,10 @@ export class Cluster {
     this.#roster = this.#makeRoster()
     this.#keys = this.#makeKeyRotation()
     this.#registrySync = this.#makeRegistrySync()
-    const place = () => placeOf(this.name, this.members())
+    const place = () => memberRankOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
     this.#returns = new ReturnRecorder({ registry, self: () => this.name, place, clock, logger })
-    this.propagation = new Propagation(clock)
+    this.propagation = new DeliveryTimes(clock)
     this.announcedPushes = new AnnouncedPushes(clock)
     this.#pusher = new ChangePusher({
       applier,
@@ -240,7 +243,7 @@ export class Cluster {
     return this.#heartbeat?.registration.identity.name ?? ''
   }
 
-  /** As advertised; empty before the registration. */
+  /** Returns the advertised address; empty before the registration. */
   get address(): string {
     return this.#heartbeat?.registration.identity.address ?? ''
   }
@@ -266,7 +269,9 @@ export class Cluster {
     return this.#keys.credentials?.id
   }
 
-  /** Undefined before the registration. */
+  /**
+   * Returns what the receipt stores for a restart without the datastore; undefined before the registration.
+   */
   get savedLife(): SavedLife | undefined {
     const { credentials } = this.#keys
     if (!this.#heartbeat || !credentials) return undefined
@@ -313,8 +318,8 @@ export class Cluster {
   }
 
   /**
-   * Goes on with the life of the last run, as after a pause. Takes the place of `start`, and must run after
-   * this node has loaded its data.
+   * Continues the registration of the last run without the datastore, as if the process had only been paused.
+   * Call it instead of `start`, after this node has loaded its data.
    * @returns the bound address
    */
   async resume(
@@ -330,13 +335,16 @@ export class Cluster {
     const identity = await identify(this.#bound.port)
     if (this.#stopping.signal.aborted) throw new TransportStopped()
     this.#roster.resume(unmet)
-    this.#live({ identity, life })
+    this.#activateRegistration({ identity, life })
     const rows = peers.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
     this.#membership.reconcile(rows, 0)
     return this.#bound
   }
 
-  /** Ends a resumed life with the next heartbeat. Resolves once the node has a new registration. */
+  /**
+   * Replaces the registration that `resume` continued, at the next heartbeat. Resolves once the node has a
+   * new one.
+   */
   registerAgain(): Promise<void> {
     this.#heartbeat?.forceRenewal('resumed')
     return new Promise((resolve) => {
@@ -403,10 +411,10 @@ export class Cluster {
     this.#setLease(undefined)
     this.#tracker.skippedTo(position)
     this.#heartbeat?.writeSoon()
-    const mayBeOfAnother = reason === 'other-history' || reason === 'pruned'
-    if (mayBeOfAnother) this.arrivals.reset(position)
+    const mayBeOtherHistory = reason === 'other-history' || reason === 'pruned'
+    if (mayBeOtherHistory) this.arrivals.reset(position)
     else this.arrivals.record(position)
-    if (mayBeOfAnother || (this.#heartbeat?.registration.life ?? 0) > position)
+    if (mayBeOtherHistory || (this.#heartbeat?.registration.life ?? 0) > position)
       this.#heartbeat?.forceRenewal('other-history')
   }
 
@@ -429,7 +437,7 @@ export class Cluster {
     return this.#pusher.deliver(stamp, recipients, this.#recent.get(stamp.position), limitMs)
   }
 
-  /** With this node. */
+  /** Returns all members, including this node. */
   members(): readonly Member[] {
     return this.#membership.list()
   }
@@ -573,18 +581,19 @@ export class Cluster {
     await receipts?.begin()
     const registration = await this.#registrar.register(identity).catch(async (error) => {
       this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))
-      // A refused registration has ended no life, so the node may still start from its copy.
+      // A refused registration has not replaced that of the last run. So the old receipt is valid, and the
+      // node may still start from its local copy.
       if (!this.#mayHaveRegistered) await receipts?.revert()
       throw error
     })
     this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
-    this.#live(registration)
+    this.#activateRegistration(registration)
     const { name, address } = identity
     this.#options.logger.info('registered', { name, address, life: registration.life })
   }
 
-  #live(registration: ActiveRegistration): void {
+  #activateRegistration(registration: ActiveRegistration): void {
     const { registry, log, applier, clock, logger } = this.#options
     this.#startedAtMs = clock.monotonic()
     this.#heartbeat = new Heartbeat(
@@ -612,8 +621,8 @@ export class Cluster {
   #setLease(until: ClockReading | undefined): void {
     const { receipts, staleness } = this.#options
     this.#freshness.setLease(until)
-    // Writes stop naming a silent node that refuses stale requests, so a later run cannot rely on being
-    // counted.
+    // With `on_stale: refuse`, the receipt gets no lease. Writes stop naming such a node as lagging once they
+    // assume that it refuses requests, so a later run cannot rely on being counted.
     if (!staleness?.deadline) receipts?.setLease(until)
   }
 

@@ -43,7 +43,7 @@ const stepLimitMs = 10_000
 const repeatIntervalMs = 250
 
 export class KeyRotation {
-  /** For other nodes. */
+  /** Handles the steps of a rotation that any node has started, by method name. */
   readonly answers: Answers = {
     [methods.read]: (params) => this.#read(params),
     [methods.reconnect]: () => this.#deps.transport.renewConnections(),
@@ -89,8 +89,8 @@ export class KeyRotation {
     if (stored.secret !== secret) throw new KeyReplaced()
     this.#adopt(stored)
     const params = { keyId: idOf(secret) }
-    // Nodes before 0.5.0 know no steps. The first step then takes all its time, in which their heartbeat
-    // comes.
+    // Nodes before 0.5.0 do not know these methods. The first step then lasts all of `graceMs`, during which
+    // they find the new key with a heartbeat.
     const read = await this.#repeat(methods.read, params, graceMs)
     const hasRead = (name: string) => isAnswered(read.get(name))
     await this.#repeat(methods.reconnect, params, stepLimitMs, hasRead)
@@ -109,8 +109,8 @@ export class KeyRotation {
     if (credentials === null) return
     const { id, secret } = credentials
     const isOtherKey = id === this.#credentials?.id && secret !== this.#credentials.secret
-    // A node that has started since the rotation never knew the retired key. But the dump lacks its
-    // registration.
+    // A restore may bring back a retired key, which a node that started after the rotation never knew. That
+    // node recognizes the restore by the loss of its registration, and retires the key that it finds.
     if (isOtherKey && (state === 'gone' || state === 'taken')) this.#retired.add(secret)
     this.#follow(credentials).catch((error) => {
       this.#deps.logger.warn('cluster key of the datastore not used, the former key stays', { error })
@@ -179,7 +179,8 @@ export class KeyRotation {
   }
 
   /**
-   * A retired key is replaced by a new one, and not by this node's own, which other nodes may have retired.
+   * Adopts the credentials found in the datastore. If their key is retired, it stores a new random key, and
+   * not this node's own, which other nodes may have retired.
    */
   async #follow(found: Credentials): Promise<void> {
     if (!this.#retired.has(found.secret)) return this.#adopt(found)

@@ -286,7 +286,7 @@ export const mutations: readonly Mutation[] = [
     '',
   ),
   {
-    mistake: 'a removed node extendsChain under its old generation',
+    mistake: 'a removed node continues under its old generation',
     edits: [
       {
         file: 'src/cluster/delivery/heartbeat.ts',

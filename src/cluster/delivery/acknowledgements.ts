@@ -17,7 +17,7 @@ export interface DeliveryReport {
   /** Number of nodes that have the change, with this one. */
   readonly applied: number
   readonly of: number
-  /** Sorted names of the others. */
+  /** Lists the nodes that have not acknowledged the change, sorted by name. */
   readonly lagging: readonly string[]
 }
 

@@ -21,8 +21,8 @@ export interface Applier {
   contains(stamp: Stamp): boolean | Promise<boolean>
   applied(): Stamp
   /**
-   * Resolves once requests that need what applied changes have removed are over, within a short limit.
-   * Undefined if there are none.
+   * Waits, within a short limit, for running requests that still use something that a change has removed,
+   * such as a target. Returns undefined if there are none.
    */
   settle?(): Promise<void> | undefined
 }
@@ -59,7 +59,7 @@ export const loggedEvent = z.object({
 const pushMessage = z.object({ to: z.int().positive(), events: z.array(loggedEvent) })
 const acknowledgement = z.object({ life: z.int().nonnegative(), position: z.int(), digest: z.string() })
 
-/** Half of a frame. Larger transactions are read from the log instead. */
+/** A push may fill half of `frameBytesMax`. Receivers read larger transactions from the log instead. */
 const pushBytesMax = 512 * 1024
 
 /** Interval of retries, and of checks whether a missing node may still answer. */
@@ -71,12 +71,15 @@ const pollIntervalMs = 25
 const pushCounterNames = ['acknowledged', 'missed'] as const
 export type ChangePusherStats = Readonly<Record<(typeof pushCounterNames)[number], number>>
 
-/** Longer than a write waits, since a node without access to the datastore answers late. */
+/**
+ * Bounds the wait for missing events and for the receipt. Pushes are also retried at least this long, beyond
+ * the usual wait of a write, since a node without access to the datastore answers late.
+ */
 const pullTimeoutMs = 5000
 
 /**
- * A write that waits for no other node still waits this long for its own disk, so that it need not name this
- * node.
+ * A write that waits for no other node still waits this long for this node's receipt to reach the disk.
+ * Otherwise it would report this node as lagging.
  */
 const ownReceiptMs = 250
 
@@ -150,8 +153,8 @@ export class ChangePusher {
    */
   async #acknowledgeOwn(stamp: Stamp, acknowledgements: Acknowledgements, limitMs: number): Promise<void> {
     const { applier, receipts, self } = this.#deps
-    const isHeld = applier.contains(stamp)
-    if (isHeld !== true && !(await isHeld)) return
+    const isApplied = applier.contains(stamp)
+    if (isApplied !== true && !(await isApplied)) return
     if (receipts && !(await receipts.cover(stamp.position, limitMs))) return
     acknowledgements.record(self().name, self().life)
   }
@@ -213,7 +216,7 @@ export class ChangePusher {
   }
 }
 
-/** Measured as sent, with quotes and escapes. */
+/** Returns true if the events fit into a push. They are measured as JSON, with quotes and escapes. */
 function fits(events: readonly LogEvent[]): boolean {
   return Buffer.byteLength(JSON.stringify(events)) <= pushBytesMax
 }

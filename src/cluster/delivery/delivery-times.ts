@@ -4,13 +4,13 @@ import { Histogram } from '../../base/histogram.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type DeliveryPath, deliveryPaths } from '../../event-log/event-log.ts'
 
-/** From a push on the same machine to a read after an outage. */
+/** The histogram's buckets range from a push on the same machine to a read after an outage. */
 const boundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000]
 
-/** Time of the last change, in ms, by delivery path. */
+/** Holds the ms that the last change took to arrive, by delivery path. */
 export type LastTimes = Partial<Record<DeliveryPath, number>>
 
-export class Propagation {
+export class DeliveryTimes {
   readonly histograms: Readonly<Record<DeliveryPath, Histogram>>
   readonly #clock: Clock
   readonly #last: LastTimes = {}

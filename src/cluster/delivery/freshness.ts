@@ -26,7 +26,9 @@ export class Freshness {
   readonly #bound: FreshnessBound | undefined
   /** Time of the last proof. */
   #asOf: ClockReading | undefined
-  /** End of the registration. Writers do not wait for nodes whose row has expired. */
+  /**
+   * The registration is certain to last until this time. Writers do not wait for nodes whose row has expired.
+   */
   #lease: ClockReading | undefined
   /** Heads not applied yet. Applying one proves freshness as of `asOf`. */
   readonly #pending = new Map<Position, { readonly digest: string; readonly asOf: ClockReading }>()

@@ -4,10 +4,10 @@
 // After a pause (SIGSTOP and SIGCONT), the node reads the changes that it missed. Its next heartbeat finds
 // its row:
 //
-//   held                  It continues. If others called it failed, it refutes that, and all nodes revalidate
-//   their caches.
-//   gone                  The row expired, and is inserted again.
-//   taken, forced-out     The node registers again, with a new name if another process took the old one.
+//   held                It continues. If others called it failed, it refutes that, and all nodes
+//                       revalidate their caches.
+//   gone                The row expired, and is inserted again.
+//   taken, forced-out   The node registers again, with a new name if another process took the old one.
 import { addMs, type Clock, type ClockReading, readClocks } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -61,7 +61,10 @@ export class Heartbeat {
     return this.#registration
   }
 
-  /** 0 while the registration has ended and no new one exists, since acknowledgements would not count. */
+  /**
+   * Returns the generation to put into acknowledgements. It is 0, which no writer counts, while a new
+   * registration is due.
+   */
   get life(): Position {
     return this.#dueRenewal ? 0 : this.#registration.life
   }
@@ -97,7 +100,10 @@ export class Heartbeat {
     }
   }
 
-  /** After a failure, another server may answer, which needs the row at once. */
+  /**
+   * Reads the head without a heartbeat. A failure makes the heartbeat due: after a failover, the new server
+   * needs this node's row at once.
+   */
   async #read(): Promise<Stamp> {
     try {
       return await this.#deps.log.head()
@@ -153,7 +159,8 @@ export class Heartbeat {
     // The log has lost its tail with the registration. Later, `life` could be the position of another node's
     // registration.
     if (life > head.position) return this.#renew('other-history')
-    // An event before the deletion may have ended this generation.
+    // An event before the deletion of the row may have ended this generation, so the node catches up before
+    // it decides.
     if (applied() < head.position) return this.writeSoon()
     const end = outcome(this.#registration, this.#heldAt)
     if (end !== 'stands') return this.#renew(end === 'unknown' ? 'forced-out' : end)
@@ -179,7 +186,7 @@ export class Heartbeat {
     this.#heldAt = this.#registration.life
   }
 
-  /** The row existed at some time after `sentAt`. */
+  /** The row was written after `sentAt`, so it cannot expire before `sentAt` plus its time to live. */
   #extendLease(sentAt: ClockReading): void {
     this.#deps.setLease(addMs(sentAt, this.#registration.identity.ttlSeconds * 1000))
   }

@@ -56,7 +56,7 @@ export class PeerLog implements EventLog {
     }
   }
 
-  /** Not answered from other nodes, whose history may be lost. */
+  /** Asks only the datastore, since other nodes may be on a history that it has lost. */
   hasBoth(one: Stamp, other: Stamp): Promise<boolean> {
     return this.#deps.log.hasBoth(one, other)
   }

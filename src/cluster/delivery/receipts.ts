@@ -1,24 +1,31 @@
 // The cluster's interface to the receipt of a node with a local copy. catalog/local-copy/receipt-keeper.ts
 // implements it.
+//
+// The receipt is a file that records the highest position that the node may have acknowledged. Its lease is
+// the time until which writers are certain to count the node. Together they decide whether the next run may
+// start from its local copy without the datastore.
 import type { ClockReading } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { PeerAddress } from '../membership/member.ts'
 import type { Credentials } from '../membership/registry.ts'
 
-/** A node needs this to go on with its life after a restart without the datastore. */
+/** A node needs this to continue its registration after a restart without the datastore. */
 export interface SavedLife extends PeerAddress {
   readonly credentials: Credentials
   readonly peers: readonly PeerAddress[]
-  /** Registered nodes that are no members. They count, but are not dialled. */
+  /**
+   * Lists registered nodes that are not in the member table. They count in `X-Troop-Applied`, but are not
+   * dialled.
+   */
   readonly unmet?: readonly PeerAddress[]
 }
 
 export interface Receipts {
   /** True if the node could start from its copy now, and writers would count it. */
   readonly hasLease: boolean
-  /** Voids the receipt of the last run before a new life begins. */
+  /** Invalidates the receipt of the last run. Must be called before the node registers. */
   begin(): Promise<void>
-  /** Brings that receipt back, after the datastore has refused every attempt to register. */
+  /** Restores the receipt of the last run, after the datastore has refused every attempt to register. */
   revert(): Promise<void>
   /** Returns true once no later run can serve anything older than `position`; false after `limitMs`. */
   cover(position: Position, limitMs: number): true | Promise<boolean>
@@ -28,6 +35,6 @@ export interface Receipts {
   endLease(): true | Promise<boolean>
   /** Reports that the `SavedLife` has changed. */
   update(): void
-  /** The receipt stays as it is from then on. */
+  /** Stops writing the receipt. The next run finds the last one that was written. */
   stop(): Promise<void>
 }

@@ -7,18 +7,25 @@ export const arrivalsMax = 50
 
 /** Wire format: fields may only be added. */
 export const arrival = z.object({
-  /** The step covers the events between the two: one transaction, or several after a full reload. */
+  /**
+   * An arrival covers the events above `after`, up to `position`: one transaction, or several after a full
+   * reload.
+   */
   after: z.int(),
   position: z.int(),
   at: z.number(),
   /**
-   * Times by node; only on the node that wrote the transaction at `position`. They outlast a node that fails.
+   * Holds the time of each node's acknowledgement. Only the node that wrote the transaction at `position` has
+   * these times, so they remain known if a receiver fails.
    */
   acknowledged: z.record(z.string(), z.number()).exactOptional(),
 })
 export type Arrival = z.infer<typeof arrival>
 
-/** A write without events delivers the head of the log, which an earlier write has made. */
+/**
+ * An arrival counts as this node's write only if it is younger than this. A write that changes no row reports
+ * the head of the log, which belongs to an earlier write.
+ */
 const ownWithinMs = 1000
 
 export class RecentArrivals {

@@ -45,7 +45,9 @@ function mayRun({ status, expired }: RegisteredNode): boolean {
   return status !== 'left' && !expired
 }
 
-/** Without a heartbeat, a row's silence only grows. */
+/**
+ * Returns true if the node is new or has written a heartbeat since `before`. Otherwise `silentMs` only grows.
+ */
 function hasHeartbeat({ name, silentMs }: RegisteredNode, before: readonly RegisteredNode[]): boolean {
   const known = before.find((row) => row.name === name)
   return known === undefined || silentMs < known.silentMs

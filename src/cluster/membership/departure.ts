@@ -22,7 +22,10 @@ export interface DepartureDeps {
 /** A datastore that takes longer for one small read would hardly record the leave. */
 const probeLimitMs = 2000
 
-/** After `left`, the lease is gone from the disk: a leave may commit although its answer is lost. */
+/**
+ * Returns `left` only after the lease is removed from the receipt on the disk. That must come first, since
+ * the leave may commit although its response is lost.
+ */
 export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> {
   const { receipts, logger } = deps
   if (!receipts) return 'left'
@@ -33,8 +36,9 @@ export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> 
 }
 
 /**
- * Asks the datastore, since an outage may have begun after the last heartbeat. One that takes no writes could
- * record neither the leave nor the next registration.
+ * Returns true if the node has a lease and the datastore is unreachable or read-only, and so could record
+ * neither the leave nor the next registration. It asks the datastore, since an outage may have begun after
+ * the last heartbeat.
  */
 export async function wouldPause({
   receipts,

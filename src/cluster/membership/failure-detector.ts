@@ -218,7 +218,7 @@ export class FailureDetector {
   onDialRefused(target: string, life: Position, isSuspectable: boolean, now: number): DetectorAction[] {
     const testimonies = this.#witnesses.onDialRefused(target, now)
     if (!isSuspectable) return testimonies
-    // A port that refuses is no sign of starvation.
+    // A member that is only short of CPU still accepts connections, so this one gets no extra time.
     this.#slowMembers.delete(target)
     this.#suspicions.endPatience(target)
     const helpers = shuffle(this.#members.helpers(), this.#random)
@@ -240,7 +240,8 @@ export class FailureDetector {
   ): DetectorAction[] {
     const testimony = this.#witnesses.handleAskWitness(target, life, by, now)
     if (testimony) return [testimony]
-    // A dial finds out. With a connection open it is too early: the end of that leads to a dial.
+    // This node dials the target to find out. If it is still connected, it waits: the loss of that connection
+    // causes a dial anyway.
     return connected ? [] : [{ kind: 'dial', name: target }]
   }
 

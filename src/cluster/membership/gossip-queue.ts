@@ -6,7 +6,7 @@ type GossipProfile = Pick<Profile, 'rumourRepeats' | 'rumoursPerMessageMax'>
 
 export class GossipQueue {
   readonly #profile: GossipProfile
-  /** In order of arrival. */
+  /** Counts how often the rumour about each member was sent. The oldest rumour comes first. */
   readonly #sendCounts = new Map<string, number>()
 
   constructor(profile: GossipProfile) {

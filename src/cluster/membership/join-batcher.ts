@@ -15,7 +15,7 @@ export interface JoinBatcherDeps {
 /** A cluster up to this size revalidates at once, which costs Postgres little. */
 const smallClusterMax = 8
 
-/** Joins with shorter gaps come together. Nodes that start on busy machines register seconds apart. */
+/** A batch ends after this time without a join. Nodes that start on busy machines register seconds apart. */
 const quietMs = 10_000
 
 /** Bounds the wait while joins do not end, as in a rolling update. */
@@ -41,7 +41,7 @@ export class JoinBatcher {
     else this.#postpone(rank)
   }
 
-  /** This node was away itself, so it does not wait. */
+  /** Revalidates at once, since it is this node that was absent. */
   onOwnJoin(): void {
     this.#revalidate()
   }

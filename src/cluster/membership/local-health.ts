@@ -23,8 +23,9 @@ export class LocalHealth {
   }
 
   /**
-   * For the time to refute. Silent probes do not count, since they have delayed the suspicion already.
-   * Otherwise a node that is alone on its side of a partition would call the others alive for minutes.
+   * Multiplies the time that a suspected member has to refute. Unanswered probes do not raise it, since they
+   * have delayed the suspicion already. Otherwise a node that is alone on its side of a partition would call
+   * the others alive for minutes.
    */
   get suspicionMultiplier(): number {
     return 1 + Math.max(0, this.#score - this.#silentProbes)
@@ -50,9 +51,9 @@ export class LocalHealth {
   }
 
   /**
-   * Ends a probe interval, and returns the length of the next. A node that lags again and again probes less
-   * often, since the probes of a crowd can take all CPU time that is left. A single pause changes nothing:
-   * acks have to mend the score.
+   * Ends a probe interval, and returns the length of the next. A node that lags repeatedly probes less often,
+   * since the probes of many nodes can take all CPU time that is left. A single pause does not lengthen the
+   * interval, because the node needs acks to lower its score again.
    */
   nextProbeIntervalMs(): number {
     const { probeIntervalMs, healthScoreMax } = this.#profile

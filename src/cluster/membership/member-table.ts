@@ -15,7 +15,7 @@ export interface MemberChange {
 
 export class MemberTable {
   readonly #entries = new Map<string, MemberEntry>()
-  /** Sum over all entries: independent of their order and updated in constant time. */
+  /** Sums the hashes of all entries. A sum is independent of their order, and is updated in constant time. */
   #sum: Lanes = [0, 0]
 
   get(name: string): MemberEntry | undefined {

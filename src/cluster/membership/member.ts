@@ -70,16 +70,16 @@ function rank(state: MemberState): number {
   return memberStates.indexOf(state)
 }
 
-/** A node's place among the members that run. Nodes take turns by it, without a message. */
+/** A node's index among the running members. Nodes stagger work by it, without exchanging messages. */
 export interface MemberRank {
-  /** With this node. */
+  /** Counts the running members, including this node. */
   readonly members: number
-  /** From 0, by name. */
+  /** The member whose name sorts first has rank 0. */
   readonly rank: number
 }
 
 /** @param members  sorted by name */
-export function placeOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): MemberRank {
+export function memberRankOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): MemberRank {
   const names = members.flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }

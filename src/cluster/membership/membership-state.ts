@@ -4,9 +4,9 @@
 //   effects = state.receive(from, message, now)     a message came over an authenticated connection
 //   effects = state.tick(now)                       state.nextDueAt is reached
 //   effects = state.connected(peer, now)            a connection opened, dialled by either side
-//   effects = state.connectionLost(name, now)       the last connection closed; also dialRefused,
-//   dialUnanswered effects = state.reconcile(rows, asOf, now)      the registered nodes were read from the
-//   datastore
+//   effects = state.connectionLost(name, now)       the last connection closed
+//   effects = state.dialRefused(name, now)          a dial failed; also dialUnanswered
+//   effects = state.reconcile(rows, asOf, now)      the registered nodes were read from the datastore
 //
 // `now` is in ms on one monotonic clock, which should also count while the machine sleeps. `life` is the
 // generation of a member's registration.
@@ -54,7 +54,9 @@ export type MemberEvent =
    */
   | { readonly kind: 'doubted' }
 
-/** Acks stand in order of arrival. Data sent with an ack is as old as `sentAt`, at most. */
+/**
+ * Acks are listed in order of arrival. The data in an ack is no older than `sentAt`, when its probe was sent.
+ */
 export interface ProbeAck {
   readonly name: string
   readonly sentAt: number
@@ -91,7 +93,7 @@ export interface MembershipStateOptions {
    * restore, from a lost history. So it yields to an earlier one of the same member.
    */
   readonly applied: () => Position
-  /** Those of an earlier state go on. Default: new ones. */
+  /** Pass the counters of the previous `MembershipState` to continue them. By default they start at 0. */
   readonly counters?: MembershipCounters
 }
 
@@ -343,7 +345,7 @@ export class MembershipState {
   #checkSender(from: string, message: MembershipMessage, now: number): boolean {
     const known = this.#findValid({ name: from, life: message.life })
     if (known === undefined) {
-      // The sender's table contains its address.
+      // The sender is unknown, so this node asks for its member table, which contains its address.
       if (message.kind !== 'sync' && message.kind !== 'gossip') this.#sendTable(from, true, now)
       return true
     }
@@ -664,7 +666,10 @@ function isSameStatement(one: Rumour, other: MemberEntry): boolean {
   return one.life === other.life && one.incarnation === other.incarnation && one.state === other.state
 }
 
-/** Returns undefined for changes that a new node only learns about in retrospect. */
+/**
+ * Returns undefined if the public status is unchanged, or if this node first hears of a member when it is
+ * already leaving, failed or gone.
+ */
 function eventOf({ before, after }: MemberChange): MemberEvent | undefined {
   if (!after.confirmed) return undefined
   const member = memberOf(after)

@@ -44,10 +44,10 @@ export interface MembershipDeps {
 
 export const membershipMethod = 'member'
 
-/** A few probes are sent per second, and acks arrive within seconds. */
+/** Bounds `#probedAt`. A few probes are sent per second, and acks arrive within seconds. */
 const probesKept = 64
 
-/** From the same site to other continents, and beyond for late acks. */
+/** The histogram's buckets range from the same site to other continents, and beyond for late acks. */
 const roundTripBoundsMs = [0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000]
 
 /** Dials take milliseconds within a site. A node that is slow itself waits longer. */
@@ -59,7 +59,7 @@ export class Membership {
   readonly counters = new SharedCounters(membershipCounterNames)
   readonly #deps: MembershipDeps
   readonly #peers = new Map<string, Peer>()
-  /** By the time that `MembershipState` was given. */
+  /** Holds both clocks' readings for each recent probe, keyed by the monotonic time (`ProbeAck.sentAt`). */
   readonly #probedAt = new Map<number, ClockReading>()
   #state: MembershipState | undefined
   #timer: Timer | undefined

@@ -45,8 +45,8 @@ export class NodeRegistrar {
     const { registry } = this.#deps
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const rows = await registry.rows()
-      const stranded = findUnreachable(identity, rows)
-      if (stranded) throw new LoopbackAdvertised(identity.address, stranded.name)
+      const remoteNode = findUnreachable(identity, rows)
+      if (remoteNode) throw new LoopbackAdvertised(identity.address, remoteNode.name)
       const row = rows.find(({ name }) => name === identity.name)
       if (row && mayServe(row)) await this.#requireDead(identity, row)
       const life = await registry.register(identity, row?.life)

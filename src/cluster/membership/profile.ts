@@ -4,9 +4,10 @@
 // and within (2n - 3) × probeIntervalMs by each single one:
 //
 //   killed process, port closed     lost connection + refused dial + one round trip to a witness
-//   hung process                    first probe + 2 × probeTimeoutMs + suspicionMs: 2.6 s in lan, 12.9 s in
-//   wan longest pause without failure   2 × probeTimeoutMs + suspicionMs: 1.5 s in lan, 7.6 s in wan idle
-//   messages per member        4 per probeIntervalMs: a probe and an ack in each direction
+//   hung process                    first probe + 2 × probeTimeoutMs + suspicionMs:
+//                                   2.6 s in lan, 12.9 s in wan
+//   longest pause without failure   2 × probeTimeoutMs + suspicionMs: 1.5 s in lan, 7.6 s in wan
+//   idle messages per member        4 per probeIntervalMs: a probe and an ack in each direction
 
 export interface Profile {
   /** Time between probes of one member each. Lower detects hangs sooner and sends more messages. */

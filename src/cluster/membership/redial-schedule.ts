@@ -1,7 +1,8 @@
 // Schedules dials to members without a connection, with exponential backoff, and a few at a time.
 //
-// A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If each node of a
-// starved crowd dialled all others at once, every handshake would end too late, in each round of redials.
+// A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If many nodes
+// that are short of CPU ("starved") all dialled each other at once, every handshake would end too late, in
+// each round of redials.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Random } from '../../base/random.ts'
 import type { Profile } from './profile.ts'
@@ -26,8 +27,8 @@ const dialsAtOnce = 8
 const silentAfterMs = 15_000
 
 /**
- * In the order of dials, silence counts as this many failed dials. A silent member may run, so it must get
- * its turn.
+ * When dials are prioritized, a missed heartbeat counts as this many failed dials. The member may still run,
+ * so it must get its turn.
  */
 const attemptsForSilence = 3
 
@@ -80,12 +81,12 @@ export class RedialSchedule {
    * both sides several times.
    */
   due(now: number): string[] {
-    const room = this.#room(now)
-    if (room <= 0) return []
+    const freeSlots = this.#freeSlots(now)
+    if (freeSlots <= 0) return []
     const waiting = [...this.#redials].filter(([, { nextAt }]) => nextAt <= now)
     // In random order, since nodes that start together would otherwise all dial the same member.
-    const ordered = waiting.length > room ? shuffle(waiting, this.#random).sort(byRank) : waiting
-    return ordered.slice(0, room).map(([name, redial]) => {
+    const ordered = waiting.length > freeSlots ? shuffle(waiting, this.#random).sort(byRank) : waiting
+    return ordered.slice(0, freeSlots).map(([name, redial]) => {
       redial.nextAt = now + this.#profile.dialLimitMs * this.#slowness()
       redial.busyUntil = now + this.#profile.probeTimeoutMs * this.#slowness() ** 2
       return name
@@ -94,11 +95,11 @@ export class RedialSchedule {
 
   nextDueAt(now: number): number {
     const nextAt = Math.min(...[...this.#redials.values()].map(({ nextAt }) => nextAt))
-    return this.#room(now) > 0 ? nextAt : Math.max(nextAt, Math.min(...this.#busyUntil(now)))
+    return this.#freeSlots(now) > 0 ? nextAt : Math.max(nextAt, Math.min(...this.#busyUntil(now)))
   }
 
   /** Returns the number of dials that may begin now. */
-  #room(now: number): number {
+  #freeSlots(now: number): number {
     return Math.ceil(dialsAtOnce / this.#slowness()) - this.#busyUntil(now).length
   }
 

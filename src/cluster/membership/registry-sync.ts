@@ -26,8 +26,8 @@ const youngIntervalMs = 3000
 const youngMs = 60_000
 const intervalMs = 10_000
 /**
- * After a failed read. The end of an outage often ends a partition too, and the rows show which members to
- * dial.
+ * A failed read is repeated this soon. The end of an outage often ends a partition too, and the rows show
+ * which members to dial.
  */
 const retryIntervalMs = 1000
 
@@ -98,8 +98,8 @@ export class RegistrySync {
     for (const { name, life, status, silentMs } of rows) {
       const departed = findDeparted(name)
       if (status === 'left' || departed?.life !== life) continue
-      // After a restore, a later process can register at the same position. It has written its row since the
-      // leave.
+      // After a restore, a later process can register with the same name and generation. A heartbeat that is
+      // newer than the leave shows that the row belongs to such a process.
       if (askedAtMs - silentMs > departed.sinceMs) continue
       await registry.leave(name, life, 'left')
       logger.info('leave of member recorded', { member: name, life })
@@ -124,12 +124,12 @@ export class RegistrySync {
 
   #checkAddress(rows: readonly RegisteredNode[]): void {
     const identity = this.#deps.self()
-    const stranded = identity && findUnreachable(identity, rows)
-    if (stranded && !this.#isUnreachable) {
-      const error = new LoopbackAdvertised(identity.address, stranded.name)
+    const remoteNode = identity && findUnreachable(identity, rows)
+    if (remoteNode && !this.#isUnreachable) {
+      const error = new LoopbackAdvertised(identity.address, remoteNode.name)
       this.#deps.logger.error('other nodes cannot reach this one', { error, hint: error.hint })
     }
-    this.#isUnreachable = stranded !== undefined
+    this.#isUnreachable = remoteNode !== undefined
   }
 }
 

@@ -11,7 +11,7 @@ export interface RosterDeps {
   readonly rows: () => Promise<readonly RegisteredNode[]>
   readonly isAway: () => boolean
   readonly self: () => string
-  /** With this node. */
+  /** Returns all members, including this node. */
   readonly members: () => readonly Member[]
   readonly statusOf: (name: string) => MemberStatus | undefined
   /** See `RegistrySync.isGone`. */

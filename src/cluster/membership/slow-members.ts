@@ -1,6 +1,7 @@
-// Remembers the members that have had to refute lately. Such a member is starved, not dead, and each further
-// suspicion or verdict costs all nodes messages, a connection and a revalidation. So it gets more time. A
-// killed member is found as soon as ever, since its port refuses (witnesses.ts).
+// Remembers the members that have recently refuted a suspicion. Such a member is short of CPU, not dead, and
+// each further suspicion or verdict costs all nodes messages, a connection and a revalidation. So its
+// timeouts are multiplied by a factor, called patience. A killed member is detected no later for that, since
+// its port refuses connections (witnesses.ts).
 
 /** Bounds how late the hang of a slow member is found: 20 s in lan. */
 const patienceMax = 8

@@ -48,20 +48,21 @@ export class Suspicions {
     for (const suspicion of this.#suspicions.values()) suspicion.startedAt += byMs
   }
 
-  expired(now: number, members: number, stretch: number): string[] {
+  expired(now: number, members: number, multiplier: number): string[] {
     return [...this.#suspicions]
-      .filter(([, suspicion]) => this.#deadline(suspicion, members, stretch) <= now)
+      .filter(([, suspicion]) => this.#deadline(suspicion, members, multiplier) <= now)
       .map(([name]) => name)
   }
 
-  nextDueAt(members: number, stretch: number): number {
-    const deadlines = [...this.#suspicions.values()].map((one) => this.#deadline(one, members, stretch))
+  nextDueAt(members: number, multiplier: number): number {
+    const deadlines = [...this.#suspicions.values()].map((one) => this.#deadline(one, members, multiplier))
     return Math.min(...deadlines)
   }
 
-  #deadline({ startedAt, accusers, patience }: Suspicion, members: number, stretch: number): number {
+  #deadline({ startedAt, accusers, patience }: Suspicion, members: number, multiplier: number): number {
     return (
-      startedAt + suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * Math.max(stretch, patience)
+      startedAt +
+      suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * Math.max(multiplier, patience)
     )
   }
 }

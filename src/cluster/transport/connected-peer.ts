@@ -9,7 +9,7 @@ import type { EndReason, Identity, Peer, PeerEnd } from './transport.ts'
 export interface RankedConnection {
   readonly connection: PeerConnection
   /** The node with the smaller name has dialled. */
-  readonly isSmallersDial: boolean
+  readonly isDialledBySmallerName: boolean
   /** Dial counter of the dialling node. */
   readonly dial: number
 }
@@ -18,7 +18,7 @@ export interface RankedConnection {
  * Only the other side may know that the preferred connection is dead. So it must answer a ping before the
  * others are closed. One second allows for a slow link with a full queue.
  */
-const proofMs = 1000
+const pingTimeoutMs = 1000
 
 export class ConnectedPeer implements Peer {
   readonly name: string
@@ -28,7 +28,7 @@ export class ConnectedPeer implements Peer {
   readonly #onClosed: () => void
   /** In order of preference. */
   #connections: RankedConnection[] = []
-  #isSettling = false
+  #isClosingDuplicates = false
 
   /** @param ended  called synchronously, before `closed` resolves */
   constructor({ name, life, address }: Identity, ended: () => void) {
@@ -48,9 +48,9 @@ export class ConnectedPeer implements Peer {
   }
 
   async call(method: string, params: unknown, timeoutMs: number): Promise<unknown> {
-    const [route] = this.#connections
-    if (!route) throw new RpcClosed()
-    return route.connection.call(method, params, timeoutMs)
+    const [ranked] = this.#connections
+    if (!ranked) throw new RpcClosed()
+    return ranked.connection.call(method, params, timeoutMs)
   }
 
   notify(method: string, params: unknown): boolean {
@@ -58,20 +58,20 @@ export class ConnectedPeer implements Peer {
   }
 
   close(reason: EndReason, message: string = reason): void {
-    const routes = this.#connections
+    const connections = this.#connections
     this.#finish({ by: 'us', reason, message })
-    for (const { connection } of routes) connection.close(reason, message)
+    for (const { connection } of connections) connection.close(reason, message)
   }
 
-  add(route: RankedConnection): void {
-    this.#connections = [...this.#connections, route].sort(byRank)
-    if (this.#connections.length > 1) void this.#settle()
+  add(ranked: RankedConnection): void {
+    this.#connections = [...this.#connections, ranked].sort(byRank)
+    if (this.#connections.length > 1) void this.#closeDuplicates()
   }
 
   remove(ended: PeerConnection, end: PeerEnd): void {
     const left = this.#connections.filter(({ connection }) => connection !== ended)
     if (left.length === this.#connections.length) return
-    // Any other reason concerns the node, not one of its connections.
+    // If the other node gives any reason but `duplicate`, it ends all its connections to this node.
     const isAboutNode = end.by === 'them' && end.reason !== 'duplicate'
     if (left.length > 0 && !isAboutNode) {
       this.#connections = left
@@ -82,14 +82,14 @@ export class ConnectedPeer implements Peer {
   }
 
   /** Closes all connections except the preferred one that answers. Both sides choose the same. */
-  async #settle(): Promise<void> {
-    if (this.#isSettling) return
-    this.#isSettling = true
+  async #closeDuplicates(): Promise<void> {
+    if (this.#isClosingDuplicates) return
+    this.#isClosingDuplicates = true
     while (this.#connections.length > 1) {
       const [best] = this.#connections as [RankedConnection]
-      const isAlive = await best.connection.respondsWithin(proofMs)
+      const isAlive = await best.connection.respondsWithin(pingTimeoutMs)
       const at = this.#connections.indexOf(best)
-      // It was closed, or all others were, during the ping.
+      // During the ping, this connection or all the others were closed.
       if (at < 0 || this.#connections.length < 2) continue
       const [stay, go] = isAlive
         ? [this.#connections.slice(0, at + 1), this.#connections.slice(at + 1)]
@@ -98,7 +98,7 @@ export class ConnectedPeer implements Peer {
       for (const { connection } of go)
         connection.close('duplicate', 'another connection of the two nodes stays')
     }
-    this.#isSettling = false
+    this.#isClosingDuplicates = false
   }
 
   #finish(end: PeerEnd): void {
@@ -110,5 +110,5 @@ export class ConnectedPeer implements Peer {
 
 /** Prefers the connection dialled by the smaller name, then the later dial. */
 function byRank(a: RankedConnection, b: RankedConnection): number {
-  return Number(b.isSmallersDial) - Number(a.isSmallersDial) || b.dial - a.dial
+  return Number(b.isDialledBySmallerName) - Number(a.isDialledBySmallerName) || b.dial - a.dial
 }

@@ -66,7 +66,8 @@ export interface MeshTransportOptions {
 }
 
 /**
- * Connections that are replaced at once after a change of keys, and the time for each. As for other dials.
+ * After a change of keys, this many connections are replaced at once. The number and the timeout equal those
+ * of membership dials.
  */
 const renewalsAtOnce = 8
 const renewalTimeoutMs = 3000
@@ -131,7 +132,7 @@ export class MeshTransport implements Transport {
       if (!self) return reject(new TransportStopped())
       const connection = this.#openConnection(stream, handlers, {
         expected,
-        welcome: (hello) => {
+        onAccepted: (hello) => {
           const peer = this.#addConnection(hello, connection, dial, self.name < hello.name)
           resolve(peer)
           return peer
@@ -144,7 +145,7 @@ export class MeshTransport implements Transport {
       })
       connection.hello(encodeHello(self, this.#cluster, dial, handlers.instance?.()))
     }
-    const line = streams.connect(address, { onOpened, onFailed: reject })
+    const attempt = streams.connect(address, { onOpened, onFailed: reject })
     this.#dials.add(reject)
     const timeout = () => new PeerUnreachable(where, new Error(`no answer within ${timeoutMs} ms`))
     try {
@@ -153,8 +154,9 @@ export class MeshTransport implements Transport {
       const isRefused = error instanceof HelloRefused
       if (isRefused ? error.reason === 'foreign-datastore' : error instanceof PeerUntrusted)
         handlers.onMismatch?.()
-      // A refused connection closes after its farewell.
-      if (!isRefused) line.abort()
+      // A refused connection is not aborted: it closes by itself once the farewell message has given the
+      // reason.
+      if (!isRefused) attempt.abort()
       throw error
     } finally {
       this.#dials.delete(reject)
@@ -185,7 +187,7 @@ export class MeshTransport implements Transport {
     const { streams } = this.#options
     if (!handlers) return void stream.destroy()
     const connection = this.#openConnection(stream, handlers, {
-      welcome: (hello) => {
+      onAccepted: (hello) => {
         streams.markAuthenticated(from)
         const self = this.#self as Identity
         connection.hello(encodeHello(self, this.#cluster, hello.dial, handlers.instance?.()))
@@ -208,9 +210,9 @@ export class MeshTransport implements Transport {
     handlers: TransportHandlers,
     side: {
       readonly expected?: ExpectedPeer | undefined
-      readonly welcome: (hello: Hello) => ConnectedPeer
+      readonly onAccepted: (hello: Hello) => ConnectedPeer
       readonly onRefused: (refusal: HelloRejection, hello: Hello) => void
-      /** The stream ended before that. */
+      /** Called if the stream ends before a hello was accepted or refused. */
       readonly ended: (end: PeerEnd) => void
     },
   ): PeerConnection {
@@ -229,7 +231,7 @@ export class MeshTransport implements Transport {
           connectedLife: this.#peers.get(hello.name)?.life,
         })
         if (!refusal) {
-          peer = side.welcome(hello)
+          peer = side.onAccepted(hello)
           return peer
         }
         isRefused = true
@@ -252,10 +254,10 @@ export class MeshTransport implements Transport {
     hello: Hello,
     connection: PeerConnection,
     dial: number,
-    isSmallersDial: boolean,
+    isDialledBySmallerName: boolean,
   ): ConnectedPeer {
     const known = this.#peers.get(hello.name)
-    const ranked = { connection, dial, isSmallersDial }
+    const ranked = { connection, dial, isDialledBySmallerName }
     if (known?.life === hello.life) {
       known.add(ranked)
       return known
@@ -270,7 +272,10 @@ export class MeshTransport implements Transport {
     return peer
   }
 
-  /** Of two nodes, the one with the smaller name dials, since both prefer its latest connection. */
+  /**
+   * Replaces the connections that use any key but the first. Of two nodes, the one with the smaller name
+   * dials, since both prefer its latest connection.
+   */
   async #redialWithFirstKey(): Promise<void> {
     const { streams, logger } = this.#options
     const due = [...this.#peers.values()].filter(

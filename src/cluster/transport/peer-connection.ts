@@ -122,7 +122,7 @@ export class PeerConnection {
   }
 
   #handleFarewell({ reason, message }: { reason: string; message: string }): void {
-    // The other side closes, since results of this side's calls may still arrive.
+    // This side lets the other one close the socket, since results of its own calls may still arrive.
     const timer = this.#options.clock.after(farewellMs, () => void this.#connection.stop(0))
     void this.closed.then(() => timer.cancel())
     this.#finish({ by: 'them', reason, message })

@@ -16,7 +16,7 @@ const graceMs = 30_000
  * milliseconds, so an attacker would need ten thousand connections per second to keep it out, instead of 64
  * in half a minute.
  */
-const placesMax = 64
+const slotsMax = 64
 
 type OnFailed = (reason: 'too-slow' | 'too-many' | 'no-handshake', from: string) => void
 
@@ -26,9 +26,9 @@ export class PendingHandshakes {
   /** By remote address and port, oldest first. */
   readonly #waiting = new Map<string, { socket: Socket; timer: Timer }>()
 
-  constructor(clock: Clock, lost: OnFailed) {
+  constructor(clock: Clock, onFailed: OnFailed) {
     this.#clock = clock
-    this.#onFailed = lost
+    this.#onFailed = onFailed
   }
 
   get size(): number {
@@ -38,7 +38,7 @@ export class PendingHandshakes {
   add(socket: Socket): void {
     const from = addressOf(socket)
     const [oldest] = this.#waiting.keys()
-    if (this.#waiting.size >= placesMax && oldest !== undefined) this.#evict(oldest, 'too-many')
+    if (this.#waiting.size >= slotsMax && oldest !== undefined) this.#evict(oldest, 'too-many')
     const timer = this.#clock.after(graceMs, () => this.#evict(from, 'too-slow'))
     this.#waiting.set(from, { socket, timer })
     socket.once('close', () => {

@@ -49,7 +49,8 @@ export function createPskServer(keys: () => readonly ClusterKey[], events: PskSe
     socket.destroy()
   })
   server.on('secureConnection', (socket) => {
-    // A session ticket skips the key lookup. It may be older than the removal of its key, as may the lookup.
+    // The key is checked again. A session ticket skips `pskCallback` and may stem from a removed key, and a
+    // key may also be removed during the handshake.
     const key = named.get(socket)
     if (typeof key === 'object' && keys().some(({ id }) => id === key.id))
       return events.onTrusted(socket, key)

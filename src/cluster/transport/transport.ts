@@ -132,8 +132,8 @@ export interface PeerEnd {
 }
 
 /**
- * Longest message. Also the longest that a probe waits for: 8 ms at 1 Gbit/s, 80 ms at 100 Mbit/s. Higher
- * allows larger transactions to be pushed.
+ * Bounds the size of a message, and so the time that a probe waits behind one: 8 ms at 1 Gbit/s, 80 ms at 100
+ * Mbit/s. Higher allows larger transactions to be pushed.
  */
 export const frameBytesMax = 1 << 20
 

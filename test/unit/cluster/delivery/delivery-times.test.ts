@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { readClocks } from '../../../../src/base/clock.ts'
-import { Propagation } from '../../../../src/cluster/delivery/delivery-times.ts'
+import { DeliveryTimes } from '../../../../src/cluster/delivery/delivery-times.ts'
 import type { LogEvent } from '../../../../src/event-log/event.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
@@ -14,7 +14,7 @@ describe('propagation times', () => {
 
   it('use the clock of the database, and are kept by path', () => {
     const clock = new ManualClock()
-    const propagation = new Propagation(clock)
+    const propagation = new DeliveryTimes(clock)
     propagation.record([event(5_000)], 'push')
     expect(propagation.lastMs, 'the clock is not known yet').to.deep.equal({})
     const sentAt = readClocks(clock)
@@ -32,7 +32,7 @@ describe('propagation times', () => {
 
   it("keep the estimate of the database's clock after a slow answer, but not after the clock was set", () => {
     const clock = new ManualClock()
-    const propagation = new Propagation(clock)
+    const propagation = new DeliveryTimes(clock)
     const measure = (offsetMs: number, answerMs: number) => {
       const sentAt = readClocks(clock)
       clock.advance(answerMs)
@@ -43,7 +43,7 @@ describe('propagation times', () => {
   })
 
   it('are never negative, whatever the clocks show', () => {
-    const propagation = new Propagation(new ManualClock())
+    const propagation = new DeliveryTimes(new ManualClock())
     propagation.setDatabaseTime(0, { monotonic: 0, wall: 0 })
     propagation.record([event(7)], 'notify')
     expect(propagation.lastMs).to.deep.equal({ notify: 0 })

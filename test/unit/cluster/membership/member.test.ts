@@ -1,6 +1,11 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { memberStates, placeOf, type Rumour, supersedes } from '../../../../src/cluster/membership/member.ts'
+import {
+  memberRankOf,
+  memberStates,
+  type Rumour,
+  supersedes,
+} from '../../../../src/cluster/membership/member.ts'
 import { MemberTable } from '../../../../src/cluster/membership/member-table.ts'
 
 const rumour = fc.record({
@@ -78,6 +83,6 @@ describe('the place of a node', () => {
   it('counts neither members that have failed nor members that have left', () => {
     const statuses = ['failed', 'alive', 'left', 'leaving', 'alive'] as const
     const members = statuses.map((status, i) => ({ name: `n${i}`, status }))
-    expect(placeOf('n4', members)).to.deep.equal({ members: 3, rank: 2 })
+    expect(memberRankOf('n4', members)).to.deep.equal({ members: 3, rank: 2 })
   })
 })
