@@ -32,7 +32,7 @@ import { CacheInspector } from './cache-inspector.ts'
 import type { CatalogCopy, CopySource, ScannedCopy } from './catalog-copy.ts'
 import { ChangeBroadcaster, type ChangeListener, type Changes } from './change-broadcaster.ts'
 import { type CheckedCatalog, ConsistencyChecker } from './consistency-checker.ts'
-import { commonOf, EmptyLists } from './empty-lists.ts'
+import { commonRowsQuery, EmptyLists } from './empty-lists.ts'
 import { DatastoreMarkedDown, LoadOvertaken, LookupTimeout, LookupUnavailable } from './errors.ts'
 import {
   type AppliedChange,
@@ -97,23 +97,23 @@ export interface AgentCatalogOptions {
   readonly chunkRows?: number | undefined
 }
 
-interface Prepared {
-  /** That of its last event. */
+interface PreparedTransaction {
+  /** The digest of the last event identifies the transaction. */
   readonly digest: string
   readonly changes: readonly AppliedChange[]
   readonly patches: readonly Patch[]
 }
 
-/** Its position is at most the one that is applied here. */
+/** The position of a lookup's result is never above the one that this node has applied. */
 export type LookupResult = FlightResult<CachedValue>
 
-/** Time for workers to take in rows beside their requests. */
+/** The agent waits this long for workers, which insert received rows between their requests. */
 const buildLimitMs = 5000
 
-/** Applying so many events takes a worker about 10 ms. */
+/** `prepare` skips smaller transactions. Applying this many events takes a worker about 10 ms. */
 const preparedEventsMin = 1000
 
-/** Parsing so many takes some milliseconds. */
+/** `prepare` yields to the event loop after parsing this many events, which takes some milliseconds. */
 const preparedAtOnce = 200
 
 /** Joins within this time after a purge share the next one. */
@@ -135,7 +135,7 @@ export class AgentCatalog implements Subscriber {
   readonly #projected: ReadonlyMap<string, Table>
   #tables = new ProjectedTables()
   /** A transaction whose rows the workers have already. */
-  #prepared: Prepared | undefined
+  #prepared: PreparedTransaction | undefined
   #applied: Stamp = { position: 0, digest: '' }
   /** Pending from a reset until the end of the load. Reads of the datastore wait for it. */
   #loaded = deferred()
@@ -156,7 +156,7 @@ export class AgentCatalog implements Subscriber {
     applied: () => this.#applied,
     read: (entity, page) => this.#readApplied(() => this.#options.store.page(entity, page)),
   }
-  readonly #thread: CacheInspector
+  readonly #inspector: CacheInspector
   readonly #checker: ConsistencyChecker
 
   constructor(options: AgentCatalogOptions) {
@@ -197,7 +197,7 @@ export class AgentCatalog implements Subscriber {
       options.clock,
       options.chunkRows,
     )
-    this.#thread = new CacheInspector(this.#cache, () => this.#tables)
+    this.#inspector = new CacheInspector(this.#cache, () => this.#tables)
     this.#checker = new ConsistencyChecker(this.#checkedCatalog())
   }
 
@@ -373,10 +373,13 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * Applying 3,000 events blocks this thread for 30 ms, and a reload never blocks it for long. But a reload
-   * of 60,000 rows takes seconds, in which no write is acknowledged. It also empties the cache, as only the
-   * events say which entries changed, and reading an entry again takes as long as 30 rows of a reload. The
-   * local copy is filled again, too. Above that, every transaction that can be read is applied.
+   * Returns the size of a transaction above which a full reload is cheaper than applying it.
+   *
+   * Applying 3,000 events blocks this thread for 30 ms, and a reload never blocks it for long. But the limit
+   * grows with the data, since a reload of 60,000 rows takes seconds, in which no write is acknowledged. A
+   * reload also refills the local copy and empties the cache, as only the events say which entries changed.
+   * Reading an entry again takes as long as 30 rows of a reload. From 60,000 rows on, every transaction that
+   * the log can return is applied.
    */
   eventsMax(): number {
     const rows = this.#tables.size + (this.#copy?.rows ?? 0)
@@ -397,13 +400,13 @@ export class AgentCatalog implements Subscriber {
     for (const event of events) {
       if (changes.push(toApplied(event)) % preparedAtOnce === 0) await this.#options.clock.sleep(0)
     }
-    // Workers are about to get all rows, or have got them.
+    // A full reload is running or has happened meanwhile, and gives the workers all rows anyway.
     if (!this.#isLoaded || resets !== this.#resets) return
-    // Of several patches of a row, the last one.
+    // If a row has several patches, only the last one is sent.
     const patches = changes.flatMap(({ change }) => this.#patchesOf(change))
     const byRow = new Map(patches.map((patch) => [`${patch.entity} ${patch.id}`, patch]))
     const prepared = { digest: last.digest, changes, patches: [...byRow.values()] }
-    await this.#limitBuild(this.#broadcaster.sendAhead(prepared.patches))
+    await this.#waitForWorkers(this.#broadcaster.sendAhead(prepared.patches))
     if (resets === this.#resets) this.#prepared = prepared
   }
 
@@ -483,7 +486,7 @@ export class AgentCatalog implements Subscriber {
         for (const packed of packRows(entity, rows)) this.#broadcaster.addRows(packed)
         logProgress(`${entity} are loading`, tables.rows(entity).size)
       })
-      await this.#limitBuild(this.#broadcaster.whenBuilt())
+      await this.#waitForWorkers(this.#broadcaster.whenBuilt())
       if (resets !== this.#resets) throw new LoadOvertaken()
       this.#tables = tables
       this.#applied = stamp
@@ -501,8 +504,8 @@ export class AgentCatalog implements Subscriber {
   }
 
   /**
-   * With these lists and the rows that events add, a node can serve new entities while Postgres is
-   * unreachable.
+   * Caches the lists that refer to a new row, such as the plugins of a new consumer (see empty-lists.ts).
+   * With them and the rows that events add, a node can serve new entities while Postgres is unreachable.
    */
   #addEmptyLists(change: RowChange, before: Position, isUsed: (entity: Table) => boolean): void {
     for (const query of this.#emptyLists.createdBy(change)) {
@@ -516,7 +519,7 @@ export class AgentCatalog implements Subscriber {
    */
   #commonRows(query: Query, position: Position): readonly Row[] | undefined {
     if (!query.lookup.everywhere) return []
-    const key = cacheKey(query.lookup, commonOf(query).values)
+    const key = cacheKey(query.lookup, commonRowsQuery(query).values)
     const entry = this.#cache.peek(key) ?? this.#cache.peekStale(key)
     return entry && entry.position <= position ? (entry.value as readonly Row[]) : undefined
   }
@@ -553,8 +556,11 @@ export class AgentCatalog implements Subscriber {
     this.#broadcaster.send(changes, rest)
   }
 
-  /** A worker that takes longer completes the rest at once. */
-  async #limitBuild(built: Promise<void>): Promise<void> {
+  /**
+   * Waits at most `buildLimitMs` for the workers. A slower worker later inserts its remaining rows in one
+   * blocking step.
+   */
+  async #waitForWorkers(built: Promise<void>): Promise<void> {
     await withTimeout(this.#options.clock, buildLimitMs, built, () => new Error('busy')).catch(
       () => undefined,
     )
@@ -603,7 +609,7 @@ export class AgentCatalog implements Subscriber {
       applied: () => this.#applied,
       rows: (table) => this.#tables.rows(table),
       findLookup: (prefix) => this.findLookup(prefix),
-      threads: () => [this.#thread, ...this.#broadcaster.threads],
+      threads: () => [this.#inspector, ...this.#broadcaster.threads],
       scan: async (take) => void (await this.#readApplied(() => store.scan(projected, take))),
       find: async (...query) => (await this.#readApplied(() => store.find(...query, 'primary'))).value,
       watch: (receive) => this.attach({ receive }),
@@ -749,7 +755,7 @@ export class AgentCatalog implements Subscriber {
 
   readonly #isUsed = ({ needs }: Table): boolean => needs === undefined || this.#tables.rows(needs).size > 0
 
-  /** Reads from the primary, and leaves the history if the stamp contradicts it. */
+  /** Reads from the primary, and starts a full reload if the stamp shows another history. */
   async #checkHistory<T extends Stamped<unknown>>(read: () => Promise<T>): Promise<T> {
     const sent = this.#applied
     const resets = this.#resets
@@ -787,7 +793,7 @@ export class AgentCatalog implements Subscriber {
     while (!this.#isLoaded) {
       const loaded = this.#loaded
       await loaded.promise.catch((error) => {
-        // After a reset, the next load counts.
+        // A reset rejects and replaces `#loaded`. The loop then waits for the next load.
         if (loaded === this.#loaded) throw error
       })
     }

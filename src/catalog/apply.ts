@@ -35,7 +35,7 @@ export function cacheOperations(
   )
 }
 
-/** Has the value read again instead. */
+/** Turns an operation into an invalidation of the same keys, so that their values are read again. */
 export function toDrop(operation: CacheOperation): CacheOperation {
   const { position } = operation
   return 'key' in operation
@@ -93,8 +93,9 @@ function patchOne(change: RowChange, position: Position, lookup: Lookup): CacheO
 }
 
 /**
- * Only the first operation of an event changes an entry. So for a row that moves from all lists to one, that
- * list comes before the prefix; for a row that moves from one list to all, the prefix is enough.
+ * Returns the operations that update cached lists. Their order matters, since an entry ignores all but the
+ * first operation at a position. If a row moves from all lists to one, it is included in that list before it
+ * is excluded from the others. If it moves from one list to all, including it in all is enough.
  */
 function patchList(change: RowChange, position: Position, lookup: Lookup): CacheOperation[] {
   const { old, new: row } = change

@@ -5,8 +5,8 @@ import type { Cache } from './cache/cache.ts'
 import type { ProjectedTables } from './projected-tables.ts'
 
 /**
- * The entity of a projected table, whose keys are the ids of its rows; null for the cache, whose keys are its
- * own.
+ * Selects what to inspect. A name means a projected table, keyed by row id. Null means the cache, keyed by
+ * cache key.
  */
 export type TableName = string | null
 

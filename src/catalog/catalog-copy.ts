@@ -21,7 +21,7 @@ export interface ScannedCopy {
   follow(): void
 }
 
-/** Only `scan` can fail. A copy that can't do its work says that it has nothing. */
+/** Only `scan` throws. If the copy is broken or incomplete, `find` returns undefined. */
 export interface CatalogCopy {
   /** An estimate of the rows that a new copy would have to read. */
   readonly rows: number

@@ -20,8 +20,8 @@ export interface View {
    */
   holds(): boolean
   /**
-   * Counts as a lookup. Call it when a request reads a row of a projection, which may be newer than its
-   * match.
+   * Calls the view's `onLookup`, as a lookup does. Call it when a request reads a row of a projection, since
+   * that row may have changed after the request was routed.
    */
   noteLookup?(): void
   /** The position when the view was opened. */

@@ -135,8 +135,8 @@ export class ChangeBroadcaster {
   }
 
   /**
-   * Resolves when all listeners have taken in the rows. Those that start do not serve, so they may do so
-   * later.
+   * Resolves when all serving workers have inserted the rows. Workers that are still starting are not
+   * awaited.
    */
   async whenBuilt(): Promise<void> {
     const serving = [...this.#streamed].filter((listener) => this.#listeners.get(listener) === 'synced')
@@ -153,7 +153,10 @@ export class ChangeBroadcaster {
     this.#streamed = new Set()
   }
 
-  /** Sends the rows of a large change, which listeners take in beside requests. They apply it with `send`. */
+  /**
+   * Sends the rows of a large transaction in advance, so that workers can parse them between requests. The
+   * rows take effect with the following `send`.
+   */
   async sendAhead(patches: readonly Patch[]): Promise<void> {
     const listeners = new Set(this.#syncedThreads())
     this.#streamed = listeners
@@ -169,7 +172,7 @@ export class ChangeBroadcaster {
     await this.whenBuilt()
   }
 
-  /** @param rest  for listeners that `sendAhead` has sent the rows */
+  /** @param rest  replaces `message` for listeners that already have the rows from `sendAhead` */
   send(message: ChangeMessage, rest = message): void {
     for (const [listener, state] of this.#listeners) {
       if (state === 'synced') listener.receive(this.#streamed.has(listener) ? rest : message)

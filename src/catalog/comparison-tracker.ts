@@ -12,7 +12,7 @@ export interface Comparison {
   readonly inWorkers: number
 }
 
-/** A number takes less memory than the text of a hash. */
+/** `term` is the key's summand in `FamilyDigests`. It takes less memory than the text of a hash. */
 interface StoredComparison extends Omit<Comparison, 'hash'> {
   readonly term: bigint
 }
@@ -24,7 +24,9 @@ interface Sum {
 
 const sumBits = 256
 
-/** Sums up the compared keys of each family. */
+/**
+ * Sums the hashes of the compared keys by family, which is a lookup's key prefix or a projected table's name.
+ */
 export class FamilyDigests {
   readonly #sums = new Map<string, Sum>()
 

@@ -33,7 +33,7 @@ export interface CheckedCatalog {
   threads(): readonly InspectedThread[]
   /** Reads all projected rows from the primary. Resolves once the position of the read is applied. */
   scan(take: TakeRows): Promise<void>
-  /** Reads the rows under several keys, likewise. */
+  /** Reads the rows of several keys from the primary. Resolves once the position of the read is applied. */
   find(entity: Table, lookup: Lookup, keys: readonly KeyValues[]): Promise<readonly Row[]>
   /** Calls `receive` in the tick of each change. Returns a function that ends this. */
   watch(receive: (message: ChangeMessage) => void): () => void
@@ -83,8 +83,8 @@ const idsPerTurn = 5000
 const pauseMs = 1
 
 /**
- * Each round compares the keys that changed during the previous one. Keys that are left after the last always
- * change.
+ * Each round compares the keys that changed during the previous one. Keys that are left after the last round
+ * change constantly, and are reported as `unsettled`.
  */
 const roundsMax = 8
 
@@ -212,7 +212,10 @@ class ConsistencyCheck {
     }
   }
 
-  /** Includes rows that the datastore has and no thread. */
+  /**
+   * Queues the keys of all threads and the ids of the datastore's projected rows, which every thread might
+   * lack.
+   */
   async #listKeys(): Promise<void> {
     await this.#catalog.scan(({ name }, rows) => {
       for (const row of rows) this.#trackers.get(name)?.pending.add(idOf(row))
@@ -307,7 +310,7 @@ class ConsistencyCheck {
     const values = valuesOf(batch, rows)
     const wrong = new Map<string, readonly ThreadHashes[]>()
     for (const key of tracker.batch) {
-      // A thread need not have an entry, but it must have every row.
+      // A thread may lack a cache entry, but it must have every row of a projected table.
       const caching = threads.filter(({ hashes }) => table !== null || hashes.has(key))
       const hash = valueHash(values.get(key) ?? (lookup.many ? [] : null))
       const differing = caching.filter(({ hashes }) => (hashes.get(key) ?? absentHash) !== hash)

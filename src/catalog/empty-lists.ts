@@ -1,5 +1,6 @@
-// Lists that need no read: no row can refer to another before that one exists. So the event that creates a
-// row also says what the lists of rows that refer to it hold: only the rows that are in every such list.
+// Finds the list lookups whose result is known without a read. When a row is created, no other row refers to
+// it yet. So a list of rows that refer to it is empty, except for the common rows: those that belong to every
+// list of the lookup (`Lookup.everywhere`).
 
 import type { RowChange } from '../event-log/event.ts'
 import type { Table } from '../model/tables/define.ts'
@@ -31,14 +32,14 @@ export class EmptyLists {
     return (this.#lookups.get(entity) ?? []).map((lookup) => listOf(lookup, idOf(row)))
   }
 
-  /** For each lookup that has such rows, a list of only the rows that are in all lists. */
+  /** Returns a query for the common rows of each lookup that can have any. */
   common(): readonly Query[] {
     const lookups = [...this.#lookups.values()].flat()
-    return lookups.filter(({ lookup }) => lookup.everywhere).map((lookup) => commonOf(lookup))
+    return lookups.filter(({ lookup }) => lookup.everywhere).map((lookup) => commonRowsQuery(lookup))
   }
 }
 
-export function commonOf(lookup: ListLookup): Query {
+export function commonRowsQuery(lookup: ListLookup): Query {
   return listOf(lookup, unusedId)
 }
 

@@ -19,13 +19,13 @@ export function cacheKey(lookup: Lookup, values: KeyValues): string {
   let last = values.length
   while (last > 0 && values[last - 1] == null) last--
   let key = lookup.prefix
-  for (let i = 0; i < last; i++) key += `:${spellPart(values[i] as string | null)}`
+  for (let i = 0; i < last; i++) key += `:${escapePart(values[i] as string | null)}`
   return key
 }
 
 /**
- * Recent keys by their only value. Hashing a new string takes longer than the rest of a lookup; these are
- * hashed already.
+ * Caches recent keys that consist of one value. V8 takes longer to hash a new string than the rest of a
+ * lookup takes, and these strings are hashed already.
  */
 const recentKeys = new WeakMap<Lookup, Map<string, string>>()
 /**
@@ -35,7 +35,7 @@ const recentKeysMax = 2000
 
 /** Does the same as `cacheKey`, but returns undefined for values that no row can have. */
 export function findableKey(lookup: Lookup, values: KeyValues): string | undefined {
-  const value = onlyOf(values)
+  const value = singleValueOf(values)
   const recent = value === undefined ? undefined : recentKeys.get(lookup)?.get(value)
   if (recent !== undefined) return recent
   if (!isStorableKey(values)) return undefined
@@ -45,7 +45,7 @@ export function findableKey(lookup: Lookup, values: KeyValues): string | undefin
 }
 
 /** Returns the first value if all others are null. */
-function onlyOf(values: KeyValues): string | undefined {
+function singleValueOf(values: KeyValues): string | undefined {
   for (let i = 1; i < values.length; i++) if (values[i] !== null) return undefined
   return values[0] ?? undefined
 }
@@ -58,7 +58,7 @@ function remember(lookup: Lookup, value: string, key: string): void {
   const keys = recentKeys.get(lookup) ?? new Map<string, string>()
   recentKeys.set(lookup, keys)
   if (keys.size >= recentKeysMax) keys.clear()
-  // V8 compares a slice with a call into its runtime.
+  // The map gets a flat copy of the text, since V8 needs a slow runtime call to compare a sliced string.
   keys.set(detachText(detached), key)
 }
 
@@ -105,7 +105,7 @@ export function isStorableKey(values: KeyValues): boolean {
 }
 
 /** Escapes the separator, so that different values have different keys. */
-function spellPart(value: string | null): string {
+function escapePart(value: string | null): string {
   if (value === null) return '%'
   return /[%:]/.test(value) ? value.replaceAll('%', '%25').replaceAll(':', '%3A') : value
 }

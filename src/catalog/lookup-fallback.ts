@@ -25,7 +25,7 @@ export interface LookupFallbackDeps {
 /**
  * Time after which a lookup is late. It allows for a new connection, or a round trip to another continent.
  */
-const patienceMs = 500
+const fallbackAfterMs = 500
 
 /** The copy gets the time to commit a large transaction first. */
 const copyLimitMs = 4000
@@ -33,7 +33,10 @@ const copyLimitMs = 4000
 export class LookupFallback {
   readonly #deps: LookupFallbackDeps
   readonly #logThrottle: LogThrottle
-  /** While a load is late, further lookups do not wait: each request would pay the patience several times. */
+  /**
+   * While any load is late, other lookups fall back at once. Otherwise a request would wait `fallbackAfterMs`
+   * for each of its lookups.
+   */
   readonly #lateLoads = new Set<Promise<Result>>()
 
   constructor(deps: LookupFallbackDeps) {
@@ -72,7 +75,7 @@ export class LookupFallback {
   #whenLate(load: Promise<Result>): Promise<void> {
     const late = Promise.withResolvers<void>()
     if (this.#lateLoads.size > 0) late.resolve()
-    const timer = this.#deps.clock.after(patienceMs, () => {
+    const timer = this.#deps.clock.after(fallbackAfterMs, () => {
       this.#lateLoads.add(load)
       late.resolve()
     })

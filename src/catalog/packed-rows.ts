@@ -52,8 +52,8 @@ export function unpackRows({ text }: PackedRows, share = (value: Json) => value)
   const { first, columns, values, cells } = JSON.parse(text) as Content
   const uses = new Uint32Array(values.length)
   for (const index of cells) (uses[index] as number)++
-  // Values of a single row are rarely found, and most values are such: looking for them would take longer
-  // than all the rest.
+  // Values that only one row uses are not shared. They are the majority and rarely have an equal in memory,
+  // so the search would take longer than the rest of the unpacking.
   const shared = values.map((value, i) => (uses[i] === 1 ? value : share(value)))
   const template = mapRow(first, share)
   const rows: Row[] = []

@@ -28,7 +28,7 @@ export class PendingLoad {
     return this.#built
   }
 
-  /** For a worker that does not serve yet. */
+  /** Inserts the rows in one blocking step, which suits a worker that does not serve yet. */
   addAtOnce(rows: PackedRows): void {
     this.#chunks.push(this.#stepsOf(rows))
     this.#buildNext()
@@ -38,7 +38,8 @@ export class PendingLoad {
     this.#chunks.push(this.#stepsOf(rows))
     this.#built = this.#built.then(async () => {
       await this.#clock.sleep(0)
-      // A timer takes a millisecond, and writes wait for the load.
+      // Slices are separated by `nextTurn`: a timer would take a millisecond each, and writes wait for the
+      // load.
       while (!this.#buildNext(this.#clock.monotonic() + sliceMs)) await nextTurn()
     })
   }

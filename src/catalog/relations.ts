@@ -8,7 +8,7 @@ export class Relations {
   readonly #relations = new Map<string, readonly Relation[]>()
 
   constructor(entities: Iterable<Table>) {
-    // No event would correct an entry of another entity.
+    // Entities without events are left out, since nothing would keep their cache entries correct.
     const logged = [...entities].filter(({ logged }) => logged !== false)
     for (const entity of logged) {
       const relations = relationsOf(entity, logged, [entity])

@@ -3,7 +3,9 @@
 import QuickLRU from 'quick-lru'
 import type { Json } from '../base/json.ts'
 
-/** Values that are in memory once. Those of many rows stay among them, since each row renews its own. */
+/**
+ * Bounds each LRU cache of shared values. Frequent values stay in it, since every row that has one renews it.
+ */
 const valuesMax = 1000
 
 /** Longer values are left alone. Together with `valuesMax`, this bounds the keys to some megabytes. */

@@ -42,7 +42,7 @@ export type CatalogMessage =
   | { readonly kind: 'failed'; readonly id: number; readonly code: string; readonly message: string }
   /** The worker replies once all rows that it has are in its tables. */
   | { readonly kind: 'build'; readonly id: number }
-  /** Calls `CacheInspector.page`, and the next one `inspect`. */
+  /** `list` calls `CacheInspector.page`, and `inspect` calls `CacheInspector.inspect`. */
   | { readonly kind: 'list'; readonly id: number; readonly table: TableName; readonly isFirst: boolean }
   | {
       readonly kind: 'inspect'
@@ -129,8 +129,8 @@ export class AgentLink {
   }
 
   /**
-   * The last count is for a message that never comes: a worker that still runs finds it missing, and serves
-   * nothing.
+   * Closes the link, and raises the `posted` counter without posting a message. A worker that still runs then
+   * finds a message missing, and serves nothing.
    */
   close(): void {
     if (this.#closed) return

@@ -89,7 +89,7 @@ export class Cache<T> {
   #staleEntries = 0
   #moves = 0
   readonly #counts: SharedCounters<CacheCounter>
-  /** Each hit uses these two. */
+  /** The cells of these two counters are kept at hand, since every cache hit uses them. */
   readonly #hits: Float64Array
   readonly #bytes: Float64Array
 
@@ -177,7 +177,7 @@ export class Cache<T> {
     if (entry && entry.position < position) this.#remove(key, entry)
   }
 
-  /** Does the same for all keys that start with `prefix`. It scans the whole cache. */
+  /** Invalidates all keys that start with `prefix`. It scans the whole cache. */
   invalidateAll(prefix: string, position: Position): void {
     this.floors.raiseAll(position, prefix)
     for (const [key, entry] of this.#entries) {
@@ -205,7 +205,7 @@ export class Cache<T> {
   }
 
   /**
-   * Does the same for all keys that start with `prefix`. Only the first call for a prefix scans the whole
+   * Applies `update` to all keys that start with `prefix`. Only the first call for a prefix scans the whole
    * cache.
    */
   updateAll(prefix: string, revise: (value: T | null) => T | null, position: Position): void {

@@ -66,8 +66,8 @@ interface Flight<T, Q> {
 }
 
 /**
- * Only an event for the key during a load causes another. So many in a row mean that the source is far
- * behind.
+ * Bounds the loads of one flight. A load is repeated only if an event for its key came meanwhile, so this
+ * many in a row mean that the source is far behind.
  */
 const roundsMax = 6
 

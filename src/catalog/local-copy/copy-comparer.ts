@@ -18,7 +18,7 @@ import { FormerCopyUnreadable } from './errors.ts'
 export type Difference = Pick<RowChange, 'entity' | 'operation' | 'old' | 'new' | 'schema'>
 
 export interface Comparison {
-  /** Of the former copy. */
+  /** The former copy is at this position. */
   readonly position: Position
   /** True if the former copy has no rows. It then had nothing to lose, and is not compared. */
   readonly isEmpty: boolean
@@ -27,7 +27,7 @@ export interface Comparison {
   /** False if a table of the former copy is incomplete, or unknown to the successor. */
   readonly hasAllTables: boolean
   readonly count: number
-  /** Reads both copies again, so it works only until the successor takes its place. */
+  /** Reads both copies again, so it works only until the successor replaces the former copy. */
   differences(): AsyncIterable<Difference>
 }
 
@@ -47,8 +47,8 @@ interface Pair {
 }
 
 /**
- * Bounds the memory of a fill that never ends. Rows that change after so many others are compared as they are
- * now.
+ * Bounds `#loaded`, in case the fill never ends. Further rows that change are compared in their current
+ * state, not as they were loaded.
  */
 const changedRowsMax = 50_000
 
@@ -98,7 +98,7 @@ export class CopyComparer {
     this.#changedRows++
   }
 
-  /** The number of rows in the state is only an estimate. */
+  /** Reads the tables, since `StoredCopy.rows` is only an estimate. */
   async #isEmpty({ entities }: StoredCopy): Promise<boolean> {
     for (const { name } of entities) if ((await this.#readFormer(name, '', 1)).length > 0) return false
     return true
@@ -188,8 +188,8 @@ function operationOf(old: Row | null, row: Row | null): Difference['operation'] 
 }
 
 /**
- * A migration adds and drops columns. An import sets `updated_at` anew, and rounds `expires_at` to the
- * second.
+ * Compares two images of a row, and ignores differences that are no loss: a migration adds and drops columns,
+ * and an import sets `updated_at` anew and rounds `expires_at` to the second.
  */
 function hasSameValues(loaded: Row, former: Row): boolean {
   return Object.entries(loaded).every(([column, value]) => {

@@ -1,5 +1,5 @@
-// One copy, from its beginning until it is discarded: its tables, the events that keep them correct, and the
-// fill.
+// Manages one local copy until it is discarded. It applies events to the copy's tables, and runs the fill,
+// which reads their rows from Postgres page by page in the background.
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -46,7 +46,7 @@ export interface CopyContentOptions extends ContentDeps {
  * nothing.
  */
 export const awayRetry = { initialMs: 100, maxMs: 5000 }
-/** A table that can't be copied needs a person, and each attempt logs a warning. */
+/** Other errors back off for minutes: they need an operator, and each attempt logs a warning. */
 const faultRetry = { initialMs: 1000, maxMs: 300_000 }
 
 export class CopyContent {
@@ -61,7 +61,7 @@ export class CopyContent {
   /** The digests that were applied since the read of the current page was sent. */
   #digests: Set<string> | undefined
   #isFilling = false
-  #setbacks = 0
+  #retries = 0
   #retry: Timer | undefined
   #fault: unknown
   #phase: 'open' | 'stopped' | 'closed' = 'open'
@@ -155,10 +155,10 @@ export class CopyContent {
     this.fill()
   }
 
-  /** Has the rows of one entity, or of all, read again in place. */
+  /** Reads the rows of one entity, or of all, from Postgres again, and corrects this copy in place. */
   reread(name?: string): void {
     for (const table of this.#tables.values())
-      if (name === undefined || name === table.entity.name) table.doubt()
+      if (name === undefined || name === table.entity.name) table.requestReread()
     this.fill()
   }
 
@@ -196,7 +196,9 @@ export class CopyContent {
     return result
   }
 
-  /** Reads in the background the tables that are incomplete or doubted, unless that is under way. */
+  /**
+   * Starts to read the tables that are incomplete or due for a reread, unless the fill is running already.
+   */
   fill(): void {
     if (this.#isFilling || this.#phase !== 'open' || this.#dueTables().length === 0) return
     this.#isFilling = true
@@ -241,10 +243,10 @@ export class CopyContent {
     if (this.#phase !== 'open') return
     const fault = errors.find((error) => !isAway(error))
     // The attempts of a long outage must not lengthen the first wait after a fault.
-    if (fault && !this.#fault) this.#setbacks = 0
+    if (fault && !this.#fault) this.#retries = 0
     this.#fault = fault
     if (errors.length > 0) return this.#fillLater()
-    this.#setbacks = 0
+    this.#retries = 0
     this.#isFilling = false
     this.fill()
   }
@@ -253,7 +255,7 @@ export class CopyContent {
     const { clock, random, logger } = this.#options
     if (this.#fault) logger.warn('local copy not filled', { error: this.#fault })
     this.#retry = clock.after(
-      backoffMs(this.#setbacks++, this.#fault ? faultRetry : awayRetry, random),
+      backoffMs(this.#retries++, this.#fault ? faultRetry : awayRetry, random),
       () => {
         void this.#fillTables()
       },

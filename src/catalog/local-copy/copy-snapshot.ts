@@ -1,9 +1,9 @@
 // Reads all rows of a local copy at one position, whether its node runs, has stopped or was killed.
 //
 // A running node holds an exclusive lock, and SQLite changes a file when it recovers it. So the files are
-// duplicated, and only the duplicate is opened. The main file is duplicated first, and SQLite's log after it.
-// If the node changes a page of the main file meanwhile, the log has that page, too, unless SQLite has begun
-// a new log. Its header shows that.
+// duplicated, and only the duplicate is opened. The main file is duplicated first, and the write-ahead log
+// (WAL) after it. If the node changes a page of the main file meanwhile, the WAL has that page too, unless
+// SQLite has restarted the WAL. Its header shows a restart, and the files are then duplicated again.
 import { copyFile, mkdtemp, open, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -26,11 +26,11 @@ export interface CopySnapshot {
   readonly receipt: Receipt | undefined
 }
 
-const logFile = `${rowsFile}-wal`
+const walFile = `${rowsFile}-wal`
 const receiptFile = 'receipt'
-const logHeaderBytes = 32
+const walHeaderBytes = 32
 
-/** SQLite begins a new log after 4 MB of changes, so only a very busy node spoils several attempts. */
+/** SQLite restarts its WAL after 4 MB of changes, so only a very busy node spoils several attempts. */
 const attemptsMax = 10
 
 /** @throws {CopyUnusable} if the copy is missing, incomplete or damaged */
@@ -62,7 +62,7 @@ async function duplicate(folder: string, scratch: string): Promise<void> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const before = await generationOf(folder)
     // The receipt comes first: a later one could name changes that the node made after the rows were read.
-    for (const name of [receiptFile, rowsFile, logFile]) {
+    for (const name of [receiptFile, rowsFile, walFile]) {
       await rm(join(scratch, name), { force: true })
       await ifExists(copyFile(join(folder, name), join(scratch, name)))
     }
@@ -71,10 +71,10 @@ async function duplicate(folder: string, scratch: string): Promise<void> {
   throw new CopyUnusable('it changes faster than it can be read')
 }
 
-/** Returns a text that changes when the main file gets a page that the present log does not have. */
+/** Returns a text that changes when the main file gets a page that the current WAL does not have. */
 async function generationOf(folder: string): Promise<string> {
-  await using log = await ifExists(open(join(folder, logFile)))
-  const header = await log?.read(Buffer.alloc(logHeaderBytes), 0, logHeaderBytes, 0)
+  await using log = await ifExists(open(join(folder, walFile)))
+  const header = await log?.read(Buffer.alloc(walHeaderBytes), 0, walHeaderBytes, 0)
   const main = await ifExists(stat(join(folder, rowsFile)))
   if (!main) throw new CopyUnusable(`there is no ${rowsFile}`)
   return `${main.ino} ${header?.bytesRead ? header.buffer.toString('hex') : main.mtimeMs}`

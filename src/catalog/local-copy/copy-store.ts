@@ -117,7 +117,7 @@ export class CopyStore implements Store, RowSearch {
   readonly write = refuse
 
   async #testOfWord({ columns, related }: SearchRequest, word: string): Promise<RowTest> {
-    // Short words are part of many ids.
+    // Ids are searched only for words of 8 characters or more, since shorter ones occur in many ids.
     const searched = /^[\da-f-]{8,}$/i.test(word) ? [...columns, 'id'] : columns
     const tests = await Promise.all(
       related.map(async ({ own, entity, other, column }): Promise<RowTest> => {
@@ -129,7 +129,7 @@ export class CopyStore implements Store, RowSearch {
       searched.some((column) => containsWord(row[column], word)) || tests.some((test) => test(row))
   }
 
-  /** Without null. */
+  /** Returns the distinct values of a column in the matching rows, except null. */
   async #valuesOf(entity: Table, column: string, matches: RowTest = () => true): Promise<ReadonlySet<Json>> {
     const values = new Set<Json>()
     for await (const rows of this.#rows(entity))
@@ -155,7 +155,8 @@ export class CopyStore implements Store, RowSearch {
   async #lookUp(entity: Table, where: Filter): Promise<readonly Row[] | undefined> {
     const { name, lookups, fields } = entity
     if (typeof where.id === 'string') {
-      // At most sixteen UUIDs differ in their last digit alone.
+      // The storage has no read by id, so a page is read from just before the id. Sixteen rows are enough,
+      // since no more UUIDs differ in their last digit alone.
       const start = where.id.toLowerCase().slice(0, -1)
       const rows = await this.#readCopy(entity, (storage) => storage.page(name, start, 16))
       return rows.map(({ image }) => JSON.parse(image) as Row)

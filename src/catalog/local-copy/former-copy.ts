@@ -1,6 +1,6 @@
-// The copy that a load finds on the disk, until its successor is whole. If the log leads from its stamp to
-// the load, it gets these events and all later ones, and answers lookups. Otherwise it stays as it is, and
-// answers nothing.
+// Keeps the previous local copy usable after a full reload, until its successor is complete. If the log has
+// all events from the copy's stamp to the reload, the copy applies them and all later ones, and answers
+// lookups. Otherwise it stays as it is, and answers nothing.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { RowChange } from '../../event-log/event.ts'
@@ -81,15 +81,15 @@ export class FormerCopy {
     const onFailure = (error: unknown) => this.#fail(error)
     const content = new CopyContent({ ...this.#options, storage: storage.former, onFailure }, state)
     this.#content = content
-    // No page of Postgres may change this copy.
+    // This turns the fill off: only events may change the former copy, never rows read from Postgres.
     await content.stop()
-    for (let setbacks = 0; this.#backlog; ) {
+    for (let retries = 0; this.#backlog; ) {
       try {
         await this.#catchUp(content, this.#backlog)
       } catch (error) {
         logger.debug('log not read for the former local copy', { error })
         this.#endOpening()
-        await clock.sleep(backoffMs(setbacks++, awayRetry, random), this.#closing.signal)
+        await clock.sleep(backoffMs(retries++, awayRetry, random), this.#closing.signal)
       }
     }
     this.#endOpening()

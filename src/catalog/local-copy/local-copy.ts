@@ -1,10 +1,10 @@
-// The node's copy of all logged rows on its disk: one more projection of the log, and one more stamped
-// reader.
+// Keeps a copy of all logged rows on the node's disk. Events keep it current, like a projection, and its
+// reads return a stamp, like those of Postgres.
 //
 // The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the
 // state's stamp. Commits lag behind the applied position, so a lookup waits for the commits before it. Each
-// load, and each failure of the storage, begins a successor. The former copy stays on the disk until that is
-// complete.
+// full reload, and each failure of the storage, begins a new copy, the successor. The former copy stays on
+// the disk until the successor is complete.
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -81,7 +81,7 @@ export class LocalCopy implements CatalogCopy {
   #completeId: string | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
   #refill: Timer | undefined
-  /** Resolves once the copies that were closed have left the storage. A later copy must not begin before. */
+  /** Resolves once all closed copies have finished their commits. A new copy must not begin before. */
   #released: Promise<void> = Promise.resolve()
   #differences = 0
   #isStopped = false
@@ -148,7 +148,7 @@ export class LocalCopy implements CatalogCopy {
       onDone: () => {
         this.#succession = undefined
         this.#former = undefined
-        this.#announce()
+        this.#updateCompleteId()
       },
       onFailure: (error) => this.#discard(source, error),
     })
@@ -248,7 +248,8 @@ export class LocalCopy implements CatalogCopy {
     if (!this.#holderOf(name)) await this.#former?.opening
     const holder = this.#holderOf(name)
     const found = await holder?.find(query)
-    // One copy may have given way to the other during the read.
+    // The successor may have replaced the former copy during the read, or the reverse. Then the read is
+    // repeated.
     return found || !holder || holder === this.#holderOf(name) ? found : this.#find(query)
   }
 
@@ -274,7 +275,7 @@ export class LocalCopy implements CatalogCopy {
         prepared,
         onChange: () => {
           this.#succession?.start()
-          this.#announce()
+          this.#updateCompleteId()
         },
         onDifferences: (rows) => {
           this.#differences += rows
@@ -286,7 +287,7 @@ export class LocalCopy implements CatalogCopy {
       state,
     )
     this.#content = content
-    this.#announce()
+    this.#updateCompleteId()
     content.fill()
     return content
   }
@@ -310,7 +311,7 @@ export class LocalCopy implements CatalogCopy {
     this.#succession = undefined
     this.#release(this.#content?.close())
     this.#content = undefined
-    this.#announce()
+    this.#updateCompleteId()
   }
 
   #closeFormer(): void {
@@ -341,7 +342,7 @@ export class LocalCopy implements CatalogCopy {
     this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))
   }
 
-  #announce(): void {
+  #updateCompleteId(): void {
     const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
     if (completeId === this.#completeId) return
     this.#completeId = completeId

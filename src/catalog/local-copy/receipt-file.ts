@@ -9,8 +9,8 @@ import { syncFolder } from '../../base/os/sync-folder.ts'
 import { type Receipt, type ReceiptStorage, receiptSchema } from './receipt.ts'
 
 /**
- * A second place with the id of the copy. Versions that acknowledge without receipts delete it when they
- * start, which voids the receipt.
+ * Stores the copy's id a second time, outside the receipt, which is valid only if both ids match. Older
+ * versions, which acknowledge without writing receipts, delete this id when they start.
  */
 export interface Seal {
   readonly copyId: string | undefined

@@ -19,7 +19,10 @@ export interface ReceiptKeeperDeps {
   readonly logger: Logger
 }
 
-/** The widest start that any receipt on the disk could permit a later run. */
+/**
+ * Describes the most that a later run could be allowed. During a write, or after a failed one, the disk may
+ * hold any of several receipts, so this combines them.
+ */
 interface Permit {
   /** Undefined if it may be any copy. */
   readonly copyId: string | undefined
@@ -36,7 +39,7 @@ const diskLimitMs = 2000
  * rows.
  */
 const readLimitMs = 10_000
-/** Pause after the disk has refused even the void receipt. */
+/** The keeper waits this long before it retries, if it could neither write the receipt nor void it. */
 const retryMs = 1000
 
 export class ReceiptKeeper {
@@ -50,7 +53,7 @@ export class ReceiptKeeper {
   #lease: ClockReading | undefined
   #isLeaseOver = false
   /** True if the newest receipt has no lease because its position is before the registration. */
-  #isBeforeLife = false
+  #isBeforeRegistration = false
   #isOutdated = false
   #isWriting = false
   #retry: Timer | undefined
@@ -82,7 +85,10 @@ export class ReceiptKeeper {
     return this.#former
   }
 
-  /** Voids the receipt of the last run, since a new life begins. A slow disk only delays acknowledgements. */
+  /**
+   * Voids the receipt of the last run before the node registers. If the disk is slow, the start goes on, and
+   * only acknowledgements wait.
+   */
   async begin(): Promise<void> {
     await this.former()
     this.#reverted = undefined
@@ -90,7 +96,7 @@ export class ReceiptKeeper {
     await this.#until(() => this.#permit === undefined, diskLimitMs)
   }
 
-  /** Takes `begin` back. No life may have begun since, and nothing may have been acknowledged. */
+  /** Undoes `begin`. The node must not have registered or acknowledged anything since. */
   async revert(): Promise<void> {
     this.#reverted = await this.former()
     if (!this.#reverted) return
@@ -102,8 +108,8 @@ export class ReceiptKeeper {
   }
 
   /**
-   * Goes on with the lease of the last run, which ends when it would have ended. Its receipt covers nothing:
-   * the run may have been killed before the flush, and the disk may hold an older one.
+   * Continues the lease of the last run, without extending it. The old receipt permits no acknowledgement:
+   * that run may have been killed before the flush, and the disk may hold an older one.
    */
   adopt({ leaseEndsAt }: Receipt): void {
     const { clock } = this.#deps
@@ -144,7 +150,7 @@ export class ReceiptKeeper {
 
   /** Records that the node has applied a transaction, which may be its own registration. */
   onApplied(): void {
-    if (this.#isBeforeLife) this.update()
+    if (this.#isBeforeRegistration) this.update()
   }
 
   /** Writes the present state in the background. */
@@ -191,7 +197,7 @@ export class ReceiptKeeper {
     while (this.#isOutdated && !this.#retry && this.#state === 'keeping') {
       this.#isOutdated = false
       const receipt = this.#reverted ?? this.#compose()
-      this.#isBeforeLife = receipt !== undefined && isBeforeLife(receipt)
+      this.#isBeforeRegistration = receipt !== undefined && isBeforeRegistration(receipt)
       const isWritten = (await this.#write(receipt)) || (receipt && (await this.#write(undefined)))
       if (!isWritten) this.#retryLater()
       for (const check of this.#waiters) check()
@@ -230,7 +236,7 @@ export class ReceiptKeeper {
     const contents = copyId !== undefined && this.#deps.contents()
     if (!contents) return undefined
     const writtenAt = clock.now()
-    const lease = isBeforeLife(contents) ? undefined : this.#lease
+    const lease = isBeforeRegistration(contents) ? undefined : this.#lease
     // Both clocks count, so that the lease does not grow when the system's clock is set back.
     const leaseEndsAt = lease ? writtenAt - ageMs(clock, lease) : null
     return { ...contents, copyId, writtenAt, leaseEndsAt }
@@ -238,10 +244,10 @@ export class ReceiptKeeper {
 }
 
 /**
- * Writes before a registration may have completed without this node, so a lease holds only for a state that
- * has them.
+ * Returns true if the node has not applied its own registration yet. Its receipt then gets no lease, since it
+ * may lack earlier writes, which completed without waiting for this node.
  */
-function isBeforeLife({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
+function isBeforeRegistration({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
   return stamp.position < registration.life
 }
 

@@ -28,7 +28,10 @@ export const receiptSchema = z.object({
   writtenAt: z.number(),
   /** Writers count the node at least until then, in ms since 1970. Null without a lease. */
   leaseEndsAt: z.number().nullable(),
-  /** The values that a start from the copy must find unchanged, by the words that a message uses for them. */
+  /**
+   * A start from the copy must find these values unchanged. Each key is the phrase that names its value in an
+   * error message.
+   */
   circumstances: z.record(z.string(), z.string()),
 })
 
@@ -48,12 +51,15 @@ export interface ReceiptStorage {
   write(receipt: Receipt | undefined): Promise<void>
 }
 
-/** What a node that wants to start from its copy is like. */
+/** Describes the node that wants to start from its local copy, for comparison with the receipt. */
 export interface Applicant {
   /** Undefined if the working directory has no name. */
   readonly name: string | undefined
   readonly address: string
-  /** The receipt may have more: a plugin that is missing now closes only what it concerns. */
+  /**
+   * Keys that only the receipt has are ignored: a plugin that is missing now blocks only the requests that
+   * need it.
+   */
   readonly circumstances: Receipt['circumstances']
   /** See the setting `cluster.start_without_postgres`. */
   readonly mode: 'counted' | 'always'
@@ -83,13 +89,14 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   if (changed) return `${changed} has changed since the copy was made`
   if (applicant.refusesStale) return 'cluster.on_stale is refuse'
   if (applicant.mode === 'always') return undefined
-  const doubt = doubtOfLease(receipt, now)
+  const problem = findLeaseProblem(receipt, now)
   return (
-    doubt && `${doubt}, so writes may have missed it (cluster.start_without_postgres: always accepts that)`
+    problem &&
+    `${problem}, so writes may have missed it (cluster.start_without_postgres: always accepts that)`
   )
 }
 
-function doubtOfLease({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
+function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
   if (leaseEndsAt === null)
     return 'this node has left the cluster, was removed from it, or ran with cluster.on_stale: refuse'
   if (now < writtenAt) return 'the clock of this node was set back'

@@ -4,7 +4,10 @@ import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync } fr
 import { basename, dirname, join } from 'node:path'
 import { flushSync } from '../../base/os/sync-folder.ts'
 
-/** Each is as large as the copy, and a datastore that is restored every night causes one each time. */
+/**
+ * Bounds the copies that are set aside. Each has the full size, and a datastore that is restored every night
+ * adds one each time.
+ */
 const copiesKept = 10
 
 const folderName = /^\d{4}-.+Z$/
@@ -20,7 +23,7 @@ export function setAside(path: string, nowMs: number): string {
   const folder = join(parent, new Date(nowMs).toISOString().replaceAll(':', ''))
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   try {
-    // The main file comes last: without its log it could look whole, and lack commits.
+    // The main file comes last: without its write-ahead log it could look whole, and lack commits.
     for (const file of [`${path}-wal`, path].filter(existsSync)) duplicate(file, join(folder, basename(file)))
     for (const made of [folder, parent]) flushSync(made)
   } catch (error) {

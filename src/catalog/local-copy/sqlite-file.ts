@@ -39,9 +39,10 @@ export class SqliteFile {
   }
 
   /**
-   * True if SQLite's log exists. Closing the file removes it, unless the disk is full or the file is damaged.
+   * True if the write-ahead log exists. Closing the file removes it, unless the disk is full or the file is
+   * damaged.
    */
-  get hasLog(): boolean {
+  get hasWal(): boolean {
     return existsSync(`${this.path}-wal`)
   }
 
@@ -52,7 +53,10 @@ export class SqliteFile {
     return row && (JSON.parse(row.state as string) as StoredCopy)
   }
 
-  /** The main file goes first: without its log it could look whole, and lack commits. */
+  /**
+   * Deletes the files, the main file first: without its write-ahead log it could look whole, and lack
+   * commits.
+   */
   clear(): void {
     this.close()
     for (const suffix of ['', '-wal', '-journal']) rmSync(this.path + suffix, { force: true })
@@ -65,8 +69,8 @@ export class SqliteFile {
       for (const entity of state.entities) this.#define(tableOf(entity))
       const complete = new Set(state.entities.filter(({ isComplete }) => isComplete).map(({ name }) => name))
       for (const write of writes) {
-        // A write that misses the old row would leave its keys valid. The fill has no old rows, and saves the
-        // time.
+        // This read throws if the index is damaged. The write could then miss the old row, whose keys would
+        // stay valid. Tables that are being filled have no old rows, and skip the check.
         if (complete.has(write.entity)) this.#rowsWith(write.entity, 'id', write.id)
         this.#write(write)
       }

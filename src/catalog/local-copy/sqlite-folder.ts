@@ -33,19 +33,22 @@ export class SqliteFolder {
   beginSuccessor(): void {
     this.#newest = this.#successor
     this.#successor.clear()
-    // Closing frees the room of SQLite's log.
+    // Closing frees the disk space of the write-ahead log.
     this.#copy.close()
   }
 
-  /** SQLite's logs must be gone before the rename: the former one would be applied to the successor. */
+  /**
+   * Renames the successor over the copy. Both write-ahead logs must be gone first, or SQLite would apply that
+   * of the former copy to the successor.
+   */
   promote(keepsFormer: boolean, nowMs: number): string | undefined {
     const { path } = this.#copy
     const hasFormer = existsSync(path)
     this.close()
-    if (this.#successor.hasLog || (hasFormer && !keepsFormer && this.#copy.hasLog))
+    if (this.#successor.hasWal || (hasFormer && !keepsFormer && this.#copy.hasWal))
       throw new CopyUnusable('the last commits cannot be moved into the file; the disk may be full')
     const folder = hasFormer && keepsFormer ? setAside(path, nowMs) : undefined
-    if (this.#copy.hasLog) this.#copy.clear()
+    if (this.#copy.hasWal) this.#copy.clear()
     flushSync(dirname(path))
     renameSync(this.#successor.path, path)
     this.#newest = this.#copy

@@ -71,11 +71,14 @@ export class Succession {
     if (folder) logger.warn('local copy set aside', { folder, position: comparison?.position })
   }
 
-  /** Waits for a log that cannot be read. The successor answers lookups meanwhile. */
+  /**
+   * Compares both copies, and retries while the event log cannot be read. The successor answers lookups
+   * meanwhile.
+   */
   async #compare(): Promise<Comparison | 'none' | 'unreadable'> {
     const { storage, clock, random, logger } = this.#options
     const { signal } = this.#stopping
-    for (let setbacks = 0; ; setbacks++) {
+    for (let retries = 0; ; retries++) {
       signal.throwIfAborted()
       const state = await storage.readState().catch(() => 'unreadable' as const)
       if (typeof state !== 'object') return state ?? 'none'
@@ -85,7 +88,7 @@ export class Succession {
         if (error instanceof FormerCopyUnreadable) return 'unreadable'
         if (error instanceof CopyUnusable) throw error
         logger.debug('local copies not compared', { error })
-        await clock.sleep(backoffMs(setbacks, awayRetry, random), signal)
+        await clock.sleep(backoffMs(retries, awayRetry, random), signal)
       }
     }
   }

@@ -12,7 +12,10 @@ import { findMissingColumn, shapeOf, toDeletion, toWrite } from './copied-rows.t
 import type { CopiedEntity, EntityShape, RowWrite, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
-/** The rows behind one id, from both sides. Each side has `size` rows, unless its table ends. */
+/**
+ * Holds the rows after one id, as `read` from Postgres and as `stored` in the copy. Each list has `size`
+ * rows, unless its table ends.
+ */
 export interface PagePair {
   readonly read: readonly Row[]
   readonly stored: readonly StoredRow[]
@@ -28,7 +31,7 @@ export interface Pass {
    */
   changed: Set<string> | undefined
   /** True if a purge came during the pass. */
-  isDoubted: boolean
+  mustRepeat: boolean
 }
 
 export class TableCopy {
@@ -61,9 +64,9 @@ export class TableCopy {
    * Asks for another pass. One that is running goes on, so that frequent purges can't keep the table
    * incomplete.
    */
-  doubt(): void {
+  requestReread(): void {
     this.#isConfirmed = false
-    if (this.#pass) this.#pass.isDoubted = true
+    if (this.#pass) this.#pass.mustRepeat = true
   }
 
   /** Returns the writes of an event. An image without a column of its keys makes the table incomplete. */
@@ -82,7 +85,7 @@ export class TableCopy {
 
   /** Must be called before the page is read on either side. */
   openPage(): Pass {
-    this.#pass ??= { after: null, changed: undefined, isDoubted: false }
+    this.#pass ??= { after: null, changed: undefined, mustRepeat: false }
     this.#pass.changed = new Set()
     return this.#pass
   }
@@ -104,7 +107,8 @@ export class TableCopy {
     const stored = new Map(pair.stored.filter(({ id }) => isDue(id)).map(({ id, image }) => [id, image]))
     const read = pair.read.filter((row) => isDue(idOf(row))).map((row) => toWrite(this.entity, row))
     const added = read.length - stored.size
-    // Rows of an incomplete table may have the keys of other lookups, although their images are equal.
+    // All rows of an incomplete table are written, even if their images are equal: their stored keys may stem
+    // from an earlier definition of the lookups.
     const writes = read.filter(({ id, row }) => !this.#isComplete || row?.image !== stored.get(id))
     for (const { id } of read) stored.delete(id)
     for (const id of stored.keys()) writes.push(toDeletion(this.entity, id))
@@ -113,9 +117,9 @@ export class TableCopy {
     return { writes, added }
   }
 
-  #finish({ isDoubted }: Pass): void {
+  #finish({ mustRepeat }: Pass): void {
     this.#isComplete = true
-    this.#isConfirmed = !isDoubted
+    this.#isConfirmed = !mustRepeat
     this.#pass = undefined
   }
 
