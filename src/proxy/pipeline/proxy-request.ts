@@ -24,7 +24,7 @@ export type ProxyRequestOptions = Pick<
     readonly heldBytesMax?: number | undefined
   }
 
-const noObservers: readonly ResponseObserver[] = []
+export const noObservers: readonly ResponseObserver[] = []
 
 /** Each attempt to resolve a request has a new instance, so plugins may change it freely. */
 export class ProxyRequest implements NodeRequest {

@@ -1,0 +1,93 @@
+// Counts a finished request in the metrics, and makes its entry for the access log.
+import type { Row } from '../../base/json.ts'
+import type { RequestTimes } from '../../plugins/api/request.ts'
+import { type AccessEntry, clientClosedRequest } from '../access-log/line-formats.ts'
+import type { ClientAddress } from '../http/client-address.ts'
+import type { IncomingRequest } from '../http/request.ts'
+import type { ProxyCounters } from '../stats/proxy-counters.ts'
+import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
+import type { BusiestCounts } from '../stats/traffic-counts.ts'
+import type { Match } from './match.ts'
+import type { PluginStep } from './plugin-chains.ts'
+import type { ProxyRequest } from './proxy-request.ts'
+import type { ResponseWriter } from './response-writer.ts'
+
+export interface RequestOutcome extends RequestTimes {
+  readonly incoming: IncomingRequest
+  /** `match` and `request` are null if the request has no match. */
+  readonly match: Match | null
+  readonly request: ProxyRequest | null
+  readonly steps: readonly PluginStep[]
+  /** The response has no status if the client disconnected before its head. */
+  readonly response: Pick<ResponseWriter, 'status' | 'bodyBytesSent'>
+  readonly upstreamStatus: number | undefined
+}
+
+export interface RequestCounters {
+  readonly counters: ProxyCounters
+  readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
+  readonly routeCounts: BusiestCounts
+}
+
+/** Counts the request for the worker, for its route or API, and for its service. */
+export function countRequest(
+  { counters, subjects, routeCounts }: RequestCounters,
+  outcome: RequestOutcome,
+): void {
+  const { match, request, response } = outcome
+  const status = response.status ?? clientClosedRequest
+  const durationMs = outcome.endedAt - outcome.startedAt
+  counters.countResponse(status)
+  counters.observeLatency('request', durationMs)
+  if (!match || !request || match.answer) {
+    if ((response.status ?? 0) >= 400) counters.add('unrouted', 1)
+    return
+  }
+  countForSubject(subjects[match.dialect.subject].of(match.subject.id as string), status, outcome)
+  const { route, service } = request
+  if (route) routeCounts.count(route.id as string, status, durationMs)
+  if (service) countForSubject(subjects.service.of(service.id as string), status, outcome)
+}
+
+function countForSubject(counts: SubjectCounts, status: number, times: RequestTimes): void {
+  const { startedAt, sentAt, headAt } = times
+  counts.countResponse(status)
+  if (sentAt === undefined) return
+  counts.observeLatency('proxy', sentAt - startedAt)
+  if (headAt !== undefined) counts.observeLatency('upstream', headAt - sentAt)
+}
+
+export function accessEntry(outcome: RequestOutcome, clientAddress: ClientAddress): AccessEntry {
+  const { incoming, match, request, steps, response, upstreamStatus } = outcome
+  const { startedAt, sentAt, headAt, endedAt } = outcome
+  const { method, target, httpVersion, headers, receivedAt } = incoming
+  const subject = match?.answer ? undefined : match?.subject
+  // An empty list of plugins is certain only if the request has passed it.
+  const knowsPlugins = subject && (steps.length > 0 || sentAt !== undefined)
+  return {
+    endedAt: receivedAt + endedAt - startedAt,
+    client: request?.clientAddress ?? clientAddress(incoming, headers),
+    user: nameOf(request?.consumer, 'username'),
+    method,
+    target,
+    httpVersion,
+    host: headers.get('host'),
+    referer: headers.get('referer'),
+    userAgent: headers.get('user-agent'),
+    status: response.status ?? clientClosedRequest,
+    bodyBytes: response.bodyBytesSent,
+    durationMs: endedAt - startedAt,
+    upstreamStatus,
+    upstreamMs: headAt === undefined ? undefined : headAt - (sentAt as number),
+    requestId: request?.id,
+    traceId: request?.trace?.id,
+    route: nameOf(request?.route),
+    service: nameOf(request?.service),
+    api: request?.route ? undefined : nameOf(subject),
+    plugins: knowsPlugins ? steps : undefined,
+  }
+}
+
+function nameOf(row: Row | null | undefined, field = 'name'): string | undefined {
+  return (row?.[field] ?? row?.id) as string | undefined
+}

@@ -1,0 +1,320 @@
+// Writes the response of one request to its client. The body passes up to two stages on its way:
+//
+//   write ──► the plugins' transform, buffered or piped ──► compression ──► the reply
+import type { Duplex } from 'node:stream'
+import { BodyBudgetSpent, type BodyHold } from '../../plugins/api/body-hold.ts'
+import type { CompressionRule } from '../../plugins/api/shipped.ts'
+import { CompressedResponse, type CompressionPlan } from '../compression/compressed-response.ts'
+import type { Compressors } from '../compression/compressors.ts'
+import { negotiate } from '../compression/negotiation.ts'
+import { passableTrailers } from '../http/header-forwarding.ts'
+import type { Headers } from '../http/headers.ts'
+import type { IncomingRequest } from '../http/request.ts'
+import { isBodilessStatus } from '../http/response-encoding.ts'
+import type { Reply } from '../inbound/inbound.ts'
+import { BufferedResponse } from './buffered-response.ts'
+import type { Claim } from './fair-share.ts'
+import type { MutableResponse } from './mutable-response.ts'
+import type { PipedResponse } from './piped-body.ts'
+
+export interface ResponseWriterDeps {
+  /** Bounds a response body that is buffered for a plugin. */
+  readonly heldBytesMax: number
+  /** Applies to responses for which no plugin has a rule. */
+  readonly compression: CompressionRule | undefined
+  readonly compressors: Compressors
+}
+
+/** The request that a writer responds to. It passes itself, so that a request allocates no callbacks. */
+export interface ResponseOwner {
+  /** Returns a new reservation in the worker's memory budget for bodies. */
+  holdBody(): BodyHold
+  /** Asks the upstream for more of its body. */
+  resumeExchange(): void
+  abortExchange(): void
+  /** Ends the request with an error page, or closes the connection if the response has begun. */
+  fail(error: unknown): void
+  /** Does the same as `fail`, but no plugin sees the error page. */
+  failWithoutPlugins(error: unknown): void
+}
+
+export class ResponseWriter {
+  readonly #deps: ResponseWriterDeps
+  readonly #incoming: IncomingRequest
+  readonly #reply: Reply
+  readonly #claim: Claim
+  readonly #owner: ResponseOwner
+  /** The transform is set while plugins change the upstream's body. */
+  #bodyTransform: BufferedResponse | PipedResponse | undefined
+  #compressed: CompressedResponse | undefined
+  #status: number | undefined
+  #headers: Headers | undefined
+  /** Counts the bytes of the body that were written to the reply, after compression. */
+  #bodyBytes = 0
+  /** The reply had sent this many bytes when it switched to another protocol. */
+  #bytesBeforeUpgrade: number | undefined
+
+  constructor(
+    deps: ResponseWriterDeps,
+    incoming: IncomingRequest,
+    reply: Reply,
+    claim: Claim,
+    owner: ResponseOwner,
+  ) {
+    this.#deps = deps
+    this.#incoming = incoming
+    this.#reply = reply
+    this.#claim = claim
+    this.#owner = owner
+  }
+
+  /** Once the head is sent, no error page can replace the response. */
+  get isHeadSent(): boolean {
+    return this.#status !== undefined
+  }
+
+  /** Returns the status that the client got, or undefined before the head is sent. */
+  get status(): number | undefined {
+    return this.#status
+  }
+
+  get headers(): Headers | undefined {
+    return this.#headers
+  }
+
+  get bodyBytesSent(): number {
+    if (this.#bytesBeforeUpgrade !== undefined) return this.#reply.bytesSent - this.#bytesBeforeUpgrade
+    const isBodiless = this.#incoming.method === 'HEAD' || isBodilessStatus(this.#status ?? 0)
+    return isBodiless ? 0 : this.#bodyBytes
+  }
+
+  /**
+   * Starts to relay the upstream's response, as the plugins' `headers` phase has left it. The body follows
+   * through `write` and `end`.
+   */
+  start(response: MutableResponse, upstreamReason: string, upstreamMethod: string | undefined): void {
+    const status = response.originalStatus
+    const reason = response.status === status ? upstreamReason : undefined
+    // A plugin has changed the method: the client waits for a body that does not come.
+    const lacksBody = upstreamMethod === 'HEAD' && this.#incoming.method !== 'HEAD'
+    if (lacksBody && !response.replacement) response.dropBody()
+    if (response.holds && (lacksBody || this.#incoming.method === 'HEAD' || isBodilessStatus(status))) {
+      this.#collect(this.#owner.holdBody(), () => void this.#sendHeld(response, upstreamReason))
+    } else if (response.replacement) {
+      this.#owner.abortExchange()
+      this.sendWhole(response, response.replacement)
+    } else if (!response.isBodyChanged) {
+      this.#sendHead(response, reason)
+    } else if (this.#incoming.method === 'HEAD' || isBodilessStatus(status)) {
+      response.removeContentFields()
+      this.#sendHead(response, reason)
+    } else if (response.isBodyBuffered) {
+      this.#buffer(response, reason)
+    } else {
+      this.#pipe(response, reason)
+    }
+  }
+
+  /** Takes a chunk of the upstream's body. Returns false to pause the upstream until `resumeExchange`. */
+  write(chunk: Uint8Array): boolean {
+    return this.#bodyTransform ? this.#bodyTransform.write(chunk) : this.#sendChunk(chunk)
+  }
+
+  /** Returns true if `write` copies a chunk of this size, so that the caller may reuse its buffer. */
+  copiesChunk(bytes: number): boolean {
+    if (this.#bodyTransform || this.#compressed) return false
+    return this.#reply.copiesChunk?.(bytes) === true
+  }
+
+  end(upstreamTrailers: readonly string[]): void {
+    if (this.#bodyTransform) this.#bodyTransform.end()
+    else this.#sendEnd(passableTrailers(upstreamTrailers))
+  }
+
+  onDrain(): void {
+    if (this.#compressed) this.#compressed.onDrain()
+    else this.#resumeBody()
+  }
+
+  /** Sends status 101, and returns the client's connection for the new protocol. */
+  upgrade(protocol: string, headers: Headers): Duplex | undefined {
+    const client = this.#reply.upgrade(protocol, headers)
+    this.#bytesBeforeUpgrade = this.#reply.bytesSent
+    this.#recordHead(101, headers)
+    return client
+  }
+
+  sendWhole(response: MutableResponse, body: Uint8Array, reason?: string): void {
+    // A response to HEAD may have the length that GET would get.
+    const hasLength = this.#incoming.method === 'HEAD' && response.headers.has('content-length')
+    if (!isBodilessStatus(response.status) && !hasLength)
+      response.headers.set('Content-Length', String(body.length))
+    this.#sendHead(response, reason)
+    if (body.length > 0) this.#sendChunk(body)
+    this.#sendEnd()
+  }
+
+  /**
+   * Applies the plugins' transforms to a complete body, and sends the result. Never rejects.
+   * @param hold  counts `body`, and then the changed body until the client has taken it
+   */
+  async sendChanged(response: MutableResponse, body: Buffer, hold: BodyHold, reason?: string): Promise<void> {
+    try {
+      const decoded = this.#owner.holdBody()
+      const changed = await response.change(body, this.#deps.heldBytesMax, decoded)
+      hold.count(changed.length)
+      decoded.release()
+      this.#bodyTransform = undefined
+      this.sendWhole(response, changed, reason)
+    } catch (error) {
+      // A page of the gateway can't be replaced by another: the same plugin would fail again.
+      if (this.#bodyTransform || error instanceof BodyBudgetSpent) this.#owner.fail(error)
+      else this.#owner.failWithoutPlugins(error)
+    }
+  }
+
+  abort(): void {
+    this.#compressed?.destroy()
+    this.#reply.abort()
+  }
+
+  /** Aborts the reply without a response. Only logs and metrics get `status`. */
+  hangUp(status: number): void {
+    this.#status = status
+    this.abort()
+  }
+
+  /** Aborts the reply after the compressor has flushed the part of the body that it already has. */
+  breakOff(): void {
+    if (this.#compressed) this.#compressed.breakOff(() => this.abort())
+    else this.abort()
+  }
+
+  /** Stops the plugins' transform. It stays attached, so that no late chunk reaches the client unchanged. */
+  destroyTransform(): void {
+    this.#bodyTransform?.destroy()
+  }
+
+  /** Removes the transform of the upstream's body, so that an error page can replace that body. */
+  detachTransform(): void {
+    this.#bodyTransform = undefined
+  }
+
+  releaseCompressor(): void {
+    this.#compressed?.destroy()
+  }
+
+  #buffer(response: MutableResponse, reason: string | undefined): void {
+    const hold = this.#owner.holdBody()
+    const buffered = this.#collect(hold, (body) => void this.sendChanged(response, body, hold, reason))
+    buffered.expect(Number(response.headers.get('content-length') ?? 0))
+  }
+
+  #collect(hold: BodyHold, end: (body: Buffer) => void): BufferedResponse {
+    this.#bodyTransform = new BufferedResponse(this.#deps.heldBytesMax, hold, {
+      end,
+      onError: (error) => this.#owner.fail(error),
+      resume: () => this.#owner.resumeExchange(),
+    })
+    return this.#bodyTransform
+  }
+
+  #pipe(response: MutableResponse, reason: string | undefined): void {
+    const startPipe = response.preparePipe()
+    const sendHeadOnce = () => {
+      if (!this.isHeadSent) this.#sendHead(response, reason)
+    }
+    if (!response.isHeadHeld) sendHeadOnce()
+    this.#bodyTransform = startPipe({
+      write: (chunk) =>
+        this.#guard(() => {
+          sendHeadOnce()
+          return this.#sendChunk(chunk)
+        }) ?? true,
+      end: (isWhole) =>
+        this.#guard(() => {
+          if (!isWhole) this.#owner.abortExchange()
+          sendHeadOnce()
+          this.#sendEnd()
+        }),
+      onError: (error) => this.#owner.fail(error),
+      resume: () => this.#guard(() => this.#owner.resumeExchange()),
+    })
+  }
+
+  /** Sends a response that came without a body, once the plugins let its head go. Never rejects. */
+  async #sendHeld(response: MutableResponse, upstreamReason: string): Promise<void> {
+    try {
+      for (const act of response.holds ?? []) await act()
+      this.#bodyTransform = undefined
+      const reason = response.status === response.originalStatus ? upstreamReason : undefined
+      if (response.replacement) return this.sendWhole(response, response.replacement)
+      if (response.isBodyChanged) response.removeContentFields()
+      this.#sendHead(response, reason)
+      this.#sendEnd()
+    } catch (error) {
+      this.#owner.fail(error)
+    }
+  }
+
+  /** @throws {RangeError} if a plugin has set a status that HTTP does not have */
+  #sendHead(response: MutableResponse, reason: string | undefined): void {
+    const { status, headers } = response
+    const plan = this.#planCompression(response)
+    if (plan) this.#compress(plan, status, reason)
+    else this.#reply.writeHead(status, reason, headers)
+    this.#recordHead(status, plan?.headers ?? headers)
+  }
+
+  #recordHead(status: number, headers: Headers): void {
+    this.#claim.endWait()
+    this.#status = status
+    this.#headers = headers
+  }
+
+  #planCompression({ status, headers, compression }: MutableResponse): CompressionPlan | undefined {
+    const rule = compression ?? this.#deps.compression
+    if (!rule || !this.#reply.isOpen) return undefined
+    const coding = negotiate(rule, this.#incoming, status, headers)
+    // Plugins that still change the body keep the headers that describe it as they see it.
+    return coding && { coding, level: rule.level, headers: headers.copy() }
+  }
+
+  #compress(plan: CompressionPlan, status: number, reason: string | undefined): void {
+    this.#compressed = new CompressedResponse(this.#deps.compressors, plan, {
+      writeHead: () => this.#reply.writeHead(status, reason, plan.headers),
+      write: (chunk) => this.#writeChunk(chunk),
+      end: (trailers) => this.#reply.end(trailers),
+      onError: (error) => this.#owner.fail(error),
+      resume: () => this.#resumeBody(),
+    })
+  }
+
+  #sendChunk(chunk: Uint8Array): boolean {
+    return this.#compressed ? this.#compressed.write(chunk) : this.#writeChunk(chunk)
+  }
+
+  #sendEnd(trailers: readonly string[] = []): void {
+    if (this.#compressed) this.#compressed.end(trailers)
+    else this.#reply.end(trailers)
+  }
+
+  #writeChunk(chunk: Uint8Array): boolean {
+    this.#bodyBytes += chunk.length
+    return this.#reply.write(chunk)
+  }
+
+  #resumeBody(): void {
+    if (this.#bodyTransform) this.#bodyTransform.onDrain()
+    else this.#owner.resumeExchange()
+  }
+
+  #guard<T>(act: () => T): T | undefined {
+    try {
+      return act()
+    } catch (error) {
+      this.#owner.fail(error)
+      return undefined
+    }
+  }
+}
