@@ -22,7 +22,8 @@ import {
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { readSecretFiles } from './secret-files.ts'
-import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
+import type { Setting } from './setting.ts'
+import { type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { defaultWorkers } from './worker-count.ts'
 
 /** Defaults of the server's settings. They don't apply to the embedded server. */

@@ -17,7 +17,8 @@ import {
   withoutLogin,
 } from './parse.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
-import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
+import type { Setting } from './setting.ts'
+import { type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { readTemplateFiles } from './template-files.ts'
 import { type BaseDirs, isDefaultWord, type ParseResult, parseSetting } from './value.ts'
 

@@ -5,7 +5,8 @@ import { decodeText } from '../base/text.ts'
 import { isTokenSetting, parseTokenFile, type TokenFile, withoutTokens } from './admin-tokens.ts'
 import type { ConfigIssue } from './errors.ts'
 import { parseListFile } from './list-file.ts'
-import { type Setting, type SettingName, settings, settingsList, type Values } from './settings.ts'
+import type { Setting } from './setting.ts'
+import { type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { type ParseResult, parseSetting } from './value.ts'
 
 export interface SecretFiles {

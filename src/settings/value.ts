@@ -10,7 +10,7 @@ import { type Address, canonicalHost, parseAddress, parseHost, unbracketed } fro
 import { validateRange } from '../base/net/address-list.ts'
 import { type Listener, parseFlag } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
-import type { Form, Setting } from './settings.ts'
+import type { Form, Setting } from './setting.ts'
 
 /** Base directories of relative paths. */
 export interface BaseDirs {

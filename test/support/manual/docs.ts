@@ -3,7 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { familyGroups } from '../../../src/node/metrics/metric-families.ts'
 import type { Family } from '../../../src/node/metrics/metrics-snapshot.ts'
-import { type Setting, settingsList } from '../../../src/settings/settings.ts'
+import type { Setting } from '../../../src/settings/setting.ts'
+import { settingsList } from '../../../src/settings/settings.ts'
 import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
 import type {
   HostileClass,

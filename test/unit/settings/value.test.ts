@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type { Setting } from '../../../src/settings/settings.ts'
+import type { Setting } from '../../../src/settings/setting.ts'
 import { parseSetting } from '../../../src/settings/value.ts'
 
 const places = { home: '/home/me', cwd: '/srv' }

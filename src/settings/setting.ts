@@ -1,0 +1,79 @@
+// Describes how a setting is declared. The declarations are in topics/, and settings.ts joins them.
+
+interface Common {
+  /** Complete sentences, with the effect of raising the value. */
+  readonly help: string
+  /** What holds without a value, if there is no `default`. */
+  readonly defaultText?: string
+  /** True if `troop reload` applies a change; else it needs a restart. */
+  readonly reload?: boolean
+  /** Masked as `******` in all output. */
+  readonly secret?: true
+  /** Name in older configurations. */
+  readonly alias?: string
+  /** Kong's word for the default. In a list, this element is left out. */
+  readonly defaultWord?: string
+  /** Kong's words for the `choices`. */
+  readonly synonyms?: Readonly<Record<string, string>>
+}
+
+/** A default is written and parsed as in a file. Without one, the setting is undefined until given. */
+export type Setting = Common &
+  (
+    | { type: 'text'; default?: string; choices?: readonly string[]; form?: Form }
+    | {
+        type: 'number'
+        default?: number
+        unit?: string
+        minimum: number
+        maximum?: number
+        /** Default: whole numbers only. */
+        fractional?: true
+      }
+    | { type: 'boolean'; default: boolean }
+    /** A number with its unit (`250ms`, `1s`, `2m`, `1h`), parsed to ms. */
+    | { type: 'duration'; default?: string; minimum: string }
+    /**
+     * A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries take
+     * HTTPS.
+     */
+    | { type: 'listeners'; default?: string; ssl?: true }
+    /** `IPv4:port` or `[IPv6]:port`. */
+    | { type: 'ip-address'; default?: string }
+    /**
+     * A file or directory. `~/` is the home directory; other relative paths start at the current directory.
+     */
+    | { type: 'path'; default?: string }
+    | { type: 'paths'; default: readonly string[] }
+    /** Where lines are written: a path, `/dev/stdout`, `/dev/stderr`, or `off`. */
+    | { type: 'output'; default?: string }
+    /** A path to a file that is readable at load time. */
+    | { type: 'file' }
+    /** A path to a file with the value of the secret setting `holds`. A running node reads it again. */
+    | { type: 'secret-file'; holds: string }
+    /** A list, or one text with commas. `items` is the format of each element. */
+    | { type: 'list'; default: readonly string[]; items?: Form }
+    /** Accepted without effect, and not parsed. */
+    | { type: 'ignored'; noEffectReason: string }
+  )
+
+/** Text formats, see value.ts. */
+export type Form =
+  | 'ip-or-cidr'
+  | 'host'
+  | 'header'
+  | 'response-header'
+  | 'upstream-header'
+  | 'port-map'
+  | 'media-type'
+  | 'gzip-condition'
+  | 'name-server'
+  | 'ciphers'
+  | 'origin'
+  | 'proxy-url'
+  | 'domain-or-range'
+  | 'key'
+  | 'token'
+  | 'postgres-url'
+  | 'replica-url'
+  | 'schema'

@@ -1,0 +1,136 @@
+// The settings of the node itself: its directory, applied files, workers, plugins and caches.
+import type { Setting } from '../setting.ts'
+
+export const nodeSettings = {
+  working_dir: {
+    type: 'path',
+    default: '~/.troop',
+    alias: 'nginx_working_dir',
+    help: "Directory for the node's name, pid, control token, logs and local copy, which holds secrets ([its files](operating.md#the-working-directory)). Each node needs its own.",
+  },
+  kong_env: {
+    type: 'boolean',
+    default: false,
+    help: "Reads [Kong's `KONG_*` variables](kong-variables.md), and takes the defaults of Kong's image. Troop's own settings come first.",
+  },
+  kong_import: {
+    type: 'boolean',
+    default: true,
+    help: 'With `kong_env`, the first start in a database with the tables of Kong 3 [imports them](../from-kong/import.md). With false, the gateway begins empty, is ready after a refused import, and does not warn of later changes to these tables.',
+  },
+  vault_env_prefix: {
+    type: 'text',
+    defaultText: 'no prefix',
+    help: 'Text that is put before the name of the variable in a [reference](admin-api.md#secrets-from-the-environment) such as `{vault://env/name}`. Give all nodes the same value.',
+  },
+  apply: {
+    type: 'paths',
+    default: [],
+    help: 'Files or folders of Kong or decK that describe the gateway, applied at start and after each change ([a gateway from a file](kong-file.md)).',
+  },
+  apply_text: {
+    type: 'text',
+    secret: true,
+    help: 'The text of one more such file, for platforms that pass variables but mount no files.',
+  },
+  apply_env: {
+    type: 'boolean',
+    default: false,
+    help: 'Fill `$X` in these files from the environment.',
+  },
+  apply_skip_unknown: {
+    type: 'boolean',
+    default: false,
+    help: 'Leave out plugins and entities in these files that Troop lacks.',
+  },
+  workers: {
+    type: 'number',
+    defaultWord: 'auto',
+    defaultText: "one per core, within a container's CPU limit",
+    minimum: 1,
+    maximum: 256,
+    help: 'Threads that serve traffic. Each uses up to one core and has its own cache. On macOS and Windows always one.',
+  },
+  workers_without_cpu_limit: {
+    type: 'number',
+    defaultText: 'no bound; 4 in the image',
+    minimum: 1,
+    maximum: 256,
+    help: 'Upper bound of the default of `workers` where no CPU limit is set. It saves memory in a container on a large machine.',
+  },
+  worker_timeout: {
+    type: 'duration',
+    default: '10s',
+    minimum: '0ms',
+    reload: true,
+    help: 'Time a worker may block, e.g. in an endless loop of a plugin, before it is replaced and its connections are closed. At least `1s`; `0ms` disables this.',
+  },
+  strict_start: {
+    type: 'boolean',
+    default: false,
+    help: 'Let the start fail where it would wait for Postgres, or close the routes of a plugin that the node lacks ([a strict start](operating.md#a-strict-start)).',
+  },
+  stop_on_sigterm: {
+    type: 'text',
+    default: 'stop',
+    choices: ['stop', 'quit'],
+    reload: true,
+    help: 'The command that SIGTERM stands for. `stop` cuts open requests after a second; `quit` [drains the node](operating.md#stop-without-losing-requests) and lets them finish.',
+  },
+  custom_plugins: {
+    type: 'list',
+    defaultWord: 'bundled',
+    default: [],
+    reload: true,
+    help: 'Additional plugins: names of installed modules, paths of modules, or paths of folders with [plugins in Lua](lua-plugins.md). A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
+  },
+  'lua.enabled': {
+    type: 'boolean',
+    default: true,
+    reload: true,
+    help: 'Runs the [Lua in configurations](lua.md), such as that of pre-function. With `false`, the requests that need it get 500. Plugins of `custom_plugins` run in either case.',
+  },
+  'lua.modules': {
+    type: 'list',
+    default: [],
+    reload: true,
+    help: 'Modules with access to the network that Lua in configurations may require, such as `resty.http`, or `*` for all. Whoever can write a configuration can then reach every address that the node can.',
+  },
+  'lua.instructions_max': {
+    type: 'number',
+    default: 10_000_000,
+    minimum: 10_000,
+    reload: true,
+    help: 'Instructions that one call of Lua may run before its request gets 500. More lets an endless loop hold up the other requests of its worker for longer.',
+  },
+  'lua.cpu_time_max': {
+    type: 'duration',
+    default: '1s',
+    minimum: '10ms',
+    reload: true,
+    help: 'CPU time that one call of Lua may take before its request gets 500. Waiting does not count.',
+  },
+  'lua.memory_max': {
+    type: 'number',
+    default: 64,
+    unit: 'MB',
+    minimum: 32,
+    maximum: 1024,
+    reload: true,
+    help: 'Memory for the Lua of each worker. A request that needs more gets 500.',
+  },
+  memory_cache_size: {
+    type: 'number',
+    default: 128,
+    unit: 'MB',
+    fractional: true,
+    minimum: 32,
+    help: 'Memory for cached entities: half for the node, half divided among its workers. More saves queries. Entries above a tenth of their cache are not kept.',
+  },
+  filter_keys_max: {
+    type: 'number',
+    default: 10_000_000,
+    minimum: 0,
+    help: 'Credential keys in the filter that answers unknown keys without a query. Each takes 9 to 15 bytes. With more keys, or with `0`, each unknown key costs a query.',
+  },
+} as const satisfies Record<string, Setting>

@@ -1,0 +1,147 @@
+// The settings of the proxy's listeners, TLS, headers, error pages, and the proxies around it.
+import type { Setting } from '../setting.ts'
+
+export const trafficSettings = {
+  proxy_listen: {
+    type: 'listeners',
+    default: '0.0.0.0:8000',
+    help: 'Addresses for traffic, [with flags](listeners.md) as in Kong: `0.0.0.0:8000, 0.0.0.0:8443 ssl`. An entry with `ssl` takes HTTPS, the others HTTP.',
+  },
+  proxy_listen_ssl: {
+    type: 'listeners',
+    ssl: true,
+    default: '0.0.0.0:8443',
+    help: 'Addresses for HTTPS traffic (TLS 1.2 and 1.3), or `off`. The default does not apply if `proxy_listen` has an entry with `ssl`, or is `off`. A value that you set is always opened, in addition to `proxy_listen`.',
+  },
+  stream_listen: {
+    type: 'listeners',
+    defaultText: 'none',
+    help: 'Addresses for [routes of TCP and TLS connections](streams.md), with flags: `0.0.0.0:5432, 0.0.0.0:9443 ssl`. An entry with `ssl` takes `tls` and `tls_passthrough`, the others take `tcp`.',
+  },
+  stream_proxy_protocol: {
+    type: 'boolean',
+    default: false,
+    reload: true,
+    help: "Sends a [PROXY header](streams.md#the-clients-address) with the client's address to the services of all stream routes. Each of these services must expect the header.",
+  },
+  outgoing_proxy: {
+    type: 'text',
+    form: 'proxy-url',
+    secret: true,
+    defaultText: 'none',
+    reload: true,
+    help: 'URL of an [HTTP proxy](proxying.md#an-outgoing-proxy-for-plugins) through which the plugins acme and openid-connect reach their issuers: `http://user:password@proxy.internal:3128`. Requests to services never use it.',
+  },
+  outgoing_proxy_exceptions: {
+    type: 'list',
+    default: [],
+    items: 'domain-or-range',
+    reload: true,
+    help: 'Domains, addresses and CIDR ranges that are reached without `outgoing_proxy`. A domain includes its subdomains.',
+  },
+  ssl_cert_path: {
+    type: 'file',
+    defaultText: 'a self-signed one for localhost in `working_dir`',
+    reload: true,
+    help: "Certificate chain (PEM) for HTTPS traffic, the server's own first. Needs `ssl_key_path`.",
+  },
+  ssl_key_path: {
+    type: 'file',
+    defaultText: 'the key of that certificate',
+    reload: true,
+    help: 'Private key (PEM, without a passphrase) of `ssl_cert_path`.',
+  },
+  ssl_cert_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `ssl_cert_path`.',
+  },
+  ssl_key_text: {
+    type: 'text',
+    secret: true,
+    reload: true,
+    help: 'The PEM text itself, in place of `ssl_key_path`.',
+  },
+  ssl_min_version: {
+    type: 'text',
+    default: '1.2',
+    choices: ['1.2', '1.3'],
+    help: 'Oldest version of TLS that the listeners accept.',
+  },
+  ssl_ciphers: {
+    type: 'text',
+    form: 'ciphers',
+    defaultText: "Node's list",
+    help: 'Ciphers that the listeners accept for TLS 1.2, in the syntax of OpenSSL: `ECDHE+AESGCM:ECDHE+CHACHA20`.',
+  },
+  headers: {
+    type: 'list',
+    default: ['server_tokens', 'latency_tokens', 'x-kong-request-id'],
+    items: 'response-header',
+    help: 'Headers that the gateway adds to [the responses of routes](proxying.md#what-does-the-client-get), or `off`. The default is `server_tokens, latency_tokens, X-Kong-Request-Id`.',
+  },
+  headers_upstream: {
+    type: 'list',
+    default: ['x-kong-request-id'],
+    items: 'upstream-header',
+    help: 'With `off`, services do not get `X-Kong-Request-Id`, which is the default.',
+  },
+  error_template_json: {
+    type: 'path',
+    defaultText: 'the usual bodies',
+    reload: true,
+    help: 'File with [your own body for errors](error-pages.md) in JSON.',
+  },
+  error_template_html: {
+    type: 'path',
+    defaultText: 'the usual bodies',
+    reload: true,
+    help: 'File with [your own body for errors](error-pages.md) in HTML.',
+  },
+  error_template_xml: {
+    type: 'path',
+    defaultText: 'the usual bodies',
+    reload: true,
+    help: 'File with [your own body for errors](error-pages.md) in XML.',
+  },
+  error_template_plain: {
+    type: 'path',
+    defaultText: 'the usual bodies',
+    reload: true,
+    help: 'File with [your own body for errors](error-pages.md) in plain text.',
+  },
+  error_default_type: {
+    type: 'text',
+    default: 'text/plain',
+    choices: ['text/plain', 'text/html', 'application/json', 'application/xml'],
+    reload: true,
+    help: '[Format of the errors](error-pages.md#which-format-does-a-client-get) for invalid requests and failed services, if the request names no format.',
+  },
+  port_maps: {
+    type: 'list',
+    default: [],
+    items: 'port-map',
+    help: 'Ports that clients use in place of the ports of the listeners, such as `80:8000, 443:8443` for a container. Services get them in `X-Forwarded-Port`.',
+  },
+  trusted_ips: {
+    type: 'list',
+    default: [],
+    items: 'ip-or-cidr',
+    reload: true,
+    help: 'Addresses and CIDR ranges of your load balancers, whose `Forwarded` and `X-Forwarded-*` headers and PROXY headers are trusted. List no clients: they could forge their address. If set, only these can use `X-Troop-Min-Position`.',
+  },
+  real_ip_header: {
+    type: 'text',
+    default: 'X-Forwarded-For',
+    form: 'header',
+    reload: true,
+    help: "Header in which the proxies of `trusted_ips` send the client's address, such as `X-Real-IP`. With `proxy_protocol`, no header counts, but only the [PROXY protocol](listeners.md#the-proxy-protocol). Kong's default is `X-Real-IP`.",
+  },
+  real_ip_recursive: {
+    type: 'boolean',
+    default: true,
+    reload: true,
+    help: "The client is the last address in `real_ip_header` that is not in `trusted_ips`. With `false`, which is Kong's default, it is the last address, trusted or not.",
+  },
+} as const satisfies Record<string, Setting>
