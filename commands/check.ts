@@ -15,8 +15,8 @@ export class Check extends TroopCommand {
     const { flags } = await this.parse(Check)
     if (flags.json) return this.#printReport(flags.config)
     const loaded = await checkFiles(await this.loadConfiguration(flags.config))
-    for (const [name, place] of loaded.places) {
-      if (loaded.config.fromKong.includes(name)) this.printer.line('info', `${name}: from ${place}`)
+    for (const [name, origin] of loaded.origins) {
+      if (loaded.config.fromKong.includes(name)) this.printer.line('info', `${name}: from ${origin}`)
     }
     this.printNotices(loaded)
     this.printer.line('ok', 'The configuration is valid')
@@ -25,9 +25,9 @@ export class Check extends TroopCommand {
   async #printReport(path: string | undefined): Promise<void> {
     this.printToStderr()
     try {
-      const { config, path: read, places, notices, warnings } = await checkFiles(await loadConfig({ path }))
+      const { config, path: read, origins, notices, warnings } = await checkFiles(await loadConfig({ path }))
       const configuration = maskConfiguration(config)
-      const sources = Object.fromEntries(places)
+      const sources = Object.fromEntries(origins)
       this.printJson({ valid: true, path: read ?? null, notices, warnings, configuration, sources })
     } catch (error) {
       if (!(error instanceof ConfigurationInvalid)) throw error

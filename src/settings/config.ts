@@ -65,8 +65,8 @@ export interface LoadedConfig {
   readonly path: string | undefined
   /** The `kong.conf` that `kong_env` has read. */
   readonly kongConfPath: string | undefined
-  /** The sources of the settings that are not Troop's defaults, such as `troop.yml:3` or `KONG_PG_HOST`. */
-  readonly places: ReadonlyMap<SettingName, string>
+  /** The origins of the settings that are not Troop's defaults, such as `troop.yml:3` or `KONG_PG_HOST`. */
+  readonly origins: ReadonlyMap<SettingName, string>
   /** Settings without effect. */
   readonly notices: readonly ConfigIssue[]
   /** Settings that work but are probably not intended. */
@@ -104,7 +104,7 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
     config,
     path,
     kongConfPath: loaded.kongConfPath,
-    places: loaded.places,
+    origins: loaded.origins,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
     warnings: [
       ...loaded.warnings,
@@ -209,8 +209,8 @@ const connectionSettings: readonly SettingName[] = [
   'postgres.ssl.certificate_authority',
 ]
 
-function isEmbedded({ places }: Loaded): boolean {
-  return !connectionSettings.some((name) => places.has(name))
+function isEmbedded({ origins }: Loaded): boolean {
+  return !connectionSettings.some((name) => origins.has(name))
 }
 
 const derivedNames = [
@@ -296,15 +296,15 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
 
 /** Settings without effect next to the others. */
 function withoutEffect(loaded: Loaded): ConfigIssue[] {
-  const { places, values } = loaded
+  const { origins, values } = loaded
   const notices: ConfigIssue[] = []
   const say = (property: SettingName, reason: string) =>
     notices.push({ property, place: 'configuration', reason })
-  if (!isEmbedded(loaded) && places.has('postgres.embedded_dir')) {
+  if (!isEmbedded(loaded) && origins.has('postgres.embedded_dir')) {
     say('postgres.embedded_dir', 'the server that `postgres` names is used, not the embedded one')
   }
   for (const name of replacedByUrl(values['postgres.url'])) {
-    if (places.has(name)) say(name, '`postgres.url` has this part too, and comes first')
+    if (origins.has(name)) say(name, '`postgres.url` has this part too, and comes first')
   }
   const takesHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
   const adminCertificate = settingOf('admin_api_ssl_cert', values)

@@ -8,7 +8,10 @@ export interface ConfigIssue {
   readonly reason: string
   /** The given value; masked if it is secret. Undefined if `reason` contains it, or nothing was given. */
   readonly value?: string | undefined
-  /** Source of the value: `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. */
+  /**
+   * Names the origin of the value: `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. `troop check --json` prints
+   * this member, so its name must stay.
+   */
   readonly place?: string | undefined
   /** Omitted if `reason` implies it. */
   readonly remedy?: string | undefined

@@ -25,14 +25,14 @@ export function listenersOf<Name extends SettingName>(
 }
 
 /** Returns the values in which the listeners that are not set have their defaults. */
-export function withDefaultListeners({ values, places }: Loaded): Values {
+export function withDefaultListeners({ values, origins }: Loaded): Values {
   const { proxy_listen: proxy, cluster_listen: cluster } = values
   const isComplete = proxy.length === 0 || proxy.some(({ ssl }) => ssl)
   return withAdminListeners({
     ...values,
-    ...(isComplete && !places.has('proxy_listen_ssl') && { proxy_listen_ssl: [] }),
+    ...(isComplete && !origins.has('proxy_listen_ssl') && { proxy_listen_ssl: [] }),
     ...(advertisesIpv6(values) &&
-      !places.has('cluster_listen') && { cluster_listen: { ...cluster, host: '::' } }),
+      !origins.has('cluster_listen') && { cluster_listen: { ...cluster, host: '::' } }),
   })
 }
 

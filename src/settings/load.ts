@@ -37,7 +37,7 @@ export interface LoadOptions {
 export interface Loaded {
   readonly values: Values
   /** Sources of settings that are not defaults. */
-  readonly places: ReadonlyMap<SettingName, string>
+  readonly origins: ReadonlyMap<SettingName, string>
   readonly faults: readonly ConfigIssue[]
   readonly notices: readonly ConfigIssue[]
   readonly warnings: readonly ConfigIssue[]
@@ -91,34 +91,34 @@ async function read(path: string): Promise<string> {
 function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
   const faults = sources.flatMap((source) => source.faults)
   const notices = sources.flatMap((source) => source.notices)
-  const places = new Map<SettingName, string>()
+  const origins = new Map<SettingName, string>()
   const values: Record<string, unknown> = {}
   for (const [name, setting] of settingsList) values[name] = defaultValue(setting, bases)
   for (const given of sources.flatMap((source) => source.given)) {
-    const { name, raw, place } = given
+    const { name, raw, origin } = given
     const setting: Setting = settings[name]
     const outcome = parseSetting(setting, raw, bases)
     if (isDefaultWord(setting, raw)) {
       values[name] = defaultValue(setting, bases)
-      places.delete(name)
+      origins.delete(name)
     } else if ('reason' in outcome) {
       faults.push(toConfigIssue(given, outcome))
     } else if (setting.type === 'ignored') {
-      notices.push({ property: name, place, reason: setting.noEffectReason })
+      notices.push({ property: name, place: origin, reason: setting.noEffectReason })
     } else if (outcome.value !== undefined) {
       values[name] = outcome.value
-      places.set(name, place)
+      origins.set(name, origin)
     }
   }
-  return { values: values as Values, places, faults, notices }
+  return { values: values as Values, origins, faults, notices }
 }
 
 function toConfigIssue(
-  { name, raw, place, isSecret }: RawSetting,
+  { name, raw, origin, isSecret }: RawSetting,
   outcome: ParseResult & { reason: string },
 ): ConfigIssue {
   const setting: Setting = settings[name]
-  const about = { property: name, place }
+  const about = { property: name, place: origin }
   // The reason for a secret setting repeats nothing of the value, and may have an example.
   if (setting.secret) return { ...about, ...outcome, value: '******' }
   if (isSecret) return { ...about, reason: 'is not valid', value: '******' }
@@ -135,16 +135,16 @@ function toConfigIssue(
 async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'warnings'>> {
   const read = await readSecretFiles(loaded.values, 'load')
   const faults = [...read.faults]
-  const places = new Map(loaded.places)
+  const origins = new Map(loaded.origins)
   for (const { property, holds } of listSecretFiles(loaded.values)) {
-    const other = places.get(holds)
+    const other = origins.get(holds)
     if (other)
       faults.push({ property, reason: `${holds} is given too (${other})`, remedy: 'keep one of them' })
-    places.set(holds, places.get(property) as string)
+    origins.set(holds, origins.get(property) as string)
   }
-  const placed = faults.map((fault) => ({ ...fault, place: places.get(fault.property as SettingName) }))
+  const located = faults.map((fault) => ({ ...fault, place: origins.get(fault.property as SettingName) }))
   const values = { ...loaded.values, ...read.values }
-  return { ...loaded, values, places, faults: [...loaded.faults, ...placed], warnings: read.warnings }
+  return { ...loaded, values, origins, faults: [...loaded.faults, ...located], warnings: read.warnings }
 }
 
 /**
@@ -152,12 +152,12 @@ async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'w
  * warning.
  */
 async function checkTemplates(
-  { values, places }: Merged,
+  { values, origins }: Merged,
   fromKong: readonly SettingName[],
 ): Promise<Pick<Loaded, 'faults' | 'warnings'>> {
   const [faults, warnings]: [ConfigIssue[], ConfigIssue[]] = [[], []]
   for (const { property, reason } of (await readTemplateFiles(values)).faults) {
-    const about = { property, place: places.get(property) }
+    const about = { property, place: origins.get(property) }
     if (fromKong.includes(property)) warnings.push({ ...about, reason: `is not used: ${reason}` })
     else faults.push({ ...about, reason, value: values[property] })
   }
@@ -173,7 +173,7 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
 
 /** @param hidden  settings that hold a value from a secret */
 async function unreadableFiles(
-  { values, places }: Merged,
+  { values, origins }: Merged,
   hidden: readonly SettingName[],
 ): Promise<ConfigIssue[]> {
   const faults: ConfigIssue[] = []
@@ -183,7 +183,7 @@ async function unreadableFiles(
     await access(path as string, constants.R_OK).catch((error) => {
       const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
       const value = hidden.includes(name) ? '******' : (path as string)
-      faults.push({ property: name, reason, value, place: places.get(name) })
+      faults.push({ property: name, reason, value, place: origins.get(name) })
     })
   }
   return faults

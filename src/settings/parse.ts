@@ -18,7 +18,7 @@ export interface RawSetting {
   readonly name: SettingName
   readonly raw: unknown
   /** `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. */
-  readonly place: string
+  readonly origin: string
   /** True if messages must hide the value, although the setting is no secret. */
   readonly isSecret?: boolean
 }
@@ -57,16 +57,16 @@ export function parseFile(text: string, path: string): ParsedSource {
   const walk = (map: YAMLMap, prefix: string) => {
     for (const pair of map.items as Pair[]) {
       const property = prefix + keyOf(pair)
-      const place = `${path}:${lineOf(pair, lines)}`
+      const origin = `${path}:${lineOf(pair, lines)}`
       const name = settingsByProperty.get(property)
       const value = isAlias(pair.value) ? pair.value.resolve(document) : pair.value
       if (isMissing(value)) {
         const reason = 'it has no value; put one that begins with #, & or ! in quotes'
-        if (name !== undefined) notices.push({ property, place, reason })
-      } else if (name !== undefined) given.push({ name, raw: typed(value, name), place })
-      else if (!isGroup(property)) faults.push(unknown(property, place, [...settingsByProperty.keys()]))
+        if (name !== undefined) notices.push({ property, place: origin, reason })
+      } else if (name !== undefined) given.push({ name, raw: typed(value, name), origin })
+      else if (!isGroup(property)) faults.push(unknown(property, origin, [...settingsByProperty.keys()]))
       else if (isMap(value)) walk(value, `${property}.`)
-      else faults.push({ property, reason: 'must be a table', value: shown(plain(value)), place })
+      else faults.push({ property, reason: 'must be a table', value: shown(plain(value)), place: origin })
     }
   }
   walk(document.contents, '')
@@ -83,11 +83,11 @@ function isMissing(node: unknown): boolean {
  * tabs.
  */
 function withPlainBlanks(text: string): string {
-  const places = /"[^"\n]*"|'[^'\n]*'|(?<=^|[:,[{-])[^\S\n]+|[^\S\n]+(?=#|$)/gm
+  const quotesAndBlanks = /"[^"\n]*"|'[^'\n]*'|(?<=^|[:,[{-])[^\S\n]+|[^\S\n]+(?=#|$)/gm
   return text
     .replace(/\r\n?/g, '\n')
     .replace(/^[^\S\n]+/gm, (indent) => indent.replaceAll('\t', '  '))
-    .replace(places, (part) => (/^["']/.test(part) ? part : part.replace(/\s/g, ' ')))
+    .replace(quotesAndBlanks, (part) => (/^["']/.test(part) ? part : part.replace(/\s/g, ' ')))
 }
 
 /** Keeps numbers as typed if the setting is text: YAML would drop the leading zero of a password. */
@@ -107,7 +107,7 @@ export function parseEnvironment(env: Readonly<Record<string, string | undefined
   for (const [variable, text] of Object.entries(env)) {
     if (!variable.startsWith('TROOP_') || !text || isServiceLink(variable, text)) continue
     const name = settingsByVariable.get(variable)
-    if (name !== undefined) given.push({ name, raw: unquoted(text, name), place: variable })
+    if (name !== undefined) given.push({ name, raw: unquoted(text, name), origin: variable })
     else if (!(variable in otherVariables)) faults.push(unknown(variable, 'environment', variables))
   }
   return { given, faults: [...faults, ...repeated(given)], notices: [] }
@@ -157,13 +157,13 @@ function isGroup(property: string): boolean {
 
 /** Reports settings that are given twice, by name and alias or in two spellings. */
 function repeated(given: readonly RawSetting[]): ConfigIssue[] {
-  const places = Map.groupBy(given, ({ name }) => name)
-  return [...places]
+  const byName = Map.groupBy(given, ({ name }) => name)
+  return [...byName]
     .filter(([, all]) => all.length > 1)
     .map(([property, all]) => ({
       property,
       reason: `is given ${all.length} times`,
-      place: all.map(({ place }) => place).join(' and '),
+      place: all.map(({ origin }) => origin).join(' and '),
       remedy: 'keep one of them',
     }))
 }
@@ -179,11 +179,11 @@ export function isServiceLink(variable: string, text: string): boolean {
   )
 }
 
-function unknown(property: string, place: string, names: readonly string[]): ConfigIssue {
+function unknown(property: string, origin: string, names: readonly string[]): ConfigIssue {
   const name = withOneMoreWord(property, names) ?? nearest(property, names)
   const remedy =
     name === undefined ? 'see docs/reference/configuration.md for all of them' : `did you mean ${name}?`
-  return { property, reason: 'unknown property', place, remedy }
+  return { property, reason: 'unknown property', place: origin, remedy }
 }
 
 /** Finds `admin_api_token` for `admin_token`, which is as few edits away from `admin_listen`. */

@@ -16,7 +16,7 @@ export interface KongVariable {
   readonly variable: string
   readonly text: string
   /** The name of the variable again, or a file with a line. */
-  readonly place: string
+  readonly origin: string
 }
 
 export interface Surroundings {
@@ -33,8 +33,8 @@ export interface Translation extends ParsedSource {
   readonly warnings: readonly ConfigIssue[]
 }
 
-/** The place of a value that no variable gives. */
-export const kongDefaultPlace = 'the default of Kong'
+/** The origin of a value that no variable gives. */
+export const kongDefaultOrigin = 'the default of Kong'
 
 /** A variable that Kong would read. */
 interface Known extends KongVariable {
@@ -51,7 +51,7 @@ interface Known extends KongVariable {
 export function kongVariables(env: Environment): KongVariable[] {
   return Object.entries(env).flatMap(([variable, text]) =>
     variable.startsWith('KONG_') && text !== undefined && !isServiceLink(variable, text)
-      ? [{ variable, text, place: variable }]
+      ? [{ variable, text, origin: variable }]
       : [],
   )
 }
@@ -65,12 +65,12 @@ export function translateVariables(variables: readonly KongVariable[], around: S
   const prefix = written.find(({ name }) => name === 'VAULT_ENV_PREFIX')?.text ?? ''
   const known = written.map((one) => resolved(one, around.env, prefix))
   const context = contextOf(known, around)
-  const given = rawSettings(kongDefaults(context), { place: kongDefaultPlace })
+  const given = rawSettings(kongDefaults(context), { origin: kongDefaultOrigin })
   const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
   for (const one of known) {
     const { texts = {}, unused, warning, refusal } = outcomeOf(one, context)
     const about = subjectOf(one)
-    given.push(...rawSettings(texts, { place: one.place, isSecret: one.isSecret }))
+    given.push(...rawSettings(texts, { origin: one.origin, isSecret: one.isSecret }))
     if (refusal) faults.push({ ...about, ...refusal })
     if (warning) warnings.push({ ...about, reason: warning })
     if (unused && !one.row.isQuiet) notices.push({ ...about, reason: unused })
@@ -143,8 +143,8 @@ function outcomeOf({ row, text, refusal }: Known, context: Context): Outcome {
   return refusal && !outcome.unused ? { refusal } : outcome
 }
 
-function subjectOf({ variable, place }: KongVariable): Pick<ConfigIssue, 'property' | 'place'> {
-  return { property: variable, place: place === variable ? 'environment' : place }
+function subjectOf({ variable, origin }: KongVariable): Pick<ConfigIssue, 'property' | 'place'> {
+  return { property: variable, place: origin === variable ? 'environment' : origin }
 }
 
 function rawSettings(texts: SettingTexts, source: Omit<RawSetting, 'name' | 'raw'>): RawSetting[] {

@@ -6,7 +6,7 @@ import { resolve } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { type ConfigIssue, ConfigurationMissing } from '../errors.ts'
 import { imagePrefix, kongDefaultPrefix, prefersKongPrefix } from './image-prefix.ts'
-import { type KongVariable, kongDefaultPlace, kongVariables } from './kong-env.ts'
+import { type KongVariable, kongDefaultOrigin, kongVariables } from './kong-env.ts'
 import type { Environment } from './references.ts'
 import { rowOf } from './table.ts'
 
@@ -43,7 +43,7 @@ export async function readKongSources(env: Environment, cwd: string): Promise<Ko
 async function replaceImagePrefix(fromConf: readonly KongVariable[]): Promise<KongVariable[]> {
   const variable = 'KONG_PREFIX'
   const written = fromConf.findLast((one) => one.variable === variable && one.text !== '')
-  const prefix = written ?? { variable, text: kongDefaultPrefix, place: kongDefaultPlace }
+  const prefix = written ?? { variable, text: kongDefaultPrefix, origin: kongDefaultOrigin }
   return (await prefersKongPrefix(prefix.text)) ? [prefix] : []
 }
 
@@ -62,7 +62,7 @@ function parseKongConf(content: string, path: string): KongVariable[] {
     const [, name, value = ''] = /^\s*(\w+)\s*=(.*)$/s.exec(line) ?? []
     if (name === undefined) return []
     const text = value.replace(/(?<!\\)#.*/s, '').replaceAll('\\#', '#')
-    return [{ variable: `KONG_${name.toUpperCase()}`, text: text.trim(), place: `${path}:${index + 1}` }]
+    return [{ variable: `KONG_${name.toUpperCase()}`, text: text.trim(), origin: `${path}:${index + 1}` }]
   })
 }
 
@@ -81,7 +81,7 @@ async function readNamedFile(
   const about = { property, place: 'environment' }
   if (env[variable]) return { ...about, reason: `${variable} is given too`, remedy: 'keep one of them' }
   try {
-    return { variable, text: await readFile(resolve(cwd, path), 'utf8'), place: property }
+    return { variable, text: await readFile(resolve(cwd, path), 'utf8'), origin: property }
   } catch (error) {
     const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
     return { ...about, reason, value: path }

@@ -222,9 +222,9 @@ describe("Kong's variables", () => {
     })
 
     it('are recorded as the source of their settings', async () => {
-      const { config, places } = await load({ KONG_PREFIX: '/run/kong', TROOP_WORKERS: '1' })
+      const { config, origins } = await load({ KONG_PREFIX: '/run/kong', TROOP_WORKERS: '1' })
       expect(config.fromKong).to.include('working_dir').and.not.include('workers')
-      expect(Object.fromEntries(places)).to.include({
+      expect(Object.fromEntries(origins)).to.include({
         working_dir: 'KONG_PREFIX',
         workers: 'TROOP_WORKERS',
         admin_listen: 'the default of Kong',
@@ -386,8 +386,8 @@ describe("Kong's variables", () => {
       KONG_DNS_RESOLVER: 'consul:8600',
       KONG_NGINX_HTTP_SSL_CIPHERS: 'NOTHING',
     }
-    const places = (await faultsOf(wrong)).map((fault) => /KONG_\w+/.exec(fault)?.[0])
-    expect(places).to.have.members(Object.keys(wrong))
+    const origins = (await faultsOf(wrong)).map((fault) => /KONG_\w+/.exec(fault)?.[0])
+    expect(origins).to.have.members(Object.keys(wrong))
   })
 
   it('read the times to live of the chosen DNS client first, and skip a value that is no number', async () => {

@@ -5,7 +5,7 @@ import { parseEnvironment, parseFile } from '../../../src/settings/parse.ts'
 describe('parsing a file', () => {
   it('finds a setting by its dotted name and in nested tables', () => {
     const { given } = parseFile('postgres: {host: a}\n"cluster.profile": wan\n', 'f')
-    expect(given.map(({ name, place }) => `${name} ${place}`)).to.deep.equal([
+    expect(given.map(({ name, origin }) => `${name} ${origin}`)).to.deep.equal([
       'postgres.host f:1',
       'cluster.profile f:2',
     ])
