@@ -24,7 +24,6 @@ import type { ClientAuthoritiesFor, ContextFor } from './inbound/tls-server.ts'
 import type { Outbound } from './outbound/outbound.ts'
 import { ActiveRequest, type ActiveRequestDeps } from './pipeline/active-request.ts'
 import { ActiveStream, type ActiveStreamDeps } from './pipeline/active-stream.ts'
-import { Ending } from './pipeline/ending.ts'
 import { FairShare } from './pipeline/fair-share.ts'
 import type { Kong08Routing } from './pipeline/match.ts'
 import { OpenRequests } from './pipeline/open-requests.ts'
@@ -32,6 +31,7 @@ import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.t
 import { PluginChains } from './pipeline/plugin-chains.ts'
 import { ReadConsistency } from './pipeline/read-consistency.ts'
 import { RequestResolver, type RequestResolverDeps } from './pipeline/request-resolver.ts'
+import { Termination } from './pipeline/termination.ts'
 import { UpstreamFailureLog } from './pipeline/upstream-failure-log.ts'
 import { type ExplainedRequest, explainRequest, type Resolving } from './request-explainer.ts'
 import { CertificateRequests } from './routing/certificate-requests.ts'
@@ -181,7 +181,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const openRequests = new OpenRequests()
   const counters = new ProxyCounters(options.counters)
   const subjects = options.subjects ?? forEachKind(() => new SubjectCounters())
-  const { fairShare = new FairShare({ places: Number.POSITIVE_INFINITY, counters, subjects }) } = options
+  const { fairShare = new FairShare({ slots: Number.POSITIVE_INFINITY, counters, subjects }) } = options
   const deps: ActiveRequestDeps = {
     fairShare,
     resolver,
@@ -232,9 +232,9 @@ export function createProxy(options: ProxyOptions): Gateway {
       active.start()
     },
     endRequests(owner) {
-      const ending = new Ending(owner, clock)
-      for (const request of openRequests.list()) request.endIfSelected(ending)
-      return ending.result()
+      const termination = new Termination(owner, clock)
+      for (const request of openRequests.list()) request.endIfSelected(termination)
+      return termination.result()
     },
     refusalPage(reason, accept) {
       const page = routing.dialect.refusalPage(reason)

@@ -138,7 +138,7 @@ export class DataPlane {
     this.gateway = createProxy({
       subjects,
       fairShare: new FairShare({
-        places: connectionsMax,
+        slots: connectionsMax,
         reserve: this.connectionLimit.reserve,
         counters: new ProxyCounters(counters),
         subjects,

@@ -5,7 +5,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
-import { sumEnded } from '../../proxy/pipeline/ending.ts'
+import { sumEnded } from '../../proxy/pipeline/termination.ts'
 import {
   type EndedReport,
   endedCounts,

@@ -43,9 +43,9 @@ import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
 import { RetryBudget } from '../../proxy/outbound/retry-budget.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
-import { sumEnded } from '../../proxy/pipeline/ending.ts'
 import { FairShare } from '../../proxy/pipeline/fair-share.ts'
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
+import { sumEnded } from '../../proxy/pipeline/termination.ts'
 import { createProxy, type Gateway } from '../../proxy/proxy.ts'
 import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { responseHeaders } from '../../proxy/routing/dialect/gateway-headers.ts'
@@ -142,7 +142,7 @@ class ProxyWorker implements WorkerMethods {
     )
     const connectionLimit = createConnectionLimit(config, this.#counters, logger)
     this.#fairShare = new FairShare({
-      places: config['proxy.connections_max'],
+      slots: config['proxy.connections_max'],
       reserve: connectionLimit.reserve,
       counters: new ProxyCounters(this.#counters),
       subjects: this.#subjects,

@@ -10,21 +10,22 @@ import { emptyChain, type PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
 /**
- * The access phase of one request. Synchronous as long as the catalog has all rows in memory.
- * `steps` are all that apply, run or not: the later phases run all of them, even after a refusal.
+ * Runs the access phase of one request, synchronously as long as the catalog has all rows in memory. `steps`
+ * lists every plugin that applies, whether it has run or not, because the later phases run all of them even
+ * after a refusal.
  */
 export class AccessPhase {
   readonly #view: View
   readonly #match: Match
   readonly #request: ProxyRequest
   readonly #answer: GatewayResponse | undefined
-  /** Without the configurations of a consumer. */
-  #general = emptyChain
+  /** This chain applies while no consumer is known, so it has no configurations of a consumer. */
+  #generalChain = emptyChain
   #steps: readonly PluginStep[] = []
   #next = 0
-  #current: string | undefined
+  #currentPlugin: string | undefined
 
-  /** @param answer  the gateway's own response, which takes the place of `access` */
+  /** @param answer  a response that the gateway has already decided on. If it is set, only `rewrite` runs. */
   constructor(view: View, match: Match, request: ProxyRequest, answer: GatewayResponse | undefined) {
     this.#answer = answer
     this.#view = view
@@ -37,8 +38,8 @@ export class AccessPhase {
   }
 
   /** The plugin that ran last, for error messages. */
-  get current(): string | undefined {
-    return this.#current
+  get currentPlugin(): string | undefined {
+    return this.#currentPlugin
   }
 
   /**
@@ -47,7 +48,7 @@ export class AccessPhase {
    */
   start(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     return andThen(this.#match.plugins(this.#view), (chain) => {
-      this.#general = chain
+      this.#generalChain = chain
       this.#steps = chain.steps
       if (chain.unusable && !this.#answer) throw chain.unusable
       return this.#rewrite(0)
@@ -56,7 +57,7 @@ export class AccessPhase {
 
   #rewrite(index: number): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     const step = this.#match.rewrites?.[index]
-    this.#current = step?.plugin.name
+    this.#currentPlugin = step?.plugin.name
     if (!step) return this.#answer ?? this.#run()
     const answer = step.phases.rewrite?.(this.#request, step.config, this.#toolsFor(step))
     return andThen(answer, (answer) => answer ?? this.#rewrite(index + 1))
@@ -65,7 +66,7 @@ export class AccessPhase {
   #run(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     for (let step = this.#steps[this.#next]; step; step = this.#steps[this.#next]) {
       this.#next++
-      this.#current = step.plugin.name
+      this.#currentPlugin = step.plugin.name
       const answer = step.plugin.needsVariant ? this.#runWithVariant(step) : this.#runStep(step)
       if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
       if (answer) return answer
@@ -73,7 +74,10 @@ export class AccessPhase {
     return undefined
   }
 
-  /** proxy-cache runs before canary, but must keep the responses of the variants apart. */
+  /**
+   * Lets canary choose its variant before `step` runs. proxy-cache runs before canary, but needs the variant
+   * for its cache key.
+   */
   #runWithVariant(step: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     for (const later of this.#steps) {
       const { noteVariant }: ShippedPhases = later.phases
@@ -104,7 +108,7 @@ export class AccessPhase {
 
   /** Applies a consumer's configurations to the plugins that have not run yet. */
   #applyConsumerPlugins(consumer: Row): undefined | Promise<undefined> {
-    return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#general), (chain) => {
+    return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#generalChain), (chain) => {
       if (chain.unusable) throw chain.unusable
       // Usually the consumer has no configurations and no other was identified before, so nothing changes.
       if (chain.steps !== this.#steps) {

@@ -51,7 +51,6 @@ import type { Reply, ReplyObserver } from '../inbound/inbound.ts'
 import type { Exchange, Outbound, OutboundRequest, ResponseReceiver } from '../outbound/outbound.ts'
 import { type Cause, type RecentRefusals, reasonOf } from '../stats/recent-refusals.ts'
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
-import type { Ending } from './ending.ts'
 import { Claim, type FairShare, http2ConnectionOf } from './fair-share.ts'
 import { isLooping } from './forwarding-loop.ts'
 import type { Dialect, Match, ResponseContext, Routing } from './match.ts'
@@ -62,6 +61,7 @@ import { noObservers, type ProxyRequest } from './proxy-request.ts'
 import { accessEntry, countRequest, type RequestCounters, type RequestOutcome } from './request-outcome.ts'
 import { noRoomForBodies, type RequestResolver, type Resolution } from './request-resolver.ts'
 import { type ResponseOwner, ResponseWriter, type ResponseWriterDeps } from './response-writer.ts'
+import type { Termination } from './termination.ts'
 import type { UpstreamFailureLog } from './upstream-failure-log.ts'
 
 export interface ActiveRequestDeps extends ResponseWriterDeps, RequestCounters {
@@ -70,9 +70,9 @@ export interface ActiveRequestDeps extends ResponseWriterDeps, RequestCounters {
   readonly outbound: Outbound
   readonly routing: Routing
   readonly errorTemplates: ErrorTemplates | undefined
-  /** Undefined: bodies are not counted. */
+  /** Without a budget, the memory of buffered bodies is not counted. */
   readonly bodyBudget: BodyBudget | undefined
-  /** By the id of the address. Each attempt counts, up to the head of its response. */
+  /** Counts the upstream attempts by the id of their target. The latency ends at the response's head. */
   readonly targetCounts: BusiestCounts<number>
   readonly refusals: RecentRefusals
   readonly clock: Clock
@@ -94,32 +94,32 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
   readonly #writer: ResponseWriter
   #isResolved = false
   #isFinished = false
-  /** Set if the client has gone while plugins were still running. */
+  /** If the client disconnects while plugins run, the reply is retained until this function is called. */
   #releaseReply: (() => void) | undefined
   #isClosed = false
-  /** Both are null without a match. */
+  /** `#match` and `#request` are null until the request is resolved, and if it has no match. */
   #match: Match | null = null
   #request: ProxyRequest | null = null
-  /** The request of the newest attempt, which is known while plugins still run. */
-  #owners: MatchedRequest | undefined
-  /** Requests of earlier attempts that have cleanups. */
-  #discarded: Set<MatchedRequest> | undefined
-  /** These calls came while plugins ran, and wait for their result. */
-  #endings: Ending[] | undefined
+  /** The newest match attempt made this request. Unlike `#request`, it is set while plugins still run. */
+  #latestRequest: MatchedRequest | undefined
+  /** Earlier match attempts made these requests, and their plugins' cleanups must still run at the end. */
+  #discardedRequests: Set<MatchedRequest> | undefined
+  /** These terminations arrived while plugins ran. They are checked again once the consumer is known. */
+  #pendingTerminations: Termination[] | undefined
   #steps: readonly PluginStep[] = emptyChain.steps
   #upstream: Upstream | undefined
-  /** Its upstream is that of the newest attempt: a target of `#upstream`, or the same. */
+  /** `#outgoing.upstream` follows the newest attempt: it is `#upstream` itself, or one of its targets. */
   #outgoing: OutboundRequest | undefined
   #exchange: Exchange | undefined
   #abortController: AbortController | undefined
   /** Undefined until the request holds a body. */
-  #bodies: BodyAccount | undefined
-  /** Plugins that read along. */
+  #bodyAccount: BodyAccount | undefined
+  /** Plugins have registered these observers to read the upstream's response without changing it. */
   #observers: readonly ResponseObserver[] = noObservers
   #upstreamStatus: number | undefined
   readonly #startedAt: number
   #sentAt: number | undefined
-  /** The newest attempt began then, unless it is the first. */
+  /** The newest retry began at this time. It is undefined during the first attempt. */
   #retriedAt: number | undefined
   #headAt: number | undefined
 
@@ -151,45 +151,46 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
   }
 
   onMatch(request: MatchedRequest): void {
-    if (this.#owners?.cleanups) this.#discarded = new Set(this.#discarded).add(this.#owners)
-    // The request of the phase `rewrite` comes again, with its route.
-    this.#discarded?.delete(request)
-    this.#owners = request
+    if (this.#latestRequest?.cleanups)
+      this.#discardedRequests = new Set(this.#discardedRequests).add(this.#latestRequest)
+    // After the phase `rewrite`, the same request is reported a second time, now with its route.
+    this.#discardedRequests?.delete(request)
+    this.#latestRequest = request
   }
 
-  endIfSelected(ending: Ending): void {
+  endIfSelected(termination: Termination): void {
     if (this.#isClosed) return
-    if (ending.selects(this.#owners)) this.#guard(() => this.#end(ending))
+    if (termination.selects(this.#latestRequest)) this.#guard(() => this.#end(termination))
     else if (!this.#isResolved) {
-      this.#endings = [...(this.#endings ?? []), ending]
-      ending.expectVerdict()
+      this.#pendingTerminations = [...(this.#pendingTerminations ?? []), termination]
+      termination.addUndecided()
     }
   }
 
   /** The error page bypasses the plugins, since they could hold it back. */
-  #end(ending: Ending): void {
+  #end(termination: Termination): void {
     const closed = once(this.abortSignal, 'abort')
-    ending.add(this.#writer.status === 101 ? 'websockets' : 'requests', closed)
+    termination.add(this.#writer.status === 101 ? 'websockets' : 'requests', closed)
     this.abortExchange()
     if (!this.#writer.isHeadSent && this.#reply.isOpen) {
-      ending.limitPage(closed, () => this.#reply.reset())
+      termination.setErrorPageTimeout(closed, () => this.#reply.reset())
       this.#respondWithoutPlugins(endedByAdmin, { reason: 'ended' })
     } else this.#reply.reset()
   }
 
-  #askEndings(endings: readonly Ending[]): void {
-    for (const ending of endings) {
-      if (this.#reply.isOpen) this.endIfSelected(ending)
-      ending.onDecided()
+  #recheckTerminations(terminations: readonly Termination[]): void {
+    for (const termination of terminations) {
+      if (this.#reply.isOpen) this.endIfSelected(termination)
+      termination.onDecided()
     }
   }
 
   holdBodyFor(route: string): BodyHold {
     const { bodyBudget } = this.#deps
     if (!bodyBudget) return uncountedHold
-    this.#bodies ??= new BodyAccount(bodyBudget, route)
-    if (this.#isFinished) this.#bodies.close()
-    return this.#bodies.hold()
+    this.#bodyAccount ??= new BodyAccount(bodyBudget, route)
+    if (this.#isFinished) this.#bodyAccount.close()
+    return this.#bodyAccount.hold()
   }
 
   holdBody(): BodyHold {
@@ -203,7 +204,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     this.#steps = steps
     try {
       if (match && !match.answer) this.#deps.counters.add('routed', 1)
-      if (this.#endings) this.#askEndings(this.#endings)
+      if (this.#pendingTerminations) this.#recheckTerminations(this.#pendingTerminations)
       if (!this.#reply.isOpen) this.#finish()
       else if (response?.isSilent) this.#writer.hangUp(response.status)
       else if (response) this.#respond(response, { plugin, reason: reasonOf(error) })
@@ -219,7 +220,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     const upstream = match.upstreamOf(request)
     if (!upstream) {
       const response = this.#dialect.withoutUpstream(request)
-      // A route may do without a service.
+      // A route without a service is valid, so only the 500 of an API is logged.
       if (response.status === 500)
         this.#log('error', 'requests answered 500: the upstream_url of their API cannot be used')
       this.#respond(response, { reason: 'no-service' })
@@ -273,7 +274,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     else if (!isClientGone) this.fail(error)
   }
 
-  /** Clients of routes get it in the format that they accept. */
+  /** Returns the response to a refused body. For a route, it has the format that the client accepts. */
   #bodyRefusal(answer: GatewayResponse): GatewayResponse {
     return this.#request ? this.#dialect.refusal(new BodyRefused(answer), this.#request) : answer
   }
@@ -417,7 +418,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     else this.#writer.abort()
   }
 
-  /** Sends an error page past the plugins, since one of them may have failed. */
+  /** Sends an error page without running the plugins, since one of them may have failed. */
   failWithoutPlugins(error: unknown): void {
     try {
       const plugin = error instanceof PluginFailed ? error.plugin : undefined
@@ -438,11 +439,11 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     this.#recordRefusal(page.status, headers, cause)
     this.#writer.sendWhole(
       new MutableResponse(page.status, headers, 'error'),
-      this.#templated(page, headers) ?? body,
+      this.#renderErrorTemplate(page, headers) ?? body,
     )
   }
 
-  #templated(response: GatewayResponse, headers: Headers): Buffer | undefined {
+  #renderErrorTemplate(response: GatewayResponse, headers: Headers): Buffer | undefined {
     const { errorTemplates } = this.#deps
     return errorTemplates && templatedBody(errorTemplates, response, headers, this.#request ?? this.#context)
   }
@@ -458,14 +459,14 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
 
   /** Sends a response of the gateway or of a plugin. */
   #respond(gatewayResponse: GatewayResponse, cause: Cause = {}): void {
-    const { body: usual, headers } = this.#dialect.encode(gatewayResponse, this.#context)
-    const hold = usual.length > smallBodyBytes ? this.holdBody() : undefined
-    if (hold?.needNow(usual.length) === false) {
+    const { body: defaultBody, headers } = this.#dialect.encode(gatewayResponse, this.#context)
+    const hold = defaultBody.length > smallBodyBytes ? this.holdBody() : undefined
+    if (hold?.needNow(defaultBody.length) === false) {
       this.#refuseBody(new BodyBudgetSpent())
       return
     }
     // A template needs no room in the budget, since it also makes the page that says that there is no room.
-    const body = this.#templated(gatewayResponse, headers) ?? usual
+    const body = this.#renderErrorTemplate(gatewayResponse, headers) ?? defaultBody
     this.#recordRefusal(gatewayResponse.status, headers, cause)
     const response = this.#runHeadersPhase(gatewayResponse.status, headers, this.#upstream ? 'error' : 'exit')
     if (response.isBodyChanged && body.length > 0)
@@ -521,7 +522,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     if (!this.#request) return response
     for (const { plugin, phases, config } of this.#steps) {
       if (!phases.headers) continue
-      response.noteCoding()
+      response.recordCoding()
       let result: unknown
       try {
         result = phases.headers(response, config, this.#request)
@@ -539,7 +540,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     this.#claim.release()
     this.#releaseReply?.()
     this.#writer.releaseCompressor()
-    if (this.#bodies) this.#releaseBodies(this.#bodies)
+    if (this.#bodyAccount) this.#releaseBodies(this.#bodyAccount)
     for (const observer of this.#observers) observer.onClose?.()
     const { counters, accessLog, clientAddress, onFinish } = this.#deps
     const outcome = this.#outcome()
@@ -548,8 +549,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     try {
       accessLog?.write(accessEntry(outcome, clientAddress))
       this.#runLogPhase(outcome.endedAt)
-      if (this.#discarded) for (const request of this.#discarded) runCleanups(request)
-      if (this.#owners) runCleanups(this.#owners)
+      if (this.#discardedRequests) for (const request of this.#discardedRequests) runCleanups(request)
+      if (this.#latestRequest) runCleanups(this.#latestRequest)
     } finally {
       onFinish(this)
     }

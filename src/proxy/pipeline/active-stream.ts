@@ -17,21 +17,21 @@ import { resetSocket } from '../inbound/socket-reset.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
 import type { ActiveRequestDeps } from './active-request.ts'
-import type { Ending } from './ending.ts'
 import { Claim } from './fair-share.ts'
 import { tlsOf } from './log-record.ts'
 import type { OpenRequest } from './open-requests.ts'
 import type { Chain, PluginStep } from './plugin-chains.ts'
 import { relay, waitForClose } from './relay.ts'
 import { streamLogRecord } from './stream-log-record.ts'
+import type { Termination } from './termination.ts'
 
 export interface StreamMatch {
   /** Null if no route matches. The chain then has the plugins for all connections. */
   readonly route: RouteRow | null
   readonly service: ServiceRow | null
-  /** The service gets the client's TLS as it is. */
+  /** If true, the gateway passes TLS through to the service without terminating it. */
   readonly passesTls: boolean
-  /** Undefined without a service that takes connections. */
+  /** The upstream is undefined unless the route has a service for stream connections. */
   readonly upstream: Upstream | undefined
   readonly chain: Chain
 }
@@ -52,9 +52,9 @@ export class ActiveStream implements OpenRequest {
   readonly #deps: ActiveStreamDeps
   readonly #stream: IncomingStream
   readonly #claim: Claim
-  /** The TLS socket, once TLS has ended here. */
+  /** The decrypted socket replaces the raw one once the gateway has terminated TLS. */
   #client: Socket
-  /** A closed socket no longer tells its version and cipher. */
+  /** The TLS version and cipher are saved for the log, because a closed socket no longer reports them. */
   #tls: JsonObject | undefined
   #match: StreamMatch | undefined
   #exchange: Pick<Exchange, 'attempts'> | undefined
@@ -84,14 +84,14 @@ export class ActiveStream implements OpenRequest {
     }
   }
 
-  endIfSelected(ending: Ending): void {
+  endIfSelected(termination: Termination): void {
     const sockets = [this.#client, this.#upstream ?? []].flat().filter(({ destroyed }) => !destroyed)
-    if (sockets.length === 0 || !ending.selects(this.#match)) return
-    ending.add('connections', Promise.all(sockets.map(waitForClose)))
+    if (sockets.length === 0 || !termination.selects(this.#match)) return
+    termination.add('connections', Promise.all(sockets.map(waitForClose)))
     for (const socket of sockets) resetSocket(socket)
   }
 
-  /** Returns the status of the session. */
+  /** Serves the connection, and returns the HTTP-like status for its log record. */
   async #serve(): Promise<number> {
     const match = this.#deps.match(this.#stream)
     this.#match = match

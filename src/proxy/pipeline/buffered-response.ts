@@ -32,7 +32,8 @@ export class BufferedResponse {
   }
 
   /**
-   * Takes the Content-Length. Such a body gets all its room at once, so that it never waits half read.
+   * Announces the Content-Length. The whole length is then reserved in the body budget at once, so that the
+   * body never waits for memory when it is half read.
    * @throws {UpstreamFailed} if `bytes` exceeds the bound
    */
   expect(bytes: number): void {
@@ -48,9 +49,9 @@ export class BufferedResponse {
     this.#bytes += chunk.length
     this.#requireWithinBound(this.#bytes)
     appendChunk(this.#chunks, chunk, this.#bytes)
-    const room = this.#hold.need(Math.max(this.#bytes, this.#declaredBytes))
-    if (room && !this.#isWaiting) void this.#waitFor(room)
-    return !room
+    const reservation = this.#hold.need(Math.max(this.#bytes, this.#declaredBytes))
+    if (reservation && !this.#isWaiting) void this.#waitFor(reservation)
+    return !reservation
   }
 
   end(): void {
@@ -75,10 +76,10 @@ export class BufferedResponse {
   }
 
   /** Never rejects. */
-  async #waitFor(room: Promise<void>): Promise<void> {
+  async #waitFor(reservation: Promise<void>): Promise<void> {
     this.#isWaiting = true
     try {
-      await room
+      await reservation
       this.#isWaiting = false
       if (this.#isDestroyed) return
       if (this.#isEnded) this.end()

@@ -1,5 +1,5 @@
 // Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers
-// (Choudhury and Hahne, 1998): the fewer places are free, the fewer requests of one service may wait. See
+// (Choudhury and Hahne, 1998): the fewer slots are free, the fewer requests of one service may wait. See
 // docs/reference/overload.md "Connections and a fair share".
 import type { Row } from '../../base/json.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
@@ -8,20 +8,20 @@ import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 
 /**
- * Waiting requests that a service may have for each free place. With 3, one service can fill three quarters
+ * Waiting requests that a service may have for each free slot. With 3, one service can fill three quarters
  * of a worker, and n services that hang together leave 1 / (3n + 1) of it free.
  */
-const waitingPerFreePlace = 3
+const waitingPerFreeSlot = 3
 
 /**
- * A service with few open requests gets in even when no place is free: it may have one request for this many
- * unused spare places. With 4, each further service that hangs takes a fifth of the remaining ones.
+ * A service with few open requests is admitted even when no slot is free: it may have one request for this
+ * many unused spare slots. With 4, each further service that hangs takes a fifth of the remaining ones.
  */
-const sparePlacesPerRequest = 4
+const spareSlotsPerRequest = 4
 
 /**
- * Shares without requests are kept, so that a request allocates none. They are dropped when there are this
- * many more.
+ * Shares without requests are kept, so that a request allocates none. They are deleted whenever the map has
+ * grown by this many entries.
  */
 const unusedSharesMax = 1000
 
@@ -29,57 +29,61 @@ interface Share extends Holder {
   row: Row
   /** Requests and connections of stream routes, from their match to their end. */
   open: number
-  /** The open ones that have no response head, or no connection to the service. */
+  /** Counts the open requests that still wait for a response head, or for a connection to the service. */
   waiting: number
-  /** The metrics that contain these two numbers. */
+  /** These metrics report `open` and `waiting`. */
   counts: SubjectCounts
 }
 
 export interface FairShareOptions {
   /**
-   * `proxy.connections_max`. Only requests take places here, since connections without a request make room.
+   * This is `proxy.connections_max`. Only connections with a request take a slot here, since idle connections
+   * are closed when the worker is full.
    */
-  readonly places: number
-  /** Connections that the worker accepts beyond `places`. Default 0. */
+  readonly slots: number
+  /** Connections that the worker accepts beyond `slots`. Default 0. */
   readonly reserve?: number
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
 }
 
-/** One for each worker. It outlives reloads, as requests do. */
+/** Each worker has one instance. It outlives reloads, as requests do. */
 export class FairShare {
   readonly #options: FairShareOptions
-  /** By the id of the holder. */
+  /** The key is the id of the service, route or API that holds the share. */
   readonly #shares = new Map<string, Share>()
   #sharesMax = unusedSharesMax
-  /** Places beyond the limit, for services with few open requests. */
-  readonly #sparePlaces: number
+  /** Slots beyond the limit, for services with few open requests. */
+  readonly #spareSlots: number
   /** Connections with an open request. */
   #connections = 0
-  /** Open HTTP/2 requests. They have as many places again, since a few connections can carry them all. */
+  /**
+   * Counts open HTTP/2 requests. `slots` limits them separately from the connections, since a few connections
+   * can carry them all.
+   */
   #http2Requests = 0
   readonly #requestsByHttp2Connection = new WeakMap<object, number>()
 
   constructor(options: FairShareOptions) {
-    const { places, reserve = 0 } = options
+    const { slots, reserve = 0 } = options
     this.#options = options
-    // Half of the reserve stays for new connections, which must send their request to get a place or a 503.
-    this.#sparePlaces = Math.floor(Math.min(places / 4, reserve / 2))
+    // Half of the reserve stays for new connections, which must send their request to get a slot or a 503.
+    this.#spareSlots = Math.floor(Math.min(slots / 4, reserve / 2))
   }
 
-  /** The holder with the most open requests. Only a request that is shed pays for the search. */
+  /** Returns the service, route or API with the most open requests. Only shed requests run this search. */
   get largest(): Holder | undefined {
     let largest: Share | undefined
     for (const share of this.#shares.values()) if (share.open > (largest?.open ?? 0)) largest = share
     return largest
   }
 
-  /** True if a request for this row would get a place now. */
+  /** True if a request for this row would get a slot now. */
   hasRoomFor(row: Row, http2Connection: object | undefined): boolean {
     return this.#allows(this.#shares.get(row.id as string) ?? { open: 0, waiting: 0 }, http2Connection)
   }
 
-  /** Takes a place for a waiting request. Returns undefined if the request has to be shed. */
+  /** Takes a slot for a waiting request. Returns undefined if the request has to be shed. */
   take(kind: SubjectKind, row: Row, http2Connection: object | undefined): Share | undefined {
     const share = this.#shareOf(kind, row)
     if (!this.#allows(share, http2Connection)) {
@@ -111,8 +115,8 @@ export class FairShare {
 
   #allows({ open, waiting }: Pick<Share, 'open' | 'waiting'>, http2Connection: object | undefined): boolean {
     const taken = http2Connection ? Math.max(this.#connections, this.#http2Requests) : this.#connections
-    const free = this.#options.places - taken
-    return waiting < waitingPerFreePlace * free || open * sparePlacesPerRequest < free + this.#sparePlaces
+    const free = this.#options.slots - taken
+    return waiting < waitingPerFreeSlot * free || open * spareSlotsPerRequest < free + this.#spareSlots
   }
 
   #shareOf(kind: SubjectKind, row: Row): Share {
@@ -150,9 +154,9 @@ export interface Admission {
   admit(kind: SubjectKind, row: Row): boolean
 }
 
-/** The claim of one request, or one connection of a stream route, to a place. */
+/** The claim of one request, or one connection of a stream route, to a slot. */
 export class Claim implements Admission {
-  /** Set if the request was shed: the holder that had most of the worker then. */
+  /** If the request was shed, this names the service, route or API that had the most open requests. */
   crowdedBy: Holder | undefined = undefined
   readonly #fairShare: FairShare
   readonly #http2Connection: object | undefined
@@ -173,7 +177,7 @@ export class Claim implements Admission {
     return this.#isWaiting
   }
 
-  /** The response has begun. The request keeps its place, but no longer counts against its service. */
+  /** The response has begun. The request keeps its slot, but no longer counts against its service. */
   endWait(): void {
     if (this.#share && this.#isWaiting) this.#fairShare.countInShare(this.#share, 0, -1)
     this.#isWaiting = false

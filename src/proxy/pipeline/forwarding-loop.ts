@@ -4,8 +4,8 @@ import { headerFlags } from '../http/field-names.ts'
 import type { IncomingRequest } from '../http/request.ts'
 
 /**
- * Chains of routes through the gateway have two or three steps. Each step holds two connections until the
- * response.
+ * A request counts as looping after this many passes. Intended chains of routes pass the gateway two or three
+ * times, and each pass holds two connections until the response.
  */
 const passesMax = 10
 
@@ -13,12 +13,13 @@ const passesMax = 10
 const listCharsMin = 4 * passesMax
 
 /**
- * Routes add the gateway to `Via`. APIs do not, but both add an address to `X-Forwarded-For`, and in a loop
- * the same one comes again. It need not be that of the peer: behind a trusted proxy, APIs add the client's.
+ * Counts the passes in two headers. Routes add the gateway to `Via`. APIs do not, but both add an address to
+ * `X-Forwarded-For`, so a loop repeats the last address. That address need not be the peer's: behind a
+ * trusted proxy, APIs add the client's.
  */
 export function isLooping({ headers }: IncomingRequest): boolean {
   for (const field of headers.fields) {
-    if ((field.flags & lists) === 0 || field.value.length < listCharsMin) continue
+    if ((field.flags & hopListFlags) === 0 || field.value.length < listCharsMin) continue
     const hops = field.value.split(',').map((hop) => hop.trim())
     const isVia = (field.flags & headerFlags.via) !== 0
     const passes = hops.filter((hop) => (isVia ? hop.includes(' troop/') : hop === hops.at(-1)))
@@ -27,4 +28,4 @@ export function isLooping({ headers }: IncomingRequest): boolean {
   return false
 }
 
-const lists = headerFlags.via | headerFlags.forwardedFor
+const hopListFlags = headerFlags.via | headerFlags.forwardedFor

@@ -1,4 +1,4 @@
-// What the log records of all models say about a request.
+// Builds the parts of a log record that routes (Kong 3) and APIs (Kong 0.8) have in common.
 import type { TLSSocket } from 'node:tls'
 import { parseQuery } from '../../base/http/query.ts'
 import type { JsonObject } from '../../base/json.ts'
@@ -40,10 +40,10 @@ export function recordParts(completed: CompletedRequest) {
       url: `${request.scheme}://${hostAndPort(host, portOf(request))}${uri}`,
       querystring: parseQuery(query),
       method: incoming.method,
-      headers: readable(request.headers),
+      headers: headersForLog(request.headers),
       size: headBytes(completed) + completed.bodyBytes,
     },
-    response: { status, headers: readable(responseHeaders), size: bytesSent },
+    response: { status, headers: headersForLog(responseHeaders), size: bytesSent },
     latencies: latencies(completed),
   }
 }
@@ -78,20 +78,20 @@ export function triesOf(attempts: readonly AttemptRecord[], sentAt: number, offs
 export const defaultPorts = { http: '80', https: '443' } as const
 
 /** Returns lower-case names with repeated fields joined. */
-function readable(headers: Headers): Record<string, string> {
+function headersForLog(headers: Headers): Record<string, string> {
   const object: Record<string, string> = {}
   for (const { header, value } of headers.fields) {
     const name = header.lower
     const before = Object.hasOwn(object, name) ? `${object[name]}, ` : ''
     const text = before + readableText(value)
-    if (name === '__proto__') Object.defineProperty(object, name, memberOf(text))
+    if (name === '__proto__') Object.defineProperty(object, name, dataProperty(text))
     else object[name] = text
   }
   return object
 }
 
 /** An assignment to `__proto__` would set the prototype. */
-function memberOf(value: string): PropertyDescriptor {
+function dataProperty(value: string): PropertyDescriptor {
   return { value, enumerable: true, writable: true, configurable: true }
 }
 
@@ -108,15 +108,15 @@ function uriOf(target: string, query: string | undefined): string {
  * gateway.
  */
 function portOf({ incoming, headers, scheme }: ProxyRequest): string | number {
-  const isOurs = (scheme === 'https') === incoming.encrypted
-  return headers.get('x-forwarded-port') ?? (isOurs ? incoming.localPort : defaultPorts[scheme])
+  const isListenerScheme = (scheme === 'https') === incoming.encrypted
+  return headers.get('x-forwarded-port') ?? (isListenerScheme ? incoming.localPort : defaultPorts[scheme])
 }
 
 function hostAndPort(host: string, port: string | number): string {
   return /:\d+$/.test(host) ? host : `${host}:${port}`
 }
 
-/** Request line and headers, each line with its CRLF, and the empty line. */
+/** Returns the size of the request line, the headers and the empty line, each with its CRLF. */
 function headBytes({ request: { incoming } }: CompletedRequest): number {
   const { method, target, headers } = incoming
   let bytes = method.length + target.length + ' HTTP/1.1\r\n'.length + 1 + '\r\n'.length

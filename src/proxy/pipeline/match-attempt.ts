@@ -19,7 +19,7 @@ export interface AttemptDeps {
 interface Matched {
   readonly request: RoutedRequest
   readonly match: Match
-  /** Of the routing when it gave the match. */
+  /** The routing had this revision when it returned the match. */
   readonly revision: number
   readonly isBalanced: boolean
   /** The provisional match, whose phase `rewrite` came before this match. */
@@ -41,7 +41,7 @@ export class MatchAttempt {
     deps.readConsistency.requireFresh()
     // Opening the view brings the routing up to the newest change, so it comes before the match.
     this.view = deps.catalog.view(() => this.#check())
-    // A restored datastore can have taken positions back since the last attempt.
+    // A restore of the datastore can have moved the position backwards since the last attempt.
     deps.readConsistency.check(minPosition, this.view)
   }
 
@@ -65,14 +65,17 @@ export class MatchAttempt {
    * True if the result of the plugins may be used. Call it when they have ended.
    * @throws {PathAmbiguous}
    */
-  stands(goesUpstream: boolean, goesToCanary = false): boolean {
+  isValid(goesUpstream: boolean, goesToCanary = false): boolean {
     // An undo may have removed the canary and its upstream while a plugin waited.
     if (goesUpstream && goesToCanary) this.#check()
     if (this.#isOutdated || !this.#deps.readConsistency.isFresh()) return false
     return !(goesUpstream && this.#hasLostUpstream())
   }
 
-  /** Never throws, since it runs inside a plugin's lookup. */
+  /**
+   * Marks the attempt as outdated if its match or a row that it has read has changed. Never throws, since it
+   * runs inside a plugin's lookup.
+   */
   #check(): void {
     try {
       this.#isOutdated ||= !this.#isCurrent()
@@ -87,7 +90,7 @@ export class MatchAttempt {
     const { routing, catalog } = this.#deps
     // Asking the view brings the routing up to the newest change, so it comes first.
     if (!view.holds()) return false
-    // A full reload from a restored datastore can have taken positions back.
+    // A full reload from a restored datastore can have moved the position backwards.
     if (this.#minPosition > 0 && catalog.position() < this.#minPosition) return false
     for (let matched = this.#matched; matched; matched = matched.earlier) {
       const { request, match, revision } = matched
@@ -97,8 +100,9 @@ export class MatchAttempt {
   }
 
   /**
-   * True if the request no longer leads to the upstream that was to balance it. A removed upstream serves for
-   * only 100 ms (proxy/balancing/health-monitor.ts), and a worker cannot see whether that time is running.
+   * Returns true if the request was matched to a load-balanced upstream, and would now go elsewhere. A
+   * removed upstream serves for only 100 ms more (proxy/balancing/health-monitor.ts), and a worker cannot see
+   * whether that grace period has begun.
    */
   #hasLostUpstream(): boolean {
     if (!this.#matched?.isBalanced) return false

@@ -20,15 +20,18 @@ export interface Routing {
   readonly dialect: Dialect
   /** @throws {PathAmbiguous} if an upstream could read the path as one that has another match */
   match(request: RoutedRequest): Match | null
-  /** Returns what decides about the certificate for a TLS client, whose path is not known yet. */
+  /** Finds the source of the certificate for a TLS client by its SNI, since the path is not known yet. */
   matchServerName(serverName: string): CertificateMatch | undefined
 }
 
-/** The routing of Kong 0.8's APIs, whose matches routes have to beat. */
+/** Routes requests to the APIs of Kong 0.8. A route that also matches competes by `Exactness`. */
 export interface Kong08Routing extends Routing {
-  /** Nothing can match. */
+  /** This is true if there is no API that could match. */
   readonly isEmpty: boolean
-  /** @param isReading  the path is one of the ways to read the request's own, and is taken as it is */
+  /**
+   * @param isReading  true if the path is one interpretation of the request's path (path-readings.ts), and
+   *   must be matched as it is
+   */
   match(request: RoutedRequest, isReading?: boolean): Kong08Match | null
 }
 
@@ -39,7 +42,7 @@ export interface Kong08Match extends Match {
 export interface RoutedRequest {
   readonly incoming: IncomingRequest
   readonly target: Target
-  /** As received, with the host of a target in absolute form. */
+  /** These are the received headers, but a target in absolute form replaces `Host` with its own host. */
   readonly headers: Headers
   /**
    * Set once the phase `rewrite` of a provisional match has run. Routes are compared with it, and APIs never
@@ -53,11 +56,14 @@ export interface Rewritten extends Pick<ProxyRequest, 'id' | 'method' | 'query'>
 }
 
 export interface Match {
-  /** What plugins, logs and metrics are about. The same object as long as the row is unchanged. */
+  /** The subject is the matched route or API. It stays the same object as long as the row is unchanged. */
   readonly subject: Row
-  /** In place of the plugins' `access` phases and the upstream. */
+  /**
+   * The router has already decided on this response. If it is set, no `access` phase runs and nothing goes
+   * upstream.
+   */
   readonly answer?: GatewayResponse | undefined
-  /** The upstream gets the host that the client named, and TLS asks for it. */
+  /** If true, the upstream gets the client's host, both in `Host` and as the TLS server name. */
   readonly preservesHost: boolean
   /**
    * The host of the route's service, which may be the name of an upstream with targets. APIs have no such
@@ -67,13 +73,13 @@ export interface Match {
   /** The upstream gets a length with each body that can be buffered (`request_buffering` of a route). */
   readonly buffersRequest?: boolean
   readonly dialect: Dialect
-  /** APIs have no consumer groups. */
+  /** Finds the groups of a consumer. It is undefined for APIs, which have no consumer groups. */
   readonly groups?: GroupFinder
   /** The plugins that run in the phase `rewrite`, also if the match has an `answer`. */
   readonly rewrites?: readonly PluginStep[]
   /**
-   * True if the route is still to be chosen, by the request as `rewrites` leave it. Such a match has an
-   * `answer`.
+   * This is true if the route will be chosen only after `rewrites` have changed the request. A provisional
+   * match always has an `answer`.
    */
   readonly isProvisional?: boolean
   /**
@@ -82,15 +88,15 @@ export interface Match {
    */
   open(request: RoutedRequest, clientAddress: string, options: OpenOptions): ProxyRequest
   /**
-   * Returns undefined if the configured one can't be used.
+   * Returns the upstream for the request, or undefined if the configured upstream can't be used.
    * @param request  as plugins have left it
    */
   upstreamOf(request: ProxyRequest): Upstream | undefined
-  /** Returns the plugins that apply as long as no consumer is known. Rejects as a lookup does. */
+  /** Returns the plugins that apply while no consumer is known. Rejects if a catalog lookup fails. */
   plugins(view: View): Chain | Promise<Chain>
   /**
-   * Returns the plugins that apply to a consumer: `general`, the result of `plugins`, unless it or its groups
-   * have their own.
+   * Returns the plugins that apply to a consumer. If neither the consumer nor its groups have configurations,
+   * it returns `general`, which is the result of `plugins`.
    */
   consumerPlugins(view: View, consumer: Row, general: Chain): Chain | Promise<Chain>
   /** True if `other` sends the request to the same upstream, through the same plugins. */
@@ -110,7 +116,10 @@ export interface CertificateMatch {
   pair(view: View): KeyPair | undefined | Promise<KeyPair | undefined>
 }
 
-/** How a model speaks to upstreams, clients and loggers. There is one object for each model. */
+/**
+ * A dialect formats headers, error pages and log records. Routes (Kong 3) have one dialect, and APIs (Kong
+ * 0.8) have another.
+ */
 export interface Dialect {
   /** The field of log lines that has the id of the match's subject. */
   readonly subject: 'api' | 'route'
@@ -127,7 +136,7 @@ export interface Dialect {
     response: GatewayResponse,
     context: ResponseContext,
   ): { readonly body: Buffer; readonly headers: Headers }
-  /** The response to an invalid request, of which nothing may be known. */
+  /** Makes the response to an invalid request, which may have failed before any of it was parsed. */
   readonly refusalPage: RefusalPage
   /** The response to a request target that names no path, such as `*`. */
   targetRefused(incoming: IncomingRequest): GatewayResponse
@@ -148,13 +157,16 @@ export interface ResponseContext {
   readonly upstream: Upstream | undefined
   /** From the start of the request until it went upstream, else until now. */
   readonly proxyMs: number
-  /** From then until the upstream responded, else until now. */
+  /** Measures from the sending of the request until the upstream responded, or else until now. */
   readonly upstreamMs: number
 }
 
 export interface Exactness {
-  /** Of the value that matched. 2: exact name, 1: wildcard, 0: any host. */
+  /** Tells how specific the matching host was. 2: exact name, 1: wildcard, 0: any host. */
   readonly host: 0 | 1 | 2
-  /** In characters of the normalized path; 0 for `/`, for any path, and for a regular expression. */
+  /**
+   * Counts the matched characters of the normalized path. It is 0 for `/`, for any path, and for a regular
+   * expression.
+   */
   readonly pathLength: number
 }

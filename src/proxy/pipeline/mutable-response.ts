@@ -27,9 +27,9 @@ export class MutableResponse implements NodeResponse {
    * `Content-Encoding` as it was before the first plugin that changes the body. A later value describes the
    * changed body.
    */
-  #givenCoding: HeaderField | undefined = undefined
+  #originalCoding: HeaderField | undefined = undefined
   #transforms: BodyTransform[] | undefined = undefined
-  #holds: (() => Promise<unknown>)[] | undefined = undefined
+  #headTasks: (() => Promise<unknown>)[] | undefined = undefined
   #originalFields: readonly (string | undefined)[] | undefined
 
   constructor(status: number, headers: Headers, source: PluginResponse['source']) {
@@ -62,34 +62,37 @@ export class MutableResponse implements NodeResponse {
     this.#keepsCoding = true
   }
 
-  /** Called before each plugin gets the response. */
-  noteCoding(): void {
-    if (!this.#transforms) this.#givenCoding = this.headers.field('content-encoding')
+  /** Saves `Content-Encoding` until a plugin adds a transform. Call it before each plugin runs. */
+  recordCoding(): void {
+    if (!this.#transforms) this.#originalCoding = this.headers.field('content-encoding')
   }
 
-  /** @param body  undefined if it is not buffered */
-  #codingToUndo(body?: Buffer): string | undefined {
+  /**
+   * Returns the content coding that must be decoded before the plugins get the body.
+   * @param body  undefined if it is not buffered
+   */
+  #codingToDecode(body?: Buffer): string | undefined {
     const current = this.headers.get('content-encoding')
     // A plugin that has removed the header decodes the body itself.
     if (this.#keepsCoding || !isEncoded(current)) return undefined
     // A plugin may add the header for a service that compresses without saying so.
-    return body && hasMagicOf(current, body) ? current : this.#givenCoding?.value
+    return body && hasMagicOf(current, body) ? current : this.#originalCoding?.value
   }
 
   /** Removes `Content-Encoding`, unless a plugin has set it for the changed body. */
-  #removeGivenCoding(changed?: Uint8Array): void {
+  #removeOriginalCoding(changed?: Uint8Array): void {
     const field = this.headers.field('content-encoding')
-    const isWrong = field === this.#givenCoding || (changed && hasMagicOf(field?.value, changed) === false)
+    const isWrong = field === this.#originalCoding || (changed && hasMagicOf(field?.value, changed) === false)
     if (isWrong && !this.#keepsCoding) this.headers.remove('content-encoding')
   }
 
   holdHead(act: () => Promise<unknown>): void {
-    this.#holds = [...(this.#holds ?? []), act]
+    this.#headTasks = [...(this.#headTasks ?? []), act]
   }
 
   /** The work that the head of a response without a body waits for, in the order of the plugins. */
-  get holds(): readonly (() => Promise<unknown>)[] | undefined {
-    return this.#holds
+  get headTasks(): readonly (() => Promise<unknown>)[] | undefined {
+    return this.#headTasks
   }
 
   #addTransform(transform: BodyTransform): void {
@@ -123,7 +126,7 @@ export class MutableResponse implements NodeResponse {
    * @throws {UpstreamFailed} if the body can't be decoded, {BodyBudgetSpent}, and the errors of plugins
    */
   async change(body: Buffer, bytesMax: number, hold: BodyHold): Promise<Uint8Array> {
-    const plain = await decodeWhole(body, this.#codingToUndo(body), bytesMax, hold)
+    const plain = await decodeWhole(body, this.#codingToDecode(body), bytesMax, hold)
     let changed: Uint8Array = plain
     for (const transform of this.#transforms ?? []) {
       const before = asBuffer(changed)
@@ -132,7 +135,7 @@ export class MutableResponse implements NodeResponse {
     }
     if (changed === plain && (plain === body || !this.#keepsCoding)) return body
     removeContentFields(this.headers, this.#originalFields)
-    this.#removeGivenCoding(changed)
+    this.#removeOriginalCoding(changed)
     return changed
   }
 
@@ -148,10 +151,10 @@ export class MutableResponse implements NodeResponse {
    * @throws {UpstreamFailed} for an unknown encoding
    */
   preparePipe(): (sink: PipeSink) => PipedResponse {
-    const coding = this.#codingToUndo()
+    const coding = this.#codingToDecode()
     requireKnownCoding(coding)
     this.removeContentFields()
-    if (isEncoded(coding)) this.#removeGivenCoding()
+    if (isEncoded(coding)) this.#removeOriginalCoding()
     const pipes = (this.#transforms ?? []).flatMap((transform) =>
       'pipe' in transform ? [transform.pipe] : [],
     )

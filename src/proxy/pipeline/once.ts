@@ -1,5 +1,5 @@
-// `tools.once`: results that outlast a run of `access`, so that a further run for the same request repeats no
-// effect.
+// Implements `tools.once`. It memoizes results for a request, so that a plugin repeats no side effect when a
+// change of the configuration makes `access` run again.
 import type { AccessTools } from '../../plugins/api/plugin.ts'
 import type { IncomingRequest } from '../http/request.ts'
 

@@ -1,13 +1,13 @@
 // The open requests and stream connections of a gateway. Each entry holds its own links, so the list
 // allocates nothing.
-import type { Ending } from './ending.ts'
+import type { Termination } from './termination.ts'
 
 export interface OpenRequest {
   /** Only `OpenRequests` uses the links. */
   newer: OpenRequest | undefined
   older: OpenRequest | undefined
-  /** Ends the request if `ending` selects it. Never throws. */
-  endIfSelected(ending: Ending): void
+  /** Ends the request if `termination` selects it. Never throws. */
+  endIfSelected(termination: Termination): void
 }
 
 export class OpenRequests {

@@ -1,5 +1,6 @@
-// Readings of a path: servers agree on plain paths. Of others they decode some bytes, skip empty segments and
-// resolve `..` (RFC 3986, 5.2.4), or not, in an order of their own.
+// A reading of a path is one way in which an upstream server may interpret it. All servers agree on plain
+// paths. In other paths, a server may or may not decode bytes, skip empty segments and resolve `..` (RFC
+// 3986, 5.2.4), in any order.
 
 /** Matches every path that is not plain. */
 const special = /[%\\]|\/[/.]/
@@ -10,7 +11,8 @@ export function isPlainPath(path: string): boolean {
 }
 
 /**
- * Decoded `%2F` and `%5C`: separators for some servers, text for others. No byte maps to these characters.
+ * These placeholders stand for a decoded `%2F` and `%5C`, which some servers treat as separators and others
+ * as text. No byte decodes to these characters.
  */
 const slash = '\u2215'
 const backslash = '\u2216'
@@ -21,23 +23,26 @@ const steps: readonly ((path: string) => string)[] = [
   (path) => path.replaceAll(slash, '/'),
   (path) => path.replaceAll(backslash, '/'),
   (path) => path.replace(/\/{2,}/g, '/'),
-  withoutDots,
+  removeDotSegments,
 ]
 
-/** Characters in all readings of one path: some milliseconds. Only hostile paths have so many readings. */
+/**
+ * Limits the total length of the readings of one path, and so the check to some milliseconds. Only hostile
+ * paths exceed it.
+ */
 const charsMax = 16_384
 
 /**
- * Returns true if `isExpected` holds for every reading of `path`. Plain paths are not checked, nor readings
- * that begin like another.
+ * Returns true if `isExpected` holds for every reading of `path`. A plain path passes without a check. For a
+ * path without `..`, only the fully normalized reading is checked.
  * @param path  as sent, each byte one character; starts with `/`
  */
 export function isReadAs(path: string, isExpected: (reading: string) => boolean): boolean {
   if (isPlainPath(path)) return true
   const text = decoded(path)
-  const separate = text.replace(/[/\\\u2215\u2216]+/g, '/')
-  // Without `..`, servers that split less see the same beginning, or one that no API has.
-  if (!separate.includes('/..')) return isExpected(withoutDots(separate))
+  const withSingleSlashes = text.replace(/[/\\\u2215\u2216]+/g, '/')
+  // Without `..`, a server that knows fewer separators sees the same prefix, or one that no API has.
+  if (!withSingleSlashes.includes('/..')) return isExpected(removeDotSegments(withSingleSlashes))
   let chars = 0
   const readings = new Set([text])
   // The loop also visits the readings that it adds.
@@ -56,11 +61,11 @@ export function isReadAs(path: string, isExpected: (reading: string) => boolean)
 export function staysBelow(base: string, path: string): boolean {
   if (base === '') return true
   const rest = path.slice(base.length)
-  return isReadAs(`${anyBase}${rest}`, (reading) => `${reading}/`.startsWith(`${anyBase}/`))
+  return isReadAs(`${basePlaceholder}${rest}`, (reading) => `${reading}/`.startsWith(`${basePlaceholder}/`))
 }
 
 /** Stands for the base. No client can send this character, so no path leads out of it and back. */
-const anyBase = '/\u2302'
+const basePlaceholder = '/\u2302'
 
 /** Decodes once, so `%252F` becomes `%2F`. Servlet containers drop text after `;`: `..;a` is `..` to them. */
 function decoded(path: string): string {
@@ -69,7 +74,7 @@ function decoded(path: string): string {
   return text.includes(';') ? text.replace(/([/\\\u2215\u2216]\.\.?);[^/\\\u2215\u2216]*/g, '$1') : text
 }
 
-function withoutDots(path: string): string {
+function removeDotSegments(path: string): string {
   const kept: string[] = []
   for (const segment of path.slice(1).split('/')) {
     if (segment === '..') kept.pop()

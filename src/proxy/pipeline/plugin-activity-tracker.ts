@@ -27,30 +27,30 @@ export interface PluginActivity {
 
 type AllPhases = { readonly [Name in keyof Required<ShippedPhases>]: ShippedPhases[Name] }
 
-/** What a phase is about. Equal `of` mean the same request. */
+/** Describes the request or connection that a phase runs for. The same `identity` means the same request. */
 interface Subject {
-  readonly of: object
+  readonly identity: object
   readonly api?: Row | null | undefined
   readonly method?: string
   readonly target?: string
 }
 
-/** Indexes of the numbers; those of texts are their lengths. */
-const numbers = { inside: 0, phase: 1, plugin: 2, api: 3, request: 4 } as const
-const textsAt = Object.keys(numbers).length * Int32Array.BYTES_PER_ELEMENT
+/** Gives the index of each number in the shared memory. For a text, the number is its length. */
+const numbers = { isRunning: 0, phase: 1, plugin: 2, api: 3, request: 4 } as const
+const textsOffset = Object.keys(numbers).length * Int32Array.BYTES_PER_ELEMENT
 /** Longer texts are cut. */
 const textMax = 256
-const texts = { plugin: textsAt, api: textsAt + textMax, request: textsAt + 2 * textMax } as const
+const texts = { plugin: textsOffset, api: textsOffset + textMax, request: textsOffset + 2 * textMax } as const
 
-export const pluginActivityBytes = textsAt + 3 * textMax
+export const pluginActivityBytes = textsOffset + 3 * textMax
 
 export class PluginActivityTracker {
   readonly #numbers: Int32Array
   readonly #bytes: Buffer
-  /** The texts written last, and their subject. */
+  /** These fields cache what was written last, so that an unchanged text is not written again. */
   #plugin = ''
   #api = ''
-  #of: object | undefined
+  #identity: object | undefined
 
   /**
    * @param buffer  written by one thread. A reader can see a record that is written at that moment, partly
@@ -63,15 +63,15 @@ export class PluginActivityTracker {
 
   /** Calls `open` and returns its phases, each recorded while it runs. */
   track(plugin: string, open: () => ShippedPhases): Phases {
-    const given = this.#run(plugin, 'open', { of: open }, open)
-    const { rewrite, access, headers, log, logs, certificate, stop, preread } = given
+    const untracked = this.#run(plugin, 'open', { identity: open }, open)
+    const { rewrite, access, headers, log, logs, certificate, stop, preread } = untracked
     // All plugins get an object with the same members, which V8 reads faster than several shapes.
     return {
       rewrite:
         rewrite &&
         ((request, config, tools) =>
-          this.#run(plugin, 'rewrite', ofRequest(request), () =>
-            rewrite.call(given, request, config, tools),
+          this.#run(plugin, 'rewrite', subjectOfRequest(request), () =>
+            rewrite.call(untracked, request, config, tools),
           )),
       // These run for every request, so they create no objects or closures.
       access:
@@ -79,7 +79,7 @@ export class PluginActivityTracker {
         ((request, config, tools) => {
           this.#enterRequest(plugin, 'access', request)
           try {
-            return access.call(given, request, config, tools)
+            return access.call(untracked, request, config, tools)
           } finally {
             this.#leave()
           }
@@ -89,7 +89,7 @@ export class PluginActivityTracker {
         ((response, config, request) => {
           this.#enterRequest(plugin, 'headers', request)
           try {
-            return headers.call(given, response, config, request)
+            return headers.call(untracked, response, config, request)
           } finally {
             this.#leave()
           }
@@ -97,28 +97,28 @@ export class PluginActivityTracker {
       log:
         log &&
         ((record, config, request, times) => {
-          this.#enter(plugin, 'log', ofRecord(record))
+          this.#enter(plugin, 'log', subjectOfRecord(record))
           try {
-            return log.call(given, record, config, request, times)
+            return log.call(untracked, record, config, request, times)
           } finally {
             this.#leave()
           }
         }),
-      logs: logs?.bind(given),
-      noteVariant: given.noteVariant,
+      logs: logs?.bind(untracked),
+      noteVariant: untracked.noteVariant,
       certificate:
         certificate &&
         ((name, config, tools) =>
-          this.#run(plugin, 'certificate', { of: tools, method: 'TLS', target: name }, () =>
-            certificate.call(given, name, config, tools),
+          this.#run(plugin, 'certificate', { identity: tools, method: 'TLS', target: name }, () =>
+            certificate.call(untracked, name, config, tools),
           )),
       preread:
         preread &&
         ((connection, config) =>
-          this.#run(plugin, 'preread', { of: connection, api: connection.route }, () =>
-            preread.call(given, connection, config),
+          this.#run(plugin, 'preread', { identity: connection, api: connection.route }, () =>
+            preread.call(untracked, connection, config),
           )),
-      stop: stop && (() => this.#run(plugin, 'stop', { of: stop }, () => stop.call(given))),
+      stop: stop && (() => this.#run(plugin, 'stop', { identity: stop }, () => stop.call(untracked))),
     } satisfies AllPhases as Phases
   }
 
@@ -131,7 +131,7 @@ export class PluginActivityTracker {
       phase: phases[this.#numbers[numbers.phase] as number] as Phase,
       api: this.#read('api'),
       request: this.#read('request'),
-      isRunning: this.#numbers[numbers.inside] === 1,
+      isRunning: this.#numbers[numbers.isRunning] === 1,
     }
   }
 
@@ -144,32 +144,32 @@ export class PluginActivityTracker {
     }
   }
 
-  /** Plugins can have changed the request in any way. */
+  /** Records the start of a phase. It assumes nothing about `request`, which plugins may have changed. */
   #enterRequest(plugin: string, phase: Phase, request: PluginRequest): void {
-    if (request === this.#of && plugin === this.#plugin) this.#recordPhase(phase)
-    else this.#enter(plugin, phase, ofRequest(request))
+    if (request === this.#identity && plugin === this.#plugin) this.#recordPhase(phase)
+    else this.#enter(plugin, phase, subjectOfRequest(request))
   }
 
   #leave(): void {
-    this.#numbers[numbers.inside] = 0
+    this.#numbers[numbers.isRunning] = 0
   }
 
-  #enter(plugin: string, phase: Phase, { of, api, method, target }: Subject): void {
+  #enter(plugin: string, phase: Phase, { identity, api, method, target }: Subject): void {
     if (plugin !== this.#plugin) this.#numbers[numbers.plugin] = this.#write(texts.plugin, 0, plugin)
-    if (of !== this.#of) {
+    if (identity !== this.#identity) {
       const id = String(api?.id ?? '')
       if (id !== this.#api) this.#numbers[numbers.api] = this.#write(texts.api, 0, id)
       this.#api = id
       this.#numbers[numbers.request] = method === undefined ? 0 : this.#writeRequest(method, target)
     }
     this.#plugin = plugin
-    this.#of = of
+    this.#identity = identity
     this.#recordPhase(phase)
   }
 
   #recordPhase(phase: Phase): void {
     this.#numbers[numbers.phase] = phases.indexOf(phase)
-    this.#numbers[numbers.inside] = 1
+    this.#numbers[numbers.isRunning] = 1
   }
 
   #writeRequest(method: string, target: string | undefined): number {
@@ -195,15 +195,15 @@ export class PluginActivityTracker {
   }
 }
 
-function ofRequest(request: PluginRequest): Subject {
+function subjectOfRequest(request: PluginRequest): Subject {
   const { api, incoming } = request
-  return { of: request, api, method: incoming?.method, target: incoming?.target }
+  return { identity: request, api, method: incoming?.method, target: incoming?.target }
 }
 
-function ofRecord(record: Parameters<NonNullable<Phases['log']>>[0]): Subject {
-  if (!record.request) return { of: record, api: record.route as Row }
+function subjectOfRecord(record: Parameters<NonNullable<Phases['log']>>[0]): Subject {
+  if (!record.request) return { identity: record, api: record.route as Row }
   const { method, uri } = record.request as { method: string; uri: string }
-  return { of: record, api: record.api as Row, method, target: uri }
+  return { identity: record, api: record.api as Row, method, target: uri }
 }
 
 function pathOf(target = ''): string {

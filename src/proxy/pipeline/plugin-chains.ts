@@ -18,7 +18,10 @@ interface OpenedPlugin {
   readonly plugin: ShippedPlugin
   readonly phases: Phases
   readonly order: number
-  /** Complete configurations, by the stored ones: plugins keep state by them. */
+  /**
+   * Maps each stored configuration to the one with its defaults. The object must stay the same, because
+   * plugins use it as the key of their state.
+   */
   readonly configs: WeakMap<JsonObject, JsonObject>
 }
 
@@ -27,7 +30,7 @@ export interface PluginStep extends OpenedPlugin {
   /** The row of the configuration. For an API it is a row of Kong 0.8's plugins. */
   readonly row: Unchecked<PluginRow>
   readonly config: JsonObject
-  /** Undefined for APIs. */
+  /** Resolves vault references. It is undefined for APIs, which have no vaults. */
   readonly vaults: VaultValues | undefined
 }
 
@@ -37,7 +40,7 @@ type StepRow = Pick<PluginRow, 'id' | 'name' | 'config'>
 /** The steps of a list of rows, in order. */
 export interface Chain {
   readonly steps: readonly PluginStep[]
-  /** Refuses the requests: a row applies to them that this node can't run. */
+  /** If this node can't run one of the rows, the chain's requests are refused with this error. */
   readonly unusable: RowUnusable | undefined
   /** The first unusable row that has the phase `rewrite`. */
   readonly unusableRewrite?: RowUnusable | undefined
@@ -81,7 +84,7 @@ export class PluginChains {
   }
 
   /**
-   * Returns the chain of a list, cached by it.
+   * Returns the chain for `rows`, and caches it by the identity of that array.
    * @param select  returns the rows that apply, one for each plugin. Default: all of them
    */
   chainOf(rows: readonly Row[], select?: (rows: readonly Row[]) => Iterable<Row>): Chain {
@@ -129,7 +132,10 @@ export class PluginChains {
     return { steps: steps.sort((a, b) => a.order - b.order), unusable, unusableRewrite }
   }
 
-  /** Lua opens with all phases, so only its plugin can tell whether a configuration has code for this one. */
+  /**
+   * Returns true if the row has a `rewrite` phase. A Lua plugin declares all phases, so it is asked whether
+   * this configuration has code for `rewrite`.
+   */
   #hasRewrite({ name, config }: StepRow): boolean {
     const installed = this.#installed.get(name)
     return installed?.plugin.rewritesFirst?.(config) ?? installed?.phases.rewrite !== undefined

@@ -38,9 +38,9 @@ export class ProxyRequest implements NodeRequest {
   api: Row
   route: RouteRow | null
   service: ServiceRow | null
-  /** Of requests to services: 32 hex digits. */
+  /** The request id has 32 hex digits. Requests to APIs have none. */
   readonly id: string | undefined
-  /** As received. Undefined for a match with an API. */
+  /** This is the request target as the client sent it. It is undefined for a match with an API. */
   readonly target: Target | undefined
   readonly matchedPath: string | undefined
   /** The beginning of the path that the route has cut off. */
@@ -59,14 +59,14 @@ export class ProxyRequest implements NodeRequest {
   recordEdits: NodeRequest['recordEdits'] = undefined
   trace: NodeRequest['trace'] = undefined
   cleanups: NodeRequest['cleanups'] = undefined
-  /** Undefined: the body may have any length. */
+  /** Without a limit, the body may have any length. */
   bodyLimit: BodyLimit | undefined = undefined
   /** Set by an authentication plugin. */
   consumer: Unchecked<ConsumerRow> | null = null
   credential: Row | null = null
   callerToken: string | undefined = undefined
   verifiedJwt: string | undefined = undefined
-  /** Only requests to a canary have it. */
+  /** Identifies the canary variant that serves the request. Other requests lack this member. */
   declare variantKey?: string
   authenticatedGroups: readonly string[] | null = null
   responseObservers: readonly ResponseObserver[] = noObservers
@@ -182,7 +182,7 @@ export class ProxyRequest implements NodeRequest {
     return this.#pipes !== undefined
   }
 
-  /** True if `takeBody` returns bytes that are in memory, and counted, already. */
+  /** Returns true if the body of `takeBody` is already in memory and counted in the body budget. */
   get isBodyHeld(): boolean {
     return !this.#pipes && (this.#newBody !== undefined || this.#buffered?.isWhole === true)
   }

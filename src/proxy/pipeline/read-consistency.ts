@@ -11,8 +11,8 @@ import type { Headers } from '../http/headers.ts'
 import type { Client, IncomingRequest } from '../http/request.ts'
 
 /**
- * Waiting requests of one worker; more are refused at once. Clients can wait for positions that never come,
- * and every change checks all of them.
+ * At most this many requests wait in one worker; more are refused at once. The limit is needed because
+ * clients can ask for positions that never come, and every change checks all waiting requests.
  */
 const waitingMax = 1000
 
@@ -23,7 +23,10 @@ export interface ReadConsistencyDeps {
   readonly trustedIps: readonly string[]
   /** Maximum wait. Longer keeps more requests open while the node is behind. */
   readonly minPositionWaitMs: number
-  /** Passes when the node could not confirm its state for too long. Undefined: its age has no bound. */
+  /**
+   * This deadline expires when the node could not confirm its state for `cluster.max_staleness`. Without it,
+   * the state may have any age.
+   */
   readonly freshness: Deadline | undefined
   readonly clock: Clock
 }
@@ -66,8 +69,8 @@ export class ReadConsistency {
   }
 
   /**
-   * True if a view opened after this call is recent enough. Ask before opening it: whoever extends the
-   * deadline has applied all earlier changes before.
+   * Returns true if a view opened after this call is recent enough. Call it before opening the view: the
+   * deadline is extended only after all earlier changes are applied.
    */
   isFresh(): boolean {
     return this.#deps.freshness?.hasPassed() !== true

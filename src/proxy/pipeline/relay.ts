@@ -3,11 +3,11 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { resetSocket } from '../inbound/socket-reset.ts'
 
-/** The bytes are compared this often within the idle time, which therefore ends up to a quarter late. */
+/** The byte counters are polled this often per idle timeout, so the timeout fires up to a quarter late. */
 const checksPerIdleTime = 4
 
 /**
- * Resolves when both sockets are closed. A side that has ended can still receive.
+ * Resolves when both sockets are closed. A side that has half-closed its connection can still receive.
  * @param idleMs  both are closed after this time without a byte in either direction
  */
 export async function relay(client: Socket, upstream: Socket, idleMs: number, clock: Clock): Promise<void> {
@@ -19,7 +19,7 @@ export async function relay(client: Socket, upstream: Socket, idleMs: number, cl
   timer.cancel()
 }
 
-/** Resolves when `from` is closed. If it has ended in order, `to` still gets all its bytes. */
+/** Resolves when `from` is closed. After a graceful close, `to` still gets all remaining bytes. */
 async function forward(from: Socket, to: Socket): Promise<void> {
   from.pipe(to)
   await waitForClose(from)

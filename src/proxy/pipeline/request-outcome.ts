@@ -62,7 +62,8 @@ export function accessEntry(outcome: RequestOutcome, clientAddress: ClientAddres
   const { startedAt, sentAt, headAt, endedAt } = outcome
   const { method, target, httpVersion, headers, receivedAt } = incoming
   const subject = match?.answer ? undefined : match?.subject
-  // An empty list of plugins is certain only if the request has passed it.
+  // `steps` is also empty if the lookup of the plugins failed. It means "no plugins" only if the request went
+  // upstream.
   const knowsPlugins = subject && (steps.length > 0 || sentAt !== undefined)
   return {
     endedAt: receivedAt + endedAt - startedAt,

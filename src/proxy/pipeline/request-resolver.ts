@@ -37,7 +37,7 @@ import { WatchedHeaders } from './watched-headers.ts'
  */
 const attemptsMax = 5
 
-/** It closes the connection, on which the rest of the body is still unread. */
+/** This refusal closes the connection, because the rest of the body is still unread. */
 const tooLarge = new Refusal(413, 'Payload too large', { Connection: 'close' })
 
 export const noRoomForBodies = 'requests answered 503: the budget for bodies is spent'
@@ -53,7 +53,7 @@ export interface Resolution {
   readonly response: GatewayResponse | undefined
   /** The plugin that gave the response, or failed. */
   readonly plugin?: string | undefined
-  /** What was thrown, if the response stands for that. */
+  /** If the response is the page for a thrown error, this is that error. */
   readonly error?: unknown
 }
 
@@ -117,7 +117,7 @@ export class RequestResolver {
       : this.#runAccessPhase(input, match, this.#open(input, match), attempt.view)
     return andThen(resolution, (resolution) => {
       const goesToCanary = resolution.request?.variantKey !== undefined
-      if (attempt.stands(resolution.response === undefined, goesToCanary)) return resolution
+      if (attempt.isValid(resolution.response === undefined, goesToCanary)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
       if (count === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
       return this.#attempt(input, count + 1)
@@ -137,7 +137,7 @@ export class RequestResolver {
     const request = this.#open(input, provisional)
     const headers = new WatchedHeaders([...request.headers.fields])
     request.headers = headers
-    // A match with an answer has no limit otherwise, and `rewrite` can read the body.
+    // `#runAccessPhase` sets no body limit for a match with an answer, but `rewrite` can read the body.
     this.#limitBody(provisional, request)
     return andThen(this.#runAccessPhase(input, provisional, request, view), (early) => {
       if (early.response !== provisional.answer) return early
@@ -166,18 +166,18 @@ export class RequestResolver {
     request: ProxyRequest,
     view: View,
   ): Resolution | Promise<Resolution> {
-    const answer = match.answer ?? this.#limitBody(match, request) ?? shed(admission, match, request)
+    const answer = match.answer ?? this.#limitBody(match, request) ?? admitOrShed(admission, match, request)
     const phase = new AccessPhase(view, match, request, answer)
     const resolve = (response: GatewayResponse | undefined, error?: unknown) => ({
       match,
       request,
       steps: phase.steps,
       response,
-      plugin: response && phase.current,
+      plugin: response && phase.currentPlugin,
       error,
     })
     const onError = (error: unknown) =>
-      resolve(this.#errorResponse(error, match, request, phase.current), error)
+      resolve(this.#errorResponse(error, match, request, phase.currentPlugin), error)
     try {
       const response = phase.start()
       return response instanceof Promise ? response.then(resolve).catch(onError) : resolve(response)
@@ -243,7 +243,7 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
   return { level: 'error', sentence, key: `access ${plugin} ${match?.subject.id}`, ...fields, plugin }
 }
 
-/** The same in each attempt. */
+/** This input stays the same for all match attempts of a request. */
 interface ResolverInput extends RoutedRequest {
   /** The response must not come from an older state of the log. */
   readonly minPosition: Position
@@ -251,10 +251,8 @@ interface ResolverInput extends RoutedRequest {
   readonly admission: Admission | undefined
 }
 
-/**
- * Returns the refusal for a request beyond the fair share of its service. Other requests count from here on.
- */
-function shed(
+/** Returns the refusal for a request beyond the fair share of its service. Any other request takes a slot. */
+function admitOrShed(
   admission: Admission | undefined,
   { dialect, subject }: Match,
   request: ProxyRequest,
@@ -265,7 +263,10 @@ function shed(
   return dialect.refusal(overShare, request)
 }
 
-/** The result is read only, so headers that need no other host are not copied. */
+/**
+ * Returns the headers with the host of an absolute target. They are copied only then, so callers must not
+ * change them.
+ */
 function headersOf(incoming: IncomingRequest, { authority }: Target): Headers {
   if (authority === undefined) return incoming.headers
   const headers = incoming.headers.copy()

@@ -95,11 +95,11 @@ export class ResponseWriter {
   start(response: MutableResponse, upstreamReason: string, upstreamMethod: string | undefined): void {
     const status = response.originalStatus
     const reason = response.status === status ? upstreamReason : undefined
-    // A plugin has changed the method: the client waits for a body that does not come.
+    // If a plugin has changed the method to HEAD, the client expects a body that the upstream omits.
     const lacksBody = upstreamMethod === 'HEAD' && this.#incoming.method !== 'HEAD'
     if (lacksBody && !response.replacement) response.dropBody()
-    if (response.holds && (lacksBody || this.#incoming.method === 'HEAD' || isBodilessStatus(status))) {
-      this.#collect(this.#owner.holdBody(), () => void this.#sendHeld(response, upstreamReason))
+    if (response.headTasks && (lacksBody || this.#incoming.method === 'HEAD' || isBodilessStatus(status))) {
+      this.#collect(this.#owner.holdBody(), () => void this.#sendAfterHeadTasks(response, upstreamReason))
     } else if (response.replacement) {
       this.#owner.abortExchange()
       this.sendWhole(response, response.replacement)
@@ -167,7 +167,8 @@ export class ResponseWriter {
       this.#bodyTransform = undefined
       this.sendWhole(response, changed, reason)
     } catch (error) {
-      // A page of the gateway can't be replaced by another: the same plugin would fail again.
+      // Without a transform, the body was the gateway's own. Another error page would make the same plugin
+      // fail again, so it bypasses the plugins.
       if (this.#bodyTransform || error instanceof BodyBudgetSpent) this.#owner.fail(error)
       else this.#owner.failWithoutPlugins(error)
     }
@@ -242,10 +243,10 @@ export class ResponseWriter {
     })
   }
 
-  /** Sends a response that came without a body, once the plugins let its head go. Never rejects. */
-  async #sendHeld(response: MutableResponse, upstreamReason: string): Promise<void> {
+  /** Sends a response without a body, after the tasks that plugins passed to `holdHead`. Never rejects. */
+  async #sendAfterHeadTasks(response: MutableResponse, upstreamReason: string): Promise<void> {
     try {
-      for (const act of response.holds ?? []) await act()
+      for (const act of response.headTasks ?? []) await act()
       this.#bodyTransform = undefined
       const reason = response.status === response.originalStatus ? upstreamReason : undefined
       if (response.replacement) return this.sendWhole(response, response.replacement)
@@ -276,7 +277,8 @@ export class ResponseWriter {
     const rule = compression ?? this.#deps.compression
     if (!rule || !this.#reply.isOpen) return undefined
     const coding = negotiate(rule, this.#incoming, status, headers)
-    // Plugins that still change the body keep the headers that describe it as they see it.
+    // The headers are copied, because plugins that still transform the body need them to describe the
+    // uncompressed body.
     return coding && { coding, level: rule.level, headers: headers.copy() }
   }
 

@@ -11,8 +11,8 @@ import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 export interface ConfigFault {
   readonly reason: string
   /**
-   * Requests are refused. Loggers, and limits that have `fault_tolerant`, report their failure and let them
-   * pass.
+   * If true, the plugin fails closed: its requests are refused. Loggers, and limits that have
+   * `fault_tolerant`, report their failure and let the requests pass.
    */
   readonly closes: boolean
 }
@@ -20,8 +20,8 @@ export interface ConfigFault {
 export const notInstalled = 'this node does not have the plugin'
 
 /**
- * Rows of older versions can lack fields, and have empty list elements, which match nothing, or everything.
- * So can rows that SQL has written.
+ * Fills in missing fields and removes empty list elements, which would match nothing or everything. Rows that
+ * older versions or plain SQL have written can have both faults.
  */
 export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
@@ -29,7 +29,10 @@ export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonO
   return isDeepStrictEqual(complete, stored) ? stored : complete
 }
 
-/** @param vaults  undefined for APIs, which have none */
+/**
+ * Replaces the vault references in a configuration with their values.
+ * @param vaults  undefined for APIs, which have none
+ */
 export function fillConfig(
   plugin: ShippedPlugin,
   complete: JsonObject,
@@ -48,7 +51,7 @@ export function findConfigFault(
   canRefuse: boolean,
 ): ConfigFault | undefined {
   const refusal = plugin.checkStored?.(filled)
-  // A guard without its secret might accept an empty one, or the text of the reference.
+  // An authentication plugin without its secret might accept an empty one, or the vault reference itself.
   const secret = findUnusableSetting(plugin.schema?.fields.config?.fields ?? plugin.config, complete, filled)
   const reason = secret ? `${secret.field} ${secret.reason}` : refusal
   if (reason === undefined) return undefined

@@ -13,7 +13,7 @@ export interface CompletedStream {
   readonly route: RouteRow | null
   readonly service: ServiceRow | null
   readonly client: Socket
-  /** Undefined unless TLS has ended at the gateway. */
+  /** This is undefined unless the gateway has terminated TLS. */
   readonly tls: JsonObject | undefined
   /** Undefined if no connection to the service was opened. */
   readonly upstream: Socket | undefined

@@ -20,8 +20,8 @@ interface UpstreamState {
 }
 
 /** Minimum time between two lines about an upstream that fails now and then. */
-const everyMs = 10_000
-/** Upstreams remembered. Far fewer fail at the same time. */
+const logIntervalMs = 10_000
+/** The log tracks at most this many upstreams. Far fewer fail at the same time. */
 const upstreamsMax = 1000
 
 export class UpstreamFailureLog {
@@ -42,7 +42,7 @@ export class UpstreamFailureLog {
     this.#failing.set(name, state)
     state.failures++
     const isNew = state.failingSince === undefined || state.loggedReason !== error.reason
-    if (!isNew || now - state.loggedAt < everyMs) return
+    if (!isNew || now - state.loggedAt < logIntervalMs) return
     const { reason } = error
     this.#logger.warn('an upstream fails', {
       upstream: name,
@@ -70,7 +70,7 @@ export class UpstreamFailureLog {
       state.failingSince = undefined
       state.failures = 0
     }
-    if (now - loggedAt >= everyMs) this.#failing.delete(name)
+    if (now - loggedAt >= logIntervalMs) this.#failing.delete(name)
   }
 }
 

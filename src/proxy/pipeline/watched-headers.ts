@@ -1,8 +1,9 @@
 import { Headers } from '../http/headers.ts'
 
 /**
- * Headers that remember the names that plugins have set or removed. Comparing the fields would not do: routes
- * also look at fields that never go upstream, and a plugin that removes such a field changes nothing here.
+ * These headers record the names that plugins set or remove in the phase `rewrite`. A comparison before and
+ * after would miss some changes: routes also match on headers that never go upstream, and those are absent
+ * from this list even before a plugin removes them.
  */
 export class WatchedHeaders extends Headers {
   readonly #changed = new Set<string>()

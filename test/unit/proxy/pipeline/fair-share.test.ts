@@ -12,7 +12,7 @@ describe('the fair share of 1,000 places', () => {
 
   beforeEach(() => {
     const subjects = forEachKind(() => new SubjectCounters())
-    fairShare = new FairShare({ places: 1000, reserve: 8192, counters: new ProxyCounters(), subjects })
+    fairShare = new FairShare({ slots: 1000, reserve: 8192, counters: new ProxyCounters(), subjects })
   })
 
   function claim(name: string, http2Connection?: object): Claim {

@@ -1,18 +1,22 @@
-// One call to end the open requests of a consumer or a route, within one gateway.
+// A termination is one call of `POST /end-requests` within one gateway. It ends the open requests of a
+// consumer or a route.
 //
-// A request that is still in its plugins may have read a credential without having a consumer yet. Such a
-// request keeps the ending, and asks it again when the plugins are done. So it never reaches the service,
+// A request whose plugins still run may have read a credential without having a consumer yet. Such a request
+// keeps the termination, and checks it again when the plugins are done. So it never reaches the service,
 // however long they take.
 import type { Clock } from '../../base/clock.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestOwners } from '../http/request.ts'
 
-/** The counts wait this long for requests in their plugins. Most of these requests belong to someone else. */
-const verdictWaitMs = 250
+/**
+ * `result` waits this long for requests whose plugins still run. The wait is short because most of them turn
+ * out to belong to other consumers.
+ */
+const undecidedWaitMs = 250
 /** A client that takes no error page within this time is cut off. */
-const pageWaitMs = 100
+const errorPageTimeoutMs = 100
 
-export class Ending {
+export class Termination {
   readonly #owner: RequestOwner
   readonly #clock: Clock
   readonly #counts: EndedCounts = { requests: 0, websockets: 0, connections: 0 }
@@ -30,8 +34,8 @@ export class Ending {
     return ids.includes(owners?.[kind]?.id as string)
   }
 
-  /** Announces a request in its plugins, which calls `onDecided` afterwards. */
-  expectVerdict(): void {
+  /** Registers a request whose plugins still run. The request calls `onDecided` when they are done. */
+  addUndecided(): void {
     this.#undecided++
   }
 
@@ -46,15 +50,15 @@ export class Ending {
   }
 
   /** Calls `reset` unless the client has taken its error page soon. */
-  limitPage(closed: Promise<unknown>, reset: () => void): void {
-    const timer = this.#clock.after(pageWaitMs, reset)
+  setErrorPageTimeout(closed: Promise<unknown>, reset: () => void): void {
+    const timer = this.#clock.after(errorPageTimeoutMs, reset)
     void closed.then(() => timer.cancel())
   }
 
   /** Resolves once the counted requests are closed. Call it after every open request was asked. */
   async result(): Promise<EndedCounts> {
     if (this.#undecided > 0) {
-      const timer = this.#clock.after(verdictWaitMs, this.#decided.resolve)
+      const timer = this.#clock.after(undecidedWaitMs, this.#decided.resolve)
       await this.#decided.promise
       timer.cancel()
     }
