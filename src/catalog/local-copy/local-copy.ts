@@ -193,10 +193,6 @@ export class LocalCopy implements CatalogCopy {
     this.#content?.reread(entity)
   }
 
-  has({ name }: Table): boolean {
-    return this.#holderOf(name) !== undefined
-  }
-
   isFirstFor({ name }: Table): boolean {
     return this.#options.isAskedFirst && (this.#content?.table(name)?.isConfirmed ?? false)
   }

@@ -14,7 +14,7 @@ import type { CopyStorage } from '../../../../src/catalog/local-copy/copy-storag
 import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
 import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
 import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
-import { commonFields, defineEntity } from '../../../../src/model/tables/define.ts'
+import { commonFields, defineEntity, type Table } from '../../../../src/model/tables/define.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import {
   api,
@@ -89,6 +89,10 @@ function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log
       },
     },
   }
+}
+
+function canRead(copy: LocalCopy, table: Table): Promise<boolean> {
+  return copy.read(table, async () => true).catch(() => false)
 }
 
 const key = (n: number, text = `k${n}`) => rowOf(n, { key: text, consumer_id: null })
@@ -384,7 +388,7 @@ describe('the local copy', () => {
       await follower.load('start')
       comeBack()
       await datastore.questions.shift()?.fail(new DatastoreMarkedDown())
-      expect([copy.has(api), copy.has(credential)]).to.deep.equal([false, true])
+      expect([await canRead(copy, api), await canRead(copy, credential)]).to.deep.equal([false, true])
     })
 
     it('keeps the changes that a page has missed', async () => {
@@ -440,7 +444,7 @@ describe('the local copy', () => {
       expect(copy.completeId).to.equal(undefined)
       await settle()
       goAway()
-      expect([await find('k1'), copy.has(api)]).to.deep.equal(['unknown', true])
+      expect([await find('k1'), await canRead(copy, api)]).to.deep.equal(['unknown', true])
       expect(copy.status).to.include({
         state: 'failed',
         reason: 'rows of keyauth_credentials lack the column key',
@@ -453,7 +457,7 @@ describe('the local copy', () => {
       catalog.addEntities([token])
       await settle()
       goAway()
-      expect([copy.has(token), await find('k1')]).to.deep.equal([false, 1])
+      expect([await canRead(copy, token), await find('k1')]).to.deep.equal([false, 1])
       expect(copy.status).to.include({ state: 'failed', reason: 'the ids of tokens are not UUIDs' })
     })
 
