@@ -2,14 +2,17 @@
 import { expect } from 'chai'
 import { up } from '../../../migrations/gateway/0022_datastore_notes.ts'
 import { systemClock } from '../../../src/base/clock.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import {
   noteExpectation,
   readExpectations,
   waitForOtherCluster,
 } from '../../../src/datastore/postgres/notes.ts'
+import { ExpectedConfiguration } from '../../../src/node/problems/expected-configuration.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the notes of a datastore', () => {
   let test: TestDatabase
@@ -38,6 +41,31 @@ describe('the notes of a datastore', () => {
     const events = await test.query('select position from events')
     await noteExpectation(primary, 'other-cluster')
     expect(await test.query('select position from events'), 'a repeated note').to.deep.equal(events)
+  })
+
+  it('keeps a node without routes from being ready until it has read them', async () => {
+    let hasRoutes = false
+    const expected = new ExpectedConfiguration({
+      database,
+      log: { watch: () => ({ end() {} }) as never },
+      isConfigured: () => hasRoutes,
+      waived: [],
+      clock: systemClock,
+      logger: silentLogger,
+    })
+    await test.query('alter table datastore_notes rename to away')
+    try {
+      await expected.start()
+      expect(expected.lack).to.include('Postgres has not yet said')
+      expect(expected.problems[0]?.reason).to.include('check the connection to Postgres')
+      hasRoutes = true
+      expect(expected.lack).to.equal(undefined)
+      hasRoutes = false
+      await test.query('alter table away rename to datastore_notes')
+      await until(() => expected.lack === undefined)
+    } finally {
+      expected.stop()
+    }
   })
 
   it('replaces the table that a restore has left, and gives it the grants of the others', async () => {
