@@ -96,6 +96,66 @@ describe('a connection through PgBouncer', () => {
     expect(value.numAffectedRows).to.equal(1n)
   })
 
+  const plainWrite = sql`delete from nodes where false`
+  const writes = [
+    () => plainWrite.execute(database.primary),
+    () => sql`delete from nodes where name = ${'absent'}`.execute(database.urgent),
+    () => database.transaction((trx) => plainWrite.execute(trx), { actor: null }),
+  ]
+  const outcomeOf = (work: Promise<unknown>) =>
+    work.then(
+      () => 'written',
+      (error) => error.sqlState,
+    )
+
+  it('writes in a session that another program has left read-only, and leaves it so', async () => {
+    await open({ default_pool_size: 1 })
+    await pooler.query('set default_transaction_read_only = on')
+    const { user, password, host, port, database: name } = pooler.address
+    const url = `postgres://${user}:${password}@${host}:${port}/${name}?target_session_attrs=read-write`
+    for (const write of writes) {
+      await database.stop()
+      database = openDatabase(test, { url })
+      expect([await outcomeOf(write()), await outcomeOf(write())]).to.deep.equal(['written', 'written'])
+      const readOnly = [{ transaction_read_only: 'on' }]
+      const [ofRead] = await database.readTransaction((read) => read([sql`show transaction_read_only`]))
+      expect([ofRead, await pooler.query('show transaction_read_only')]).to.deep.equal([readOnly, readOnly])
+    }
+  })
+
+  it('does not write to a database that is configured as read-only, whatever a session was left with', async () => {
+    await open({ default_pool_size: 1 })
+    await pooler.query('set default_transaction_read_only = on')
+    await plainWrite.execute(database.primary)
+    await test.query(`alter database "${test.database}" set default_transaction_read_only = on`)
+    try {
+      await pooler.command('reconnect')
+      for (const left of ['on', 'off']) {
+        await pooler.query(`set default_transaction_read_only = ${left}`)
+        for (const write of writes) expect(await outcomeOf(write()), left).to.equal('25006')
+      }
+    } finally {
+      await test.query(
+        `begin read write; alter database "${test.database}" reset default_transaction_read_only; commit`,
+      )
+    }
+  })
+
+  it('counts concurrently, also without the pooler, if sessions have a stricter isolation level', async () => {
+    await open({})
+    await test.query('create table hits as select 0 as count')
+    await test.query(`alter database "${test.database}" set default_transaction_isolation = serializable`)
+    const direct = openDatabase(test)
+    try {
+      const hit = sql`update hits set count = count + ${1} returning pg_sleep(0.1)`
+      const hits = [database, direct, database, direct].map(({ urgent }) => outcomeOf(hit.execute(urgent)))
+      expect(await Promise.all(hits)).to.deep.equal(Array(4).fill('written'))
+    } finally {
+      await direct.stop()
+      await test.query(`alter database "${test.database}" reset default_transaction_isolation`)
+    }
+  })
+
   it("stays with a gateway to which only the pooler's search path leads", async () => {
     await open({ default_pool_size: 1 })
     await test.query('alter schema public rename to moved')
@@ -267,8 +327,10 @@ describe('nodes behind PgBouncer in transaction mode', function () {
   it('log no errors, and leave no setting, lock, cursor or LISTEN in the shared sessions', async () => {
     expect(first.output + second.output).not.to.match(/"level":50|not listening/)
     expect(first.output).to.include('pooler in transaction mode')
+    // Postgres sets transaction_isolation anew for each transaction, whatever source it shows.
     const leftovers = `
-      select name from pg_settings where source = 'session' and name not in ('application_name', 'client_encoding')
+      select name from pg_settings where source = 'session'
+        and name not in ('application_name', 'client_encoding', 'transaction_isolation')
       union all select name from pg_cursors
       union all select pg_listening_channels()
       union all select 'lock' from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`
@@ -287,5 +349,18 @@ describe('nodes behind PgBouncer in transaction mode', function () {
     const counts = (await Promise.all(traffic.map((one) => one.stop()))).flatMap((one) => [...one.values()])
     expect(counts.flatMap(Object.keys)).to.deep.equal(Array(4).fill('200'))
     expect(await test.query(`select from consumers where username = 'paused'`)).to.deep.equal([])
+  })
+
+  it('write and count after another program has left all sessions read-only', async () => {
+    const clients = Array.from({ length: poolSize }, () => new pg.Client({ ...pooler.address }))
+    for (const client of clients) {
+      await client.connect()
+      await client.query('begin; set default_transaction_read_only = on')
+    }
+    await Promise.all(clients.map((client) => client.query('commit').finally(() => client.end())))
+    const limit = { name: 'rate-limiting', config: { year: 1, policy: 'cluster' } }
+    expect(appliedBy(await first.askGateway('POST', '/routes/open/plugins', limit))).to.equal('2/2')
+    expect((await first.call('/moved')).status).to.equal(200)
+    expect((await second.call('/moved')).status).to.equal(429)
   })
 })

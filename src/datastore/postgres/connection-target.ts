@@ -1,9 +1,11 @@
 // One way to log in to one server, and the checks of a new session.
+
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import pg from 'pg'
 import type { PostgresUrl } from '../../base/net/postgres-url.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
+import { isConfiguredReadOnly } from './session-settings.ts'
 
 /** The values of libpq's `target_session_attrs`. */
 export type Role = 'any' | 'read-write' | 'read-only' | 'primary' | 'standby'
@@ -78,7 +80,7 @@ interface SessionFacts {
 export async function requireRole(client: pg.Client, { role, name }: ConnectionTarget): Promise<void> {
   if (role === 'any') return
   const { rows } = await client.query<SessionFacts>(
-    `select pg_is_in_recovery() as "isStandby", current_setting('transaction_read_only')::boolean as "isReadOnly"`,
+    `select pg_is_in_recovery() as "isStandby", pg_is_in_recovery() or ${isConfiguredReadOnly} as "isReadOnly"`,
   )
   const facts = rows[0] as SessionFacts
   if (!fits[role](facts)) throw new WrongRole(name, describe(facts))

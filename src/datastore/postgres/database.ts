@@ -358,6 +358,8 @@ function sessionConfig(options: Destination): SessionConfig {
       tcp_keepalives_count: 3,
       // Same as in the triggers, whose images are compared.
       timezone: 'UTC',
+      // At a stricter level, one of two concurrent counts would fail.
+      default_transaction_isolation: 'read committed',
     },
     schema: options.schema,
     types: { getTypeParser },

@@ -2,7 +2,7 @@
 // in another session of the server, which other programs use too. There, settings must begin and end with a
 // transaction.
 import pg from 'pg'
-import { codeOf } from '../../base/errors.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
 import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
 
 /** Null stands for the value that a new session has. */
@@ -30,11 +30,36 @@ const sessionSchemaQuery = 'select current_schema() as name'
 const allowViews = `case when current_setting('restrict_nonsystem_relation_kind', true) <> ''
   then set_config('restrict_nonsystem_relation_kind', null, true) end`
 
+/**
+ * True if the settings of the server, the database or the role forbid writes, whatever another program has
+ * set in the session.
+ */
+export const isConfiguredReadOnly = `set_config('default_transaction_read_only', null, true)::boolean`
+
+/** SQL cannot raise an error, so `checkReadOnly` reads this setting, which does not exist. */
+const leftReadOnly = 'troop.session_was_left_read_only'
+
+/** Makes the transaction read-only if the configuration says so, and fails if only the session does. */
+const checkReadOnly = `case when ${isConfiguredReadOnly} then set_config('transaction_read_only', 'on', true)
+  when current_setting('transaction_read_only')::boolean and not pg_is_in_recovery()
+  then current_setting('${leftReadOnly}') end`
+
+/**
+ * Must precede every query, so it cannot have a condition, and a standby refuses it. It ends with the
+ * transaction even without `local`, which would log a warning outside of `begin`.
+ */
+const allowWrites = 'set transaction_read_only = off'
+
+/** For statements without `begin`: a default that is set within their transaction comes too late. */
+const readCommitted = `set transaction_isolation = 'read committed'`
+
 export class SessionSettings {
   readonly #client: pg.Client
   readonly #settings: Settings
   #placement: Placement
   #isPooled = false
+  /** True from a failure of `checkReadOnly` until any other, since the server may be a standby by then. */
+  #sendsAllowWrites = false
 
   /** @param schema  the only one of the search path, unless it has Kong's tables */
   constructor(client: pg.Client, settings: Settings, schema?: string) {
@@ -93,8 +118,28 @@ export class SessionSettings {
    */
   query(statement: Statement, guard?: string): Promise<unknown> {
     const needsSettings = this.#isPooled && this.beginsTransaction(statement.text)
-    const preludes = needsSettings ? [`${this.#setConfig('transaction')}, ${allowViews}`] : []
-    if (guard) preludes.push(guard)
+    const guards = guard ? [guard] : []
+    return needsSettings ? this.#beginPooled(statement, guards) : this.#queryAfter(guards, statement)
+  }
+
+  /** Takes a second attempt when it first meets a session that another program has left read-only. */
+  async #beginPooled(statement: Statement, guards: readonly string[]): Promise<unknown> {
+    const settings = `${this.#setConfig('transaction')}, ${allowViews}`
+    const begin = opening.exec(statement.text)?.[0]
+    if (begin?.includes('read only')) return this.#queryAfter([settings, ...guards], statement)
+    const preludes = [`${settings}, ${checkReadOnly}`, ...guards]
+    if (!begin) preludes.unshift(readCommitted)
+    try {
+      return await this.#queryAfter(this.#sendsAllowWrites ? [allowWrites, ...preludes] : preludes, statement)
+    } catch (error) {
+      this.#sendsAllowWrites = codeOf(error) === unknownSetting && describeError(error).includes(leftReadOnly)
+      if (!this.#sendsAllowWrites) throw error
+      if (begin) await this.#client.query('rollback')
+      return this.#queryAfter([allowWrites, ...preludes], statement)
+    }
+  }
+
+  #queryAfter(preludes: readonly string[], statement: Statement): Promise<unknown> {
     if (preludes.length === 0) return this.#client.query(statement)
     return statement.values.length > 0
       ? this.#queryBound(preludes, statement)
