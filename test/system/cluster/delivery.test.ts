@@ -24,13 +24,16 @@ describe('change delivery to other nodes', () => {
     const two = await group.start({ cluster: { ...settings, ...second } })
     return [one, two] as const
   }
-  const addApi = (node: NodeProcess, name: string) =>
-    node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
-  /** Adds APIs through one node and calls them through the other, until each is there. */
+  const addService = (node: NodeProcess) =>
+    node.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
+  const addRoute = (node: NodeProcess, name: string) =>
+    node.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
+  /** Adds routes through one node and calls them through the other, until each is there. */
   const travels = async (from: NodeProcess, to: NodeProcess) => {
+    await addService(from)
     for (let i = 0; i < 5; i++) {
-      expect((await addApi(from, `api-${i}`)).status).to.equal(201)
-      await until(async () => (await to.call(`/api-${i}`)).status === 200)
+      expect((await addRoute(from, `${i}-route`)).status).to.equal(201)
+      await until(async () => (await to.call(`/${i}-route`)).status === 200)
     }
   }
 
@@ -38,17 +41,18 @@ describe('change delivery to other nodes', () => {
     await group.silence()
     const [one, two] = await pair({ ...patientCluster, heartbeat_interval: never })
     await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 2)
+    await addService(one)
     for (let i = 0; i < 20; i++) {
-      const written = await addApi(i % 2 ? one : two, `api-${i}`)
+      const written = await addRoute(i % 2 ? one : two, `${i}-route`)
       expect(written.headers.get('x-troop-applied')).to.equal('2/2')
-      expect((await (i % 2 ? two : one).call(`/api-${i}`)).status).to.equal(200)
+      expect((await (i % 2 ? two : one).call(`/${i}-route`)).status).to.equal(200)
     }
   })
 
   it('delivers a change by notification without connections between nodes', async () => {
     const [one, two] = await pair({ heartbeat_interval: never, encrypt: key(1) }, { encrypt: key(2) })
     await travels(one, two)
-    await addApi(two, 'last').then(({ headers }) => expect(headers.get('x-troop-applied')).to.equal('1/2'))
+    await addRoute(two, 'last').then(({ headers }) => expect(headers.get('x-troop-applied')).to.equal('1/2'))
   })
 
   it('delivers a change by reading the log, without connections and notifications', async () => {
@@ -63,9 +67,10 @@ describe('change delivery to other nodes', () => {
     try {
       const node = await NodeProcess.start({ ...database, port: wire.port })
       group.nodes.push(node)
-      await addApi(node, 'shop')
-      await node.ask('POST', '/apis/shop/plugins', { name: 'key-auth' })
-      await node.ask('POST', '/consumers', { username: 'bob' })
+      await addService(node)
+      await addRoute(node, 'shop')
+      await node.askGateway('POST', '/routes/shop/plugins', { name: 'key-auth' })
+      await node.askGateway('POST', '/consumers', { username: 'bob' })
       await node.logged(/local copy is complete/)
       const [{ name }] = (await node.ask('GET', '/cluster')).body.data
       let isCommitted = false
@@ -73,9 +78,9 @@ describe('change delivery to other nodes', () => {
         if (isCommitted) connection.cut()
         isCommitted ||= data.includes('set constraints all immediate')
       }
-      const { status, headers } = await node.ask('POST', '/consumers/bob/key-auth', { key: 'new' })
+      const { status, headers } = await node.askGateway('POST', '/consumers/bob/key-auth', { key: 'new' })
       expect([status, headers.get('x-troop-applied')]).to.deep.equal([201, '0/1'])
-      expect((await node.call('/shop?apikey=new')).status, 'an unknown key').to.equal(403)
+      expect((await node.call('/shop?apikey=new')).status, 'an unknown key').to.equal(401)
       expect(headers.get('x-troop-lagging')).to.equal(name)
       wire.onRequest = () => {}
       await until(async () => (await node.call('/shop?apikey=new')).status === 200)
@@ -92,28 +97,28 @@ describe('change delivery to other nodes', () => {
       const cut = await NodeProcess.start({ ...database, port: wire.port })
       group.nodes.push(cut)
       await until(async () => (await one.ask('GET', '/cluster?status=alive')).body.total === 2)
-      await addApi(one, 'before')
+      await addService(one)
+      await addRoute(one, 'before')
       expect((await cut.call('/before')).status).to.equal(200)
       wire.isolate()
       for (let i = 0; i < 10; i++) {
-        const written = await one.ask('PATCH', '/apis/before', {
-          upstream_url: `${group.upstream.url}/v${i}`,
-        })
+        const written = await one.askGateway('PATCH', '/services/shop', { path: `/v${i}` })
         expect(written.headers.get('x-troop-applied')).to.equal('2/2')
         expect((await cut.call('/before')).body.url, 'as it was changed').to.include(`/v${i}`)
       }
       const confirmed = async (path: string, body: JsonObject) =>
-        expect((await one.ask('POST', path, body)).headers.get('x-troop-applied'), path).to.equal('2/2')
-      await confirmed('/apis', { name: 'new', request_path: '/new', upstream_url: group.upstream.url })
-      expect((await cut.call('/new')).status, 'a new API').to.equal(200)
-      await confirmed('/apis/new/plugins', { name: 'key-auth' })
+        expect((await one.askGateway('POST', path, body)).headers.get('x-troop-applied'), path).to.equal(
+          '2/2',
+        )
+      await confirmed('/services', { name: 'new', url: group.upstream.url })
+      await confirmed('/services/new/routes', { name: 'new', paths: ['/new'] })
+      expect((await cut.call('/new')).status, 'a new route').to.equal(200)
+      await confirmed('/routes/new/plugins', { name: 'key-auth' })
       await confirmed('/consumers', { username: 'bob' })
       await confirmed('/consumers/bob/key-auth', { key: 'new' })
       expect((await cut.call('/new')).status).to.equal(401)
       expect((await cut.call('/new?apikey=new')).status, 'a new key').to.equal(200)
-      expect(
-        (await cut.ask('POST', '/apis', { name: 'x', request_path: '/x', upstream_url: 'http://a' })).status,
-      ).to.equal(503)
+      expect((await addRoute(cut, 'refused')).status).to.equal(503)
     } finally {
       await wire.stop()
     }

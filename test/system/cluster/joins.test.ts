@@ -44,12 +44,13 @@ describe('joining nodes', () => {
   it('serves nothing older than a completed write on joining nodes, while 200 writes run', async () => {
     const one = await group.start()
     const version = (i: number) => `${group.upstream.url}/v${i}/`
-    await one.ask('POST', '/apis', { name: 'a', request_path: '/a', upstream_url: version(0) })
+    await one.askGateway('POST', '/services', { name: 'a', url: version(0) })
+    await one.askGateway('POST', '/services/a/routes', { paths: ['/a'] })
     let completed = 0
     let isWriting = true
     const write = async () => {
       for (let i = 1; i <= 200; i++) {
-        const { headers } = await one.ask('PATCH', '/apis/a', { upstream_url: version(i) })
+        const { headers } = await one.askGateway('PATCH', '/services/a', { url: version(i) })
         const [applied, of] = (headers.get('x-troop-applied') as string).split('/')
         if (applied === of) completed = i
       }

@@ -28,11 +28,8 @@ describe('node with cluster.max_staleness', () => {
     one = await group.start({ ...settings, cluster })
     cut = await NodeProcess.start({ ...group.database, port: wire.port }, { ...settings, cluster })
     group.nodes.push(cut)
-    await one.ask('POST', '/apis', {
-      name: 'a',
-      request_path: '/a',
-      upstream_url: `${group.upstream.url}/v0`,
-    })
+    await one.askGateway('POST', '/services', { name: 'a', url: `${group.upstream.url}/v0` })
+    await one.askGateway('POST', '/services/a/routes', { paths: ['/a'], strip_path: false })
     await until(async () => (await cut.call('/a')).status === 200)
   }
   const stop = async () => {
@@ -41,7 +38,7 @@ describe('node with cluster.max_staleness', () => {
   }
 
   let version = 0
-  const change = () => one.ask('PATCH', '/apis/a', { upstream_url: `${group.upstream.url}/v${++version}` })
+  const change = () => one.askGateway('PATCH', '/services/a', { path: `/v${++version}` })
   const nameOf = async (node: NodeProcess) =>
     (await group.database.query('select name from nodes order by life')).map(({ name }) => name as string)[
       node === one ? 0 : 1

@@ -23,11 +23,14 @@ describe('datastore outage', () => {
     upstream = await new Upstream().start()
     node = await NodeProcess.start(database, { workers: 2, cluster: { start_without_postgres: 'never' } })
     for (const name of ['open', 'guarded', 'unseen']) {
-      await node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
+      await node.askGateway('POST', '/services', { name, url: upstream.url })
+      await node.askGateway('POST', `/services/${name}/routes`, { name, paths: [`/${name}`] })
     }
-    await node.ask('POST', '/apis/guarded/plugins', { name: 'key-auth' })
-    await node.ask('POST', '/consumers', { username: 'bob' })
-    for (const key of ['warm', 'cold']) await node.ask('POST', '/consumers/bob/key-auth', { key })
+    // A node has all routes with their plugins from its start, but reads the plugins of an API on demand.
+    await node.ask('POST', '/apis', { name: 'old', request_path: '/old', upstream_url: upstream.url })
+    await node.askGateway('POST', '/routes/guarded/plugins', { name: 'key-auth' })
+    await node.askGateway('POST', '/consumers', { username: 'bob' })
+    for (const key of ['warm', 'cold']) await node.askGateway('POST', '/consumers/bob/key-auth', { key })
     // What was written before a node starts, it has not heard of.
     node.signal('SIGTERM')
     await node.ended()
@@ -51,22 +54,24 @@ describe('datastore outage', () => {
     const cutAt = systemClock.monotonic()
 
     expect((await node.call('/guarded?apikey=cold')).status).to.equal(503)
-    expect((await node.call('/unseen')).status).to.equal(503)
+    expect((await node.call('/unseen')).status).to.equal(200)
+    expect((await node.call('/old')).status).to.equal(503)
     expect((await node.call('/guarded?apikey=cold')).text).to.match(/datastore/)
-    const write = await node.ask('POST', '/consumers', { username: 'eve' })
+    const write = await node.askGateway('POST', '/consumers', { username: 'eve' })
     expect(write.status).to.equal(503)
     expect((await node.ask('GET', '/apis')).status).to.equal(503)
+    expect((await node.askGateway('GET', '/routes')).status).to.equal(503)
 
     await systemClock.sleep(outageMs - (systemClock.monotonic() - cutAt))
     await server.start()
     await database.query(
-      `insert into apis (name, request_path, upstream_url) values ('later', '/later', $1)`,
-      [upstream.url],
+      `insert into gateway_routes (protocols, paths, service)
+       select '["http"]', '["/later"]', id from gateway_services where name = 'open'`,
     )
     await until(async () => (await node.call('/later')).status === 200)
     await until(async () => (await node.call('/guarded?apikey=cold')).status === 200)
-    expect((await node.call('/unseen')).status).to.equal(200)
-    expect((await node.ask('POST', '/consumers', { username: 'eve' })).status).to.equal(201)
+    expect((await node.call('/old')).status).to.equal(200)
+    expect((await node.askGateway('POST', '/consumers', { username: 'eve' })).status).to.equal(201)
 
     const seen = await traffic.stop()
     expect(seen.get('/open')).to.have.all.keys('200')
