@@ -1,6 +1,7 @@
 // Which tests run in which command, and which of them share a process. `everyday` and `full` have each test
 // exactly once.
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { root } from '../support/sources.ts'
 
 /** One mocha process. */
@@ -75,8 +76,13 @@ function slowJobs(): Job[] {
   const system = testsIn('system').filter((file) => !everyday.flat().includes(file))
   return [
     ...everyday.map((files): Job => ({ files, tests: 'tagged' })),
-    ...eachAlone([...slowFiles, ...system]),
+    { files: system.filter(usesSharedGroup), tests: 'all' },
+    ...eachAlone([...slowFiles, ...system.filter((file) => !usesSharedGroup(file))]),
   ]
+}
+
+function usesSharedGroup(file: string): boolean {
+  return readFileSync(join(root, file), 'utf8').includes('/support/node/shared-group.ts')
 }
 
 /** Returns the files that `npm test` loads, grouped by the process that they share. */

@@ -4,8 +4,9 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeClient } from '../../../src/node/host/node-client.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 
 const names = ['a', 'b', 'c']
 const ids = [1, 2, 3].map((n) => `00000000-0000-4000-8000-00000000000${n}`)
@@ -21,15 +22,13 @@ const configuration = fc.record({
   keys: fc.subarray(['k1', 'k2']),
 })
 
-describe('configuration files on two nodes', () => {
+describe('configuration files on three nodes', () => {
   let group: NodeGroup
   let node: NodeProcess
   before(async () => {
-    group = await NodeGroup.make()
-    node = await group.start()
-    await group.start()
+    group = await sharedGroup()
+    node = group.nodes[0] as NodeProcess
   })
-  after(() => group?.remove())
 
   const ask = async (act: 'plan' | 'apply', file: JsonObject, options: JsonObject = {}) => {
     const request = { files: [{ name: 'kong.yml', ...file }], prune: true, ...options }
@@ -73,6 +72,6 @@ describe('configuration files on two nodes', () => {
     await fc.assert(check, { numRuns: 10 })
     const audits = Object.values((await client?.ask((asked) => asked.verify(10_000))) ?? {})
     const wrong = audits.map((audit) => ('value' in audit ? audit.value.wrong : undefined))
-    expect(wrong).to.deep.equal([[], []])
+    expect(wrong).to.deep.equal([[], [], []])
   })
 })

@@ -1,10 +1,10 @@
-// Groups on two real nodes: what is written through one counts at the other from the moment at which the
+// Groups on real nodes: what is written through one counts at another from the moment at which the
 // write returns.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
-import { eventually } from '../../support/wait.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('acl group changed on one node', () => {
   let group: NodeGroup
@@ -15,12 +15,8 @@ describe('acl group changed on one node', () => {
   const alices = '/consumers/alice/acls'
 
   before(async () => {
-    group = await NodeGroup.make()
-    one = await group.start({ workers: 2 })
-    two = await group.start({ workers: 2 })
-    await eventually(async () =>
-      expect((await one.ask('GET', '/cluster?status=alive')).body.total).to.equal(2),
-    )
+    group = await sharedGroup()
+    ;[one, two] = group.nodes as [NodeProcess, NodeProcess]
     for (const username of ['bob', 'alice']) {
       await written('POST', '/consumers', { username })
       await written('POST', `/consumers/${username}/key-auth`, { key: username })
@@ -29,13 +25,11 @@ describe('acl group changed on one node', () => {
     await guardedApi('open', { blacklist: ['banned'] })
   })
 
-  after(() => group?.remove())
-
   /** A write through the first node, which all nodes have when it returns. */
   async function written(method: string, path: string, body?: JsonObject): Promise<Answer> {
     const answer = await one.ask(method, path, body)
     expect(answer.status, answer.text).to.be.within(200, 204)
-    expect(answer.headers.get('x-troop-applied')).to.equal('2/2')
+    expect(answer.headers.get('x-troop-applied')).to.equal('3/3')
     return answer
   }
 

@@ -3,8 +3,9 @@ import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('consumer groups on real nodes @slow', () => {
   let group: NodeGroup
@@ -12,16 +13,12 @@ describe('consumer groups on real nodes @slow', () => {
   let line: CommandLine
 
   before(async () => {
-    group = await NodeGroup.make()
-    first = await group.start()
-    await Promise.all([group.start(), group.start()])
+    group = await sharedGroup()
+    first = group.nodes[0] as NodeProcess
     line = await CommandLine.on(group.database)
   })
   beforeEach(() => apply(plans('free')))
-  after(async () => {
-    await line?.remove()
-    await group?.remove()
-  })
+  after(() => line?.remove())
 
   const limit = (year: number) => ({ name: 'rate-limiting', config: { year, policy: 'cluster' } })
   const plans = (ofAnn: string): JsonObject => ({

@@ -2,8 +2,9 @@
 // as soon as the write returns, by whichever lists these hold already.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
 describe('global plugins', () => {
@@ -12,20 +13,16 @@ describe('global plugins', () => {
   let two: NodeProcess
 
   before(async () => {
-    group = await NodeGroup.make()
-    ;[one, two] = (await Promise.all([group.start({ workers: 2 }), group.start({ workers: 2 })])) as [
-      NodeProcess,
-      NodeProcess,
-    ]
+    group = await sharedGroup()
+    ;[one, two] = group.nodes as [NodeProcess, NodeProcess]
     for (const name of ['a', 'b']) {
       await write(one, 'POST', '/apis', { name, request_path: `/${name}`, upstream_url: group.upstream.url })
     }
     await write(one, 'POST', '/consumers', { username: 'bob' })
     await write(one, 'POST', '/consumers/bob/key-auth', { key: 'bobs' })
   })
-  after(() => group.remove())
 
-  /** Writes, and expects that both nodes have it. */
+  /** Writes, and expects that all nodes have it. */
   const write = async (
     node: NodeProcess,
     method: string,
@@ -34,7 +31,7 @@ describe('global plugins', () => {
   ): Promise<Answer> => {
     const answered = await node.ask(method, path, body)
     expect(answered.status, JSON.stringify(answered.body)).within(200, 204)
-    expect(answered.headers.get('x-troop-applied')).equal('2/2')
+    expect(answered.headers.get('x-troop-applied')).equal('3/3')
     return answered
   }
 
@@ -49,7 +46,8 @@ describe('global plugins', () => {
     return [...new Set(all.map(({ status }) => status))]
   }
   const expectEverywhere = async (path: string, status: number, key?: string) => {
-    for (const node of [two, one]) expect(await statuses(node, path, key), path).deep.equal([status])
+    for (const node of group.nodes.toReversed())
+      expect(await statuses(node, path, key), path).deep.equal([status])
   }
 
   it('applies, changes and removes a global plugin on all nodes at once, unless an API has its own', async () => {

@@ -6,6 +6,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 import { eventually } from '../../support/wait.ts'
 
 const provider = { provision_key: 'provision123', authenticated_userid: 'id123' }
@@ -21,11 +22,9 @@ describe('oauth2 on three nodes', () => {
   let nodes: readonly NodeProcess[]
 
   before(async () => {
-    group = await NodeGroup.make()
-    for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
+    group = await sharedGroup()
     nodes = group.nodes
     ;[one, two, three] = group.nodes as [NodeProcess, NodeProcess, NodeProcess]
-    await eventually(async () => expect((await one.ask('GET', '/cluster?status=alive')).body.total).equal(3))
     await write('POST', '/apis', { name: 'api', request_path: '/api', upstream_url: group.upstream.url })
     const config = {
       provision_key: provider.provision_key,
@@ -37,7 +36,6 @@ describe('oauth2 on three nodes', () => {
     }
     await write('POST', '/apis/api/plugins', { name: 'oauth2', config })
   })
-  after(() => group?.remove())
 
   let application: string
   beforeEach(async () => {

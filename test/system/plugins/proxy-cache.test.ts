@@ -1,14 +1,13 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('proxy-cache on several nodes', () => {
   let group: NodeGroup
   before(async () => {
-    group = await NodeGroup.make()
-    await Promise.all([1, 2].map(() => group.start()))
+    group = await sharedGroup()
   })
-  after(() => group?.remove())
 
   const admin = (node: number, method: string, path: string, body?: JsonObject) =>
     fetch(`${group.nodes[node]?.gatewayAdmin}${path}`, {
@@ -29,15 +28,13 @@ describe('proxy-cache on several nodes', () => {
     const { id } = (await (
       await admin(0, 'POST', '/routes/r/plugins', { name: 'proxy-cache', config: { strategy: 'memory' } })
     ).json()) as JsonObject
-    const [filled, hits] = [
-      ['Miss', 'Hit', 'Miss', 'Hit'],
-      ['Hit', 'Hit', 'Hit', 'Hit'],
-    ]
+    const filled = group.nodes.flatMap(() => ['Miss', 'Hit'])
+    const hits = group.nodes.flatMap(() => ['Hit', 'Hit'])
     expect(await statuses()).deep.equal(filled)
     expect(await statuses()).deep.equal(hits)
 
     const dropped = await admin(1, 'DELETE', '/proxy-cache')
-    expect([dropped.status, dropped.headers.get('x-troop-applied')]).deep.equal([204, '2/2'])
+    expect([dropped.status, dropped.headers.get('x-troop-applied')]).deep.equal([204, '3/3'])
     expect(await statuses()).deep.equal(filled)
 
     const key = (await group.nodes[0]?.call('/cached'))?.headers.get('x-cache-key')

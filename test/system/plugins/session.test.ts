@@ -1,18 +1,16 @@
 // Sessions on three real nodes: one that begins at a node counts at the others at once, and so does its end.
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { eventually } from '../../support/wait.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 
 describe('session on three nodes', () => {
   let group: NodeGroup
 
   before(async () => {
-    group = await NodeGroup.make()
-    for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
+    group = await sharedGroup()
     const [one] = group.nodes as [NodeProcess]
-    await eventually(async () => expect((await one.ask('GET', '/cluster?status=alive')).body.total).equal(3))
     const write = async (path: string, body: JsonObject) => {
       const { status, text } = await one.askGateway('POST', path, body)
       expect(status, text).equal(201)
@@ -25,7 +23,6 @@ describe('session on three nodes', () => {
     await write('/routes/app/plugins', { name: 'key-auth', config: { anonymous: 'anonymous' } })
     await write('/consumers/anonymous/plugins', { name: 'request-termination', config: { status_code: 401 } })
   })
-  after(() => group?.remove())
 
   const call = (node: NodeProcess, headers: Record<string, string>, path = '/app', method = 'GET') =>
     node.call(path, { method, headers: { ...headers, connection: 'close' } })

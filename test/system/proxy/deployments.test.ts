@@ -2,8 +2,9 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { sharedGroup } from '../../support/node/shared-group.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
 
 describe('a deployment', () => {
@@ -12,16 +13,12 @@ describe('a deployment', () => {
   let servers: Upstream[]
 
   before(async () => {
-    group = await NodeGroup.make()
-    for (let i = 0; i < 3; i++) await group.start()
+    group = await sharedGroup()
     servers = await Promise.all([1, 2, 3, 4].map(() => new Upstream().start()))
     group.upstream.answer = (_, response) => response.writeHead(500).end('no upstream has this name')
     for (const server of servers) server.answer = (_, response) => response.end(`${server.port}`)
   })
-  after(async () => {
-    await group?.remove()
-    await Promise.all(servers.map((server) => server.stop()))
-  })
+  after(() => Promise.all(servers.map((server) => server.stop())))
 
   function call(node: NodeProcess, method = 'GET') {
     const port = Number(new URL(node.proxy).port)
