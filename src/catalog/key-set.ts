@@ -86,7 +86,9 @@ export class KeySet {
     const { memory, count, size, used } = this.#slots
     if (!this.#next) {
       if (used < count * loadMax) return
-      const room = Math.max(slotsMin, Math.ceil((size + 1) / loadAfterCopy))
+      // After many removals, more keys can arrive during the copy than the set has now.
+      const sizeAfterCopy = size + count / slotsPerAdd
+      const room = Math.ceil(Math.max(slotsMin, (size + 1) / loadAfterCopy, sizeAfterCopy / loadMax))
       this.#next = { slots: new Slots(bufferFor(room, memory)), copied: 0 }
     }
     const { slots, copied } = this.#next

@@ -29,6 +29,18 @@ describe('KeySet', () => {
     )
   })
 
+  it('takes new keys after all keys of a nearly full set were removed', () => {
+    const set = KeySet.create(secret)
+    const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, n) => `${prefix} ${n}`)
+    // A few more keys would start a copy.
+    const former = keysOf('former', 20_892)
+    for (const key of former) set.add(key)
+    for (const key of former) set.remove(key)
+    const added = keysOf('new', 4000)
+    for (const key of added) set.add(key)
+    expect([...former, ...added].filter((key) => set.has(key))).to.deep.equal(added)
+  })
+
   it('takes 9 to 15 bytes per key and finds no other keys', () => {
     const set = KeySet.create(secret)
     let least = Number.POSITIVE_INFINITY
