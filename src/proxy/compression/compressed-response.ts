@@ -3,7 +3,8 @@
 //
 //   the body is small and complete by then    it is compressed at once, and needs no open compressor
 //   otherwise                                 a compressor takes the chunks as they come, and flushes after
-//   each batch too many compressors are open             the response goes out unchanged
+//                                             each batch
+//   too many compressors are open             the response goes out unchanged
 //
 // So no byte ever waits for a later byte of the service.
 import type { Transform } from 'node:stream'

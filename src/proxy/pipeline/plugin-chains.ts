@@ -1,5 +1,5 @@
 // The open plugins of one worker, and the order in which they run (docs/reference/plugins.md). Each phase
-// gets the `config` of the row that applies: routing/plugin-scopes.ts selects it for a route,
+// gets the `config` of the row that applies: routing/plans/plugin-scopes.ts selects it for a route,
 // kong08/routing/api-plugins.ts for an API.
 
 import type { JsonObject, Row } from '../../base/json.ts'
