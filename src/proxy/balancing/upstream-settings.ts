@@ -56,7 +56,7 @@ export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | n
       hashFallback: sourceOf(row, 'hash_fallback'),
       cookiePath: row.hash_on_cookie_path ?? '/',
       slots: row.slots ?? 10_000,
-      threshold: threshold ?? 0,
+      threshold: Number(threshold ?? 0),
       hostHeader,
       clientCertificate: certificate
         ? { certificate: String(certificate.cert), key: String(certificate.key) }
@@ -84,10 +84,10 @@ function probeSettings(active: Partial<ActiveChecks>): Omit<ProbeSettings, 'host
   const seconds = (value: number | null | undefined) => (value ?? 0) * 1000
   return {
     type: active.type ?? 'http',
-    path: active.http_path ?? '/',
+    path: String(active.http_path ?? '/'),
     headers: active.headers ?? {},
     timeoutMs: seconds(active.timeout ?? 1) || unlimitedMs,
-    concurrency: active.concurrency ?? 10,
+    concurrency: Number(active.concurrency ?? 10),
     serverName: active.https_sni ?? undefined,
     verifiesTls: active.https_verify_certificate !== false,
     healthyMs: seconds(objectOf(active.healthy).interval),
@@ -100,10 +100,10 @@ function checksOf(part: Partial<ActiveChecks | PassiveChecks>): Checks {
   const healthy = objectOf(part.healthy)
   const unhealthy = objectOf(part.unhealthy)
   const limits: ReportLimits = {
-    success: healthy.successes ?? 0,
-    http: unhealthy.http_failures ?? 0,
-    tcp: unhealthy.tcp_failures ?? 0,
-    timeout: unhealthy.timeouts ?? 0,
+    success: Number(healthy.successes ?? 0),
+    http: Number(unhealthy.http_failures ?? 0),
+    tcp: Number(unhealthy.tcp_failures ?? 0),
+    timeout: Number(unhealthy.timeouts ?? 0),
   }
   return {
     limits,
@@ -114,6 +114,7 @@ function checksOf(part: Partial<ActiveChecks | PassiveChecks>): Checks {
 
 /**
  * A row that SQL or an older version has written can lack any record of `healthchecks`, and any field of one.
+ * Postgres checks no types within that column, so its values are converted.
  */
 function objectOf<Values>(record: Values | null | undefined): Partial<Values> {
   return record ?? {}
