@@ -240,8 +240,7 @@ describe('a connection through PgBouncer', () => {
   })
 })
 
-describe('nodes behind PgBouncer in transaction mode', function () {
-  this.timeout(120_000)
+describe('nodes behind PgBouncer in transaction mode', () => {
   const poolSize = 3
   let test: TestDatabase
   let pooler: PgBouncer

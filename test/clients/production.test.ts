@@ -26,8 +26,7 @@ const firstGateway = blocksOf('docs/start/first-gateway.md')
 const hosts = ['127.0.0.11', '127.0.0.12', '127.0.0.13'] as const
 const callOrders = 'curl -sS --cacert gateway.crt --connect-to ::10.0.0.5:443 https://api.example.com/orders'
 
-describe('the set-up for production in the manual @slow', function () {
-  this.timeout(180_000)
+describe('the set-up for production in the manual @slow', () => {
   const resources = new CleanupStack()
   /** By the ports that the pages have. */
   const ports: Record<string, number> = {}

@@ -9,8 +9,7 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-describe('the logs of a node', function () {
-  this.timeout(120_000)
+describe('the logs of a node', () => {
   const headers = { authorization: 'Bearer sesame' }
   let database: TestDatabase
   let directory: string
