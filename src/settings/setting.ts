@@ -1,6 +1,6 @@
 // Describes how a setting is declared. The declarations are in topics/, and settings.ts joins them.
 
-interface Common {
+export interface Common {
   /** Complete sentences, with the effect of raising the value. */
   readonly help: string
   /** What holds without a value, if there is no `default`. */
