@@ -167,6 +167,9 @@ describe('taking a right away @slow', () => {
       await addConsumerAndRoute(name, keyAuth, { name: 'session', config: { storage } })
       await admin('POST', `/consumers/${name}/key-auth`, { key: name })
       const { headers } = await post(name, '/', {}, 'apikey', name)
+      // The response with a new cookie does not wait for the session's row.
+      if (storage === 'kong')
+        await eventually(async () => expect((await admin('GET', '/sessions')).data).to.have.length(1))
       return String(headers['set-cookie']).split(';')[0] as string
     }
     const logOut = (name: string, cookie: string) => post(name, '/?session_logout=1', {}, 'Cookie', cookie)
