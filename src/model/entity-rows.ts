@@ -2,7 +2,7 @@
 // catalog handle any `Row`. Code that takes rows of one table from them casts once, and passes the type on.
 import type { Json } from '../base/json.ts'
 import type { consumers } from './entities/consumers.ts'
-import type { pluginFields } from './entities/plugins.ts'
+import type { pluginFields } from './entities/plugin-fields.ts'
 import type { routeFields } from './entities/routes.ts'
 import type { services } from './entities/services.ts'
 import type { targets } from './entities/targets.ts'
@@ -16,6 +16,9 @@ export type UpstreamRow = RowOf<typeof upstreams.fields>
 export type TargetRow = RowOf<typeof targets.fields>
 /** One configuration of a plugin. */
 export type PluginRow = RowOf<typeof pluginFields>
+
+/** The fields that name a service, a route, a plugin's configuration or an API of Kong 0.8. */
+export type NamedRow = Pick<RouteRow, 'id' | 'name'>
 
 /**
  * A row of which only the names of the fields are known, such as a consumer that a plugin has made up, or a

@@ -13,6 +13,9 @@ type Attributes = Omit<Field, 'type'>
 /** The bound of the attributes that a builder takes. */
 export type KnownAttributes<Given> = Only<Attributes, Given>
 
+/** The bound of the fields of a record. */
+export type KnownFields<Table> = Fields & { readonly [Name in keyof Table]: Only<Field, Table[Name]> }
+
 /** The default of `Given`. It types the parameters of these functions, and says nothing about the values. */
 type Callbacks = Pick<Attributes, 'format' | 'check' | 'warn' | 'redact' | 'generate'>
 
@@ -86,7 +89,10 @@ export function set<
   return { type: 'set', elements, ...attributes }
 }
 
-export function record<const Inner extends Fields, const Given extends KnownAttributes<Given> = Callbacks>(
+export function record<
+  const Inner extends KnownFields<Inner>,
+  const Given extends KnownAttributes<Given> = Callbacks,
+>(
   fields: Inner,
   attributes = {} as Given,
 ): Made<'record', Given & { readonly required: true; readonly fields: Inner }> {

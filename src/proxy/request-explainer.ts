@@ -6,7 +6,7 @@ import { http } from '../base/http/http.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
 import { formatAddress } from '../base/net/address.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { PluginRow, Unchecked } from '../model/entity-rows.ts'
+import type { ConsumerRow, NamedRow, PluginRow, Unchecked } from '../model/entity-rows.ts'
 import { readersColumns } from '../model/secrets/masked-table.ts'
 import { holdsSecret, mask, maskUrl } from '../model/tables/masks.ts'
 import type { PluginHost } from '../plugins/api/host.ts'
@@ -130,7 +130,7 @@ class AdmissionForecast implements Admission {
     this.#http2Connection = http2Connection
   }
 
-  admit(_kind: Holder['kind'], row: Row): boolean {
+  admit(_kind: Holder['kind'], row: NamedRow): boolean {
     this.crowdedBy = this.#fairShare.hasRoomFor(row, this.#http2Connection)
       ? undefined
       : this.#fairShare.largest
@@ -156,7 +156,10 @@ class Forecasts {
   }
 
   /** @param consumer  found by authentication, whatever the request has */
-  chainsOf({ plugins, chains }: OpenPlugins, consumer: Row | null | undefined): PluginChains {
+  chainsOf(
+    { plugins, chains }: OpenPlugins,
+    consumer: Unchecked<ConsumerRow> | null | undefined,
+  ): PluginChains {
     const asking = plugins.map((plugin) => {
       const phases = chains.phasesOf(plugin) as Phases
       return { ...plugin, open: () => (phases.access ? this.#asking(plugin, phases, consumer) : {}) }
@@ -169,7 +172,11 @@ class Forecasts {
     return forecast ?? { outcome: phases.access ? 'skipped' : 'passes', reason: null }
   }
 
-  #asking(plugin: Plugin, phases: ShippedPhases, given: Row | null | undefined): ShippedPhases {
+  #asking(
+    plugin: Plugin,
+    phases: ShippedPhases,
+    given: Unchecked<ConsumerRow> | null | undefined,
+  ): ShippedPhases {
     const { name, authenticates, foresees } = plugin
     return {
       noteVariant: phases.noteVariant,
@@ -278,7 +285,10 @@ function apiReason({ request_host: host, request_path: path }: Row): string {
   return [host && `host ${host}`, path && `path ${path}`].filter((part) => part).join(', ')
 }
 
-function ownerOf({ consumer, credential }: PluginRequest, credentialName: string): string | null {
+function ownerOf(
+  { consumer, credential }: Pick<ProxyRequest, 'consumer' | 'credential'>,
+  credentialName: string,
+): string | null {
   if (!consumer) return null
   const name = consumer.username ?? consumer.custom_id
   return credential ? `the ${credentialName} belongs to ${name}` : `as ${name}, who is anonymous`

@@ -2,7 +2,7 @@
 // vaults.
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
-import type { ConsumerRow } from '../../model/entity-rows.ts'
+import type { ConsumerRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { Change } from '../declarative/planning/plan.ts'
 import type { Guards } from './guards.ts'
@@ -147,7 +147,7 @@ export class CallerOpenings {
     return isOtherFavoured || this.#restricted.has(consumer) || this.#unknown !== undefined
   }
 
-  #namerOf({ id, username }: Row): string | undefined {
+  #namerOf({ id, username }: Unchecked<ConsumerRow>): string | undefined {
     return textsIn([id ?? null, username ?? null])
       .map((text) => this.#namers.get(text))
       .find(Boolean)
@@ -183,7 +183,7 @@ function planGuardsOf(rows: StoredRows, guards: Guards): (readonly [group: Id, g
   ]
 }
 
-function ownersOf(rows: readonly Row[]): ReadonlySet<Id> {
+function ownersOf(rows: readonly Unchecked<Pick<PluginRow, 'consumer'>>[]): ReadonlySet<Id> {
   return new Set(rows.map(({ consumer }) => consumer))
 }
 

@@ -8,7 +8,7 @@ import type { Json, Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
-import type { ConsumerRow, PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
+import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import { callersOf } from '../../model/plugin-precedence.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
@@ -58,8 +58,15 @@ export async function readGuardHistory(
 
 type Id = Json | undefined
 
-/** A guard, or the membership in a group. */
-interface Loss<Lost extends Row = Row> {
+interface PluginEvent extends TableEvent {
+  readonly old: PluginRow | null
+  readonly new: PluginRow | null
+}
+
+/** A guard, or the membership in an acl group or a consumer group. */
+type LostRow = Unchecked<PluginRow> & { readonly group?: Json }
+
+interface Loss<Lost extends Row = LostRow> {
   readonly row: Lost
   /** The event that has removed or altered it. */
   readonly event: TableEvent | undefined
@@ -91,7 +98,7 @@ export class FormerGuards {
     afterwards: Guards,
   ) {
     const eventsOf = (...tables: readonly string[]) => events.filter(({ entity }) => tables.includes(entity))
-    const plugins = eventsOf(pluginTable)
+    const plugins = eventsOf(pluginTable) as PluginEvent[]
     const since = plugins.filter(({ position }) => position >= first)
     this.#before = new Guards(new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]))
     this.#afterwards = afterwards
@@ -100,7 +107,7 @@ export class FormerGuards {
     const places = new Set(afterwards.all.map(placeOf))
     // A change between the undone ones can add a guard, which `#before` then lacks.
     const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
-    const wasThere = ({ position, old }: TableEvent) => position <= last || added.has(old?.id)
+    const wasThere = ({ position, old }: PluginEvent) => position <= last || added.has(old?.id)
     const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss<PluginRow>)
     this.#removed = Map.groupBy(
       lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
@@ -109,7 +116,7 @@ export class FormerGuards {
     const memberships = new Set(membershipKinds.flatMap((kind) => final.get(kind) ?? []).map(membershipOf))
     const left = eventsOf(...groupTables)
       .filter(({ old, position }) => old && position <= last)
-      .map(toLoss)
+      .map(toLoss<LostRow>)
     this.#groupsLeft = Map.groupBy(
       left.filter(({ row }) => !memberships.has(membershipOf(row))),
       ({ row }) => row.consumer,
@@ -144,11 +151,14 @@ export class FormerGuards {
   ofRestoredConsumer(consumer: ConsumerRow, isDenied: (group: Id) => boolean): string | undefined {
     const bans =
       this.#groupsLeft.get(consumer.id)?.filter(({ row }) => isDenied(row.group ?? row.consumer_group)) ?? []
-    return describe(this.#lostBy(consumer, [...(this.#removed.get(consumer.id) ?? []), ...bans]))
+    return describe(this.#lostBy<LostRow>(consumer, [...(this.#removed.get(consumer.id) ?? []), ...bans]))
   }
 
   /** Leaves out the losses from before the owner was created. */
-  #lostBy<Lost extends Row>(owner: Row, losses: readonly Loss<Lost>[] = []): Loss<Lost>[] {
+  #lostBy<Lost extends Row>(
+    owner: RouteRow | ServiceRow | ConsumerRow,
+    losses: readonly Loss<Lost>[] = [],
+  ): Loss<Lost>[] {
     const createdAt = this.#createdAt.get(owner.id) ?? 0
     return losses.filter(({ event }) => event && event.position > createdAt)
   }
@@ -167,7 +177,7 @@ export class FormerGuards {
 }
 
 /** Returns the rows as they were before the events. */
-function rewind(rows: readonly Row[], events: readonly LoggedChange[]): Row[] {
+function rewind(rows: readonly PluginRow[], events: readonly PluginEvent[]): PluginRow[] {
   const byId = new Map(rows.map((row) => [row.id, row]))
   for (const { old, new: next } of events.toReversed()) {
     if (next) byId.delete(next.id)
@@ -177,9 +187,7 @@ function rewind(rows: readonly Row[], events: readonly LoggedChange[]): Row[] {
 }
 
 /** True if the event deletes a guard, switches it off or moves it. */
-function removesGuard(event: LoggedChange): boolean {
-  const old = event.old as PluginRow | null
-  const next = event.new as PluginRow | null
+function removesGuard({ old, new: next }: PluginEvent): boolean {
   return old !== null && isGuard(old) && !(next && isGuard(next) && placeOf(next) === placeOf(old))
 }
 
@@ -191,7 +199,7 @@ function placeOf({ name, route, service, consumer, consumer_group }: PluginRow):
   return [name, route, service, consumer, consumer_group].join(' ')
 }
 
-function membershipOf({ consumer, group, consumer_group }: Row): string {
+function membershipOf({ consumer, group, consumer_group }: LostRow): string {
   return `${consumer} ${group ?? consumer_group}`
 }
 

@@ -5,6 +5,7 @@ import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
+import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { Fault } from '../../model/fault.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -154,7 +155,7 @@ export class UndoPlanner implements UndoPlanning {
   /** The requests of a plugin that is not installed would get 503. */
   #findMissingPlugins({ changes }: Inverse): ReportedError[] {
     const variants = this.#options.model.entities.get('plugins')?.variants
-    const isMissing = (row: Row) =>
+    const isMissing = (row: Unchecked<PluginRow>) =>
       row.enabled !== false && variants?.shapeOf(row.name ?? null) instanceof Fault
     return changes
       .filter(({ kind, after }) => kind === 'plugins' && after && isMissing(after))

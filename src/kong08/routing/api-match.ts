@@ -2,6 +2,7 @@
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
+import type { NamedRow } from '../../model/entity-rows.ts'
 import { headerFlags } from '../../proxy/http/field-names.ts'
 import { clientHeaders, notForUpstream } from '../../proxy/http/header-forwarding.ts'
 import type { Headers } from '../../proxy/http/headers.ts'
@@ -23,7 +24,7 @@ import { type FoundApi, withoutPort } from './router.ts'
 import { isStripped, upstreamOf, upstreamPath } from './upstream-path.ts'
 
 export class ApiMatch implements Kong08Match {
-  readonly subject: Row
+  readonly subject: NamedRow & Row
   /** A response that the router has decided on. If it is set, no plugin runs. */
   readonly answer: GatewayResponse | undefined
   readonly dialect: Dialect
@@ -32,7 +33,7 @@ export class ApiMatch implements Kong08Match {
 
   constructor(found: FoundApi, plugins: ApiPlugins, dialect: Dialect, answer?: GatewayResponse) {
     this.answer = answer
-    this.subject = found.api
+    this.subject = found.api as NamedRow
     this.dialect = dialect
     this.#found = found
     this.#plugins = plugins

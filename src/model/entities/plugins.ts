@@ -1,7 +1,5 @@
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
-import { name } from '../checks/formats.ts'
 import { Fault, RecordFaults } from '../fault.ts'
-import { described, flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
 import {
@@ -13,6 +11,7 @@ import {
   streamFault,
 } from '../stream-plugins.ts'
 import { isGroupEntity } from './consumer-groups.ts'
+import { pluginFields } from './plugin-fields.ts'
 
 /**
  * A plugin as its own schema document describes it: `config`, and what it changes of the fields of all
@@ -42,36 +41,6 @@ export interface PluginType extends Shape {
   /** Checks the files on this machine that `config` names. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
 }
-
-const subject = { default: null, on_delete: 'cascade' } as const
-
-export const pluginFields = {
-  ...identity,
-  name: described(text(required), 'The plugin that is configured, such as `key-auth`.'),
-  instance_name: described(
-    text({ unique: true, format: name }),
-    'A name that addresses this configuration in place of its id.',
-  ),
-  route: described(to('routes', subject), 'Limits the configuration to the requests of this route.'),
-  service: described(to('services', subject), 'Limits the configuration to the requests of this service.'),
-  consumer: described(
-    to('consumers', subject),
-    'Limits the configuration to the requests of this consumer. Without a route, a service, a consumer or a group, it is for all requests.',
-  ),
-  consumer_group: described(
-    to('consumer_groups', { ...subject, isShownIfSet: true }),
-    'Limits the configuration to the requests of the members of this group. It excludes `consumer`.',
-  ),
-  config: described(
-    { type: 'record', abstract: true },
-    'The settings of the plugin. Each plugin has its own fields.',
-  ),
-  protocols: described(
-    set(text({ one_of: protocols }), { ...required, default: httpProtocols }),
-    'Limits the configuration to requests with these protocols.',
-  ),
-  enabled: described(flag(true), 'Whether the configuration applies to requests.'),
-} satisfies Fields
 
 export function pluginsOf(types: readonly PluginType[]): Entity {
   const { consumer_group: _, ...withoutGroup } = pluginFields

@@ -8,6 +8,7 @@ import {
   headers,
   identity,
   integer,
+  type KnownFields,
   list,
   number,
   record,
@@ -233,7 +234,7 @@ function is(source: string): Constraints {
 }
 
 /** Documents repeat the defaults of a record's fields as one object. */
-function withDefault<const Inner extends Fields>(fields: Inner) {
+function withDefault<const Inner extends KnownFields<Inner>>(fields: Inner) {
   return record(fields, { default: defaultsOf(fields) })
 }
 

@@ -3,6 +3,7 @@
 import { decodeParameter } from '../../base/http/query.ts'
 import { isObject } from '../../base/json.ts'
 import type { Projection } from '../../catalog/catalog.ts'
+import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { gatewayTables } from '../../model/stored.ts'
 
 type Projections = Readonly<Record<string, Projection>>
@@ -73,14 +74,14 @@ export class SecretParameters {
       rebuild: () => {
         const builder = plugins.rebuild()
         return {
-          add: (row) => {
+          add: (row: Unchecked<PluginRow>) => {
             this.addFrom(row.config)
             return builder.add(row)
           },
           commit: () => builder.commit(),
         }
       },
-      patch: (old, next) => {
+      patch: (old, next: Unchecked<PluginRow> | null) => {
         this.addFrom(next?.config)
         plugins.patch(old, next)
       },

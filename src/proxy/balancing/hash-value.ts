@@ -1,13 +1,13 @@
 // The value of a request that decides about its address under consistent hashing.
 import { cookieOf } from '../../base/http/cookie.ts'
-import type { Row } from '../../base/json.ts'
+import type { Json } from '../../base/json.ts'
 import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
 
 /** A request as its client sent it, with what plugins found out about it. */
 export interface HashedRequest {
   readonly consumer: Unchecked<ConsumerRow> | null
-  readonly credential: Row | null
+  readonly credential: { readonly id?: Json } | null
   readonly clientAddress: string
   readonly incoming: { readonly headers: HashedHeaders; readonly target: string }
   /** Headers and query for the upstream. Their values count first, since plugins can set them. */

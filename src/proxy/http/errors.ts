@@ -2,8 +2,8 @@
 // proxied traffic.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
-import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
+import type { NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import type { GatewayResponse } from './request.ts'
@@ -81,7 +81,7 @@ export class ListenFailed extends TroopError {
 export class RowUnusable extends TroopError {
   readonly id: string
 
-  constructor(kind: 'route' | 'plugin', { id, name }: Row, reason: string) {
+  constructor(kind: 'route' | 'plugin', { id, name }: Unchecked<NamedRow>, reason: string) {
     const label = typeof name === 'string' ? `${name} (${id})` : id
     super('row-unusable', `${kind} ${label}: ${reason}`, { hint: 'troop status lists such rows' })
     this.id = String(id)

@@ -3,6 +3,7 @@
 import type { Readable } from 'node:stream'
 import type { BodyHold } from '../../plugins/api/body-hold.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugins/api/request.ts'
+import type { TypedRequest } from '../../plugins/api/shipped.ts'
 import type { Headers } from './headers.ts'
 
 /** A request as received. Never changed. */
@@ -69,7 +70,7 @@ export interface BodyHolder {
   holdBody(): BodyHold
 }
 
-export type RequestOwners = Pick<PluginRequest, 'route' | 'consumer'>
+export type RequestOwners = Pick<TypedRequest, 'route' | 'consumer'>
 
 export type MatchedRequest = RequestOwners & Pick<PluginRequest, 'cleanups'>
 

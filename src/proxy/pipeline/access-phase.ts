@@ -1,6 +1,7 @@
 // Runs the phases `rewrite` and `access` of the plugins that apply to a request.
-import type { Row } from '../../base/json.ts'
+
 import type { View } from '../../catalog/catalog.ts'
+import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
 import { type AccessTools, andThen } from '../../plugins/api/plugin.ts'
 import type { ShippedPhases } from '../../plugins/api/shipped.ts'
 import type { GatewayResponse } from '../http/request.ts'
@@ -107,7 +108,7 @@ export class AccessPhase {
   }
 
   /** Applies a consumer's configurations to the plugins that have not run yet. */
-  #applyConsumerPlugins(consumer: Row): undefined | Promise<undefined> {
+  #applyConsumerPlugins(consumer: Unchecked<ConsumerRow>): undefined | Promise<undefined> {
     return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#generalChain), (chain) => {
       if (chain.unusable) throw chain.unusable
       // Usually the consumer has no configurations and no other was identified before, so nothing changes.

@@ -1,7 +1,7 @@
 // Gives each service a fair share of a worker, by the dynamic threshold that switches use for their buffers
 // (Choudhury and Hahne, 1998): the fewer slots are free, the fewer requests of one service may wait. See
 // docs/reference/overload.md "Connections and a fair share".
-import type { Row } from '../../base/json.ts'
+import type { NamedRow } from '../../model/entity-rows.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import type { Holder } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -26,7 +26,7 @@ const spareSlotsPerRequest = 4
 const unusedSharesMax = 1000
 
 interface Share extends Holder {
-  row: Row
+  row: NamedRow
   /** Requests and connections of stream routes, from their match to their end. */
   open: number
   /** Counts the open requests that still wait for a response head, or for a connection to the service. */
@@ -79,12 +79,12 @@ export class FairShare {
   }
 
   /** True if a request for this row would get a slot now. */
-  hasRoomFor(row: Row, http2Connection: object | undefined): boolean {
-    return this.#allows(this.#shares.get(row.id as string) ?? { open: 0, waiting: 0 }, http2Connection)
+  hasRoomFor(row: NamedRow, http2Connection: object | undefined): boolean {
+    return this.#allows(this.#shares.get(row.id) ?? { open: 0, waiting: 0 }, http2Connection)
   }
 
   /** Takes a slot for a waiting request. Returns undefined if the request has to be shed. */
-  take(kind: SubjectKind, row: Row, http2Connection: object | undefined): Share | undefined {
+  take(kind: SubjectKind, row: NamedRow, http2Connection: object | undefined): Share | undefined {
     const share = this.#shareOf(kind, row)
     if (!this.#allows(share, http2Connection)) {
       this.#options.counters.add('shed', 1)
@@ -119,8 +119,8 @@ export class FairShare {
     return waiting < waitingPerFreeSlot * free || open * spareSlotsPerRequest < free + this.#spareSlots
   }
 
-  #shareOf(kind: SubjectKind, row: Row): Share {
-    const id = row.id as string
+  #shareOf(kind: SubjectKind, row: NamedRow): Share {
+    const id = row.id
     const counts = this.#options.subjects[kind].of(id)
     const share = this.#shares.get(id) ?? this.#add(id, { kind, row, open: 0, waiting: 0, counts })
     share.row = row
@@ -151,7 +151,7 @@ export function http2ConnectionOf({ httpVersion, connection }: IncomingRequest):
 /** Decides whether a request that has its match may go on. */
 export interface Admission {
   /** Returns false if the request has to be shed. It is called again if the request is resolved again. */
-  admit(kind: SubjectKind, row: Row): boolean
+  admit(kind: SubjectKind, row: NamedRow): boolean
 }
 
 /** The claim of one request, or one connection of a stream route, to a slot. */
@@ -168,7 +168,7 @@ export class Claim implements Admission {
     this.#http2Connection = http2Connection
   }
 
-  admit(kind: SubjectKind, row: Row): boolean {
+  admit(kind: SubjectKind, row: NamedRow): boolean {
     if (this.#share && this.#share.row.id === row.id) return true
     this.release()
     this.#share = this.#fairShare.take(kind, row, this.#http2Connection)

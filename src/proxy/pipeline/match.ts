@@ -1,7 +1,8 @@
 // The interfaces between the proxy and a model (Kong 3, Kong 0.8): routing, matches, headers and error pages.
 // The matching itself: routing/route-routing.ts for routes, kong08/routing/router.ts for APIs.
-import type { JsonObject, Row } from '../../base/json.ts'
+import type { JsonObject } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
+import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import type { GroupFinder, KeyPair, Refusal } from '../../plugins/api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import type { RefusalPage } from '../http/errors.ts'
@@ -56,8 +57,11 @@ export interface Rewritten extends Pick<ProxyRequest, 'id' | 'method' | 'query'>
 }
 
 export interface Match {
-  /** The subject is the matched route or API. It stays the same object as long as the row is unchanged. */
-  readonly subject: Row
+  /**
+   * The subject is the matched route or API, and has no fields if there is none. It stays the same object as
+   * long as the row is unchanged.
+   */
+  readonly subject: Partial<NamedRow>
   /**
    * The router has already decided on this response. If it is set, no `access` phase runs and nothing goes
    * upstream.
@@ -98,7 +102,7 @@ export interface Match {
    * Returns the plugins that apply to a consumer. If neither the consumer nor its groups have configurations,
    * it returns `general`, which is the result of `plugins`.
    */
-  consumerPlugins(view: View, consumer: Row, general: Chain): Chain | Promise<Chain>
+  consumerPlugins(view: View, consumer: Unchecked<ConsumerRow>, general: Chain): Chain | Promise<Chain>
   /** True if `other` sends the request to the same upstream, through the same plugins. */
   isSame(other: Match | null): boolean
 }

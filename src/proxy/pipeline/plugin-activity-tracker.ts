@@ -2,6 +2,7 @@
 // worker hangs. A record costs three numbers and, once per request, some text: a fraction of a microsecond.
 
 import type { Row } from '../../base/json.ts'
+import type { NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
 import type { PluginRequest } from '../../plugins/api/request.ts'
 import type { ShippedPhases } from '../../plugins/api/shipped.ts'
@@ -30,7 +31,7 @@ type AllPhases = { readonly [Name in keyof Required<ShippedPhases>]: ShippedPhas
 /** Describes the request or connection that a phase runs for. The same `identity` means the same request. */
 interface Subject {
   readonly identity: object
-  readonly api?: Row | null | undefined
+  readonly api?: Unchecked<NamedRow> | null | undefined
   readonly method?: string
   readonly target?: string
 }

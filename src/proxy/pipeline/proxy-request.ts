@@ -2,7 +2,7 @@
 
 import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
-import type { ConsumerRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
+import type { ConsumerRow, NamedRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent, type BodyHold, uncountedHold } from '../../plugins/api/body-hold.ts'
 import type { BodyLimit, BodyPipe, ResponseObserver } from '../../plugins/api/request.ts'
 import type { NodeRequest } from '../../plugins/api/shipped.ts'
@@ -55,7 +55,7 @@ export class ProxyRequest implements NodeRequest {
   path: string
   /** Query for the upstream, without `?`; undefined if there is none. */
   query: string | undefined
-  serviceChanges: Row | undefined = undefined
+  serviceChanges: Unchecked<ServiceRow> | undefined = undefined
   recordEdits: NodeRequest['recordEdits'] = undefined
   trace: NodeRequest['trace'] = undefined
   cleanups: NodeRequest['cleanups'] = undefined
@@ -127,7 +127,7 @@ export class ProxyRequest implements NodeRequest {
   }
 
   holdBody(): BodyHold {
-    return this.client?.holdBodyFor?.((this.route ?? this.api).id as string) ?? uncountedHold
+    return this.client?.holdBodyFor?.((this.route ?? (this.api as NamedRow)).id) ?? uncountedHold
   }
 
   async readBody(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {

@@ -1,5 +1,5 @@
 // Counts a finished request in the metrics, and makes its entry for the access log.
-import type { Row } from '../../base/json.ts'
+import type { NamedRow } from '../../model/entity-rows.ts'
 import type { RequestTimes } from '../../plugins/api/request.ts'
 import { type AccessEntry, clientClosedRequest } from '../access-log/line-formats.ts'
 import type { ClientAddress } from '../http/client-address.ts'
@@ -45,8 +45,8 @@ export function countRequest(
   }
   countForSubject(subjects[match.dialect.subject].of(match.subject.id as string), status, outcome)
   const { route, service } = request
-  if (route) routeCounts.count(route.id as string, status, durationMs)
-  if (service) countForSubject(subjects.service.of(service.id as string), status, outcome)
+  if (route) routeCounts.count(route.id, status, durationMs)
+  if (service) countForSubject(subjects.service.of(service.id), status, outcome)
 }
 
 function countForSubject(counts: SubjectCounts, status: number, times: RequestTimes): void {
@@ -68,7 +68,7 @@ export function accessEntry(outcome: RequestOutcome, clientAddress: ClientAddres
   return {
     endedAt: receivedAt + endedAt - startedAt,
     client: request?.clientAddress ?? clientAddress(incoming, headers),
-    user: nameOf(request?.consumer, 'username'),
+    user: (request?.consumer?.username ?? request?.consumer?.id) as string | undefined,
     method,
     target,
     httpVersion,
@@ -89,6 +89,6 @@ export function accessEntry(outcome: RequestOutcome, clientAddress: ClientAddres
   }
 }
 
-function nameOf(row: Row | null | undefined, field = 'name'): string | undefined {
-  return (row?.[field] ?? row?.id) as string | undefined
+function nameOf(row: Partial<NamedRow> | null | undefined): string | undefined {
+  return row?.name ?? row?.id
 }

@@ -6,6 +6,7 @@ import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { View } from '../../catalog/catalog.ts'
+import type { NamedRow } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
@@ -258,7 +259,7 @@ function admitOrShed(
   request: ProxyRequest,
 ): GatewayResponse | undefined {
   const { service } = request
-  if (!admission || admission.admit(service ? 'service' : dialect.subject, service ?? subject))
+  if (!admission || admission.admit(service ? 'service' : dialect.subject, service ?? (subject as NamedRow)))
     return undefined
   return dialect.refusal(overShare, request)
 }

@@ -1,8 +1,8 @@
 // The match of a request to a route, or to none where requests without a match belong to routes.
 
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
-import type { Row } from '../../base/json.ts'
 import type { View } from '../../catalog/catalog.ts'
+import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import type { GroupFinder } from '../../plugins/api/plugin.ts'
 import type { PeerTrust } from '../http/client-address.ts'
 import { headerFlags } from '../http/field-names.ts'
@@ -51,7 +51,7 @@ export class MatchedRoute implements Match {
     this.#plans = plans
   }
 
-  get subject(): Row {
+  get subject(): Partial<NamedRow> {
     return this.#plan.route ?? noRow
   }
 
@@ -91,7 +91,7 @@ export class MatchedRoute implements Match {
     return this.answer ? this.#plans.planOf(undefined).chain : this.#plan.chain
   }
 
-  consumerPlugins(view: View, consumer: Row): Chain | Promise<Chain> {
+  consumerPlugins(view: View, consumer: Unchecked<ConsumerRow>): Chain | Promise<Chain> {
     return this.#plans.chainForConsumer(view, consumer, this.#plan)
   }
 
@@ -145,7 +145,7 @@ export class ProvisionalMatch extends MatchedRoute {
   }
 }
 
-const noRow: Row = {}
+const noRow: Partial<NamedRow> = {}
 
 /** `forwardedHeaders` decides on `TE`. */
 const dropped = (notForUpstream | headerFlags.oddName) & ~headerFlags.te

@@ -1,11 +1,11 @@
 // The unit that gets a fair share of a worker (pipeline/fair-share.ts).
-import type { Row } from '../../base/json.ts'
+import type { NamedRow } from '../../model/entity-rows.ts'
 import type { SubjectKind } from './subject-counters.ts'
 
 /** A service, an API of Kong 0.8, or a route without a service. */
 export interface Holder {
   readonly kind: SubjectKind
-  readonly row: Row
+  readonly row: NamedRow
 }
 
 /** Returns words such as `service orders`. */

@@ -2,9 +2,8 @@
 // requests.
 
 import { TroopError } from '../../base/errors.ts'
-import type { Row } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
-import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
+import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { type RefusedRequest, shed } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'
@@ -31,7 +30,7 @@ export interface Cause {
 export interface Refused extends Cause {
   readonly incoming: IncomingRequest
   readonly id: string | undefined
-  readonly route: Row | null | undefined
+  readonly route: Partial<NamedRow> | null | undefined
   readonly consumer: Unchecked<ConsumerRow> | null | undefined
   readonly status: number
   /** The last one. */

@@ -11,6 +11,7 @@ import type {
   UpstreamRow,
 } from 'troop'
 import {
+  added,
   described,
   headers,
   integer,
@@ -21,8 +22,13 @@ import {
   text,
   to,
   upstreamPath,
+  withoutEffect,
 } from '../../../src/model/fields.ts'
 import { defineShippedPlugin } from '../../../src/plugins/api/shipped.ts'
+import type { GrantRequest } from '../../../src/plugins/shipped/oauth2/grant-store.ts'
+import type { Match } from '../../../src/proxy/pipeline/match.ts'
+import type { ProxyRequest } from '../../../src/proxy/pipeline/proxy-request.ts'
+import type { Holder } from '../../../src/proxy/stats/holder.ts'
 
 export function readService(service: ServiceRow): Row {
   service.connect_timeout satisfies number | null | undefined
@@ -64,6 +70,26 @@ export function readPlugin(plugin: PluginRow): Row {
   // @ts-expect-error: the field is misspelt
   void plugin.enable
   return plugin
+}
+
+export function readInProxy({ subject }: Match, { row }: Holder, { serviceChanges }: ProxyRequest) {
+  void [subject.name, row.name, serviceChanges?.host]
+  // @ts-expect-error: the field is misspelt
+  void subject.nmae
+  // @ts-expect-error: the field is misspelt
+  void row.nmae
+  // @ts-expect-error: the field is misspelt
+  void serviceChanges?.hosts
+}
+
+export function readInOAuth({ request, plugin, config }: GrantRequest) {
+  void [request.service?.id, plugin.id, config.token_expiration]
+  // @ts-expect-error: the field is misspelt
+  void request.service?.uuid
+  // @ts-expect-error: the field is misspelt
+  void plugin.uuid
+  // @ts-expect-error: the field is misspelt
+  void config.token_expiry
 }
 
 export function readAsCustomPlugin({ service, route, consumer }: PluginRequest, { plugin }: AccessTools) {
@@ -115,6 +141,14 @@ export const fields = [
   headers(text(), { required: true, uniqe: true }),
   // @ts-expect-error: the attribute is misspelt
   list({ type: 'string', uniqe: true }),
+  // @ts-expect-error: the attribute is misspelt
+  record({ word: { type: 'string', uniqe: true } }),
+  // @ts-expect-error: the attribute is misspelt
+  headers({ type: 'string', uniqe: true }),
+  // @ts-expect-error: the attribute is misspelt
+  added({ type: 'string', uniqe: true }),
+  // @ts-expect-error: the attribute is misspelt
+  withoutEffect({ type: 'string', uniqe: true }, 'nothing reads it'),
   // @ts-expect-error: the attribute is misspelt
   described({ type: 'boolean', defalt: true }, 'A flag.'),
 ]

@@ -1,6 +1,6 @@
 // Decides which names get certificates. Only the configuration counts: no client can cause an order by a
 // handshake.
-import type { Row } from '../../../base/json.ts'
+import type { RouteRow, Unchecked } from '../../../model/entity-rows.ts'
 
 export interface Domains {
   readonly domains?: readonly string[] | null
@@ -34,7 +34,7 @@ export const wildcardRemedy =
   'Troop orders no wildcard certificates, so list each name in domains or in the hosts of a route, or ask for it with POST /acme'
 
 export interface NameSources {
-  readonly routes: () => readonly Row[]
+  readonly routes: () => readonly Unchecked<RouteRow>[]
   /** Names that have a certificate of the plugin, or for which the Admin API has asked. */
   readonly known: readonly string[]
   /** The server names of the operator's own certificates, in lower case. */
@@ -50,7 +50,7 @@ export function wantedNames(config: Domains, { routes, known, own }: NameSources
   return new Set([...listed, ...routed, ...known].filter((name) => !own.has(name) && isAllowed(config, name)))
 }
 
-function namesOf({ hosts, snis, protocols }: Row): readonly string[] {
+function namesOf({ hosts, snis, protocols }: Unchecked<RouteRow>): readonly string[] {
   // The service of such a route has the certificate.
   if (Array.isArray(protocols) && protocols.includes('tls_passthrough')) return []
   return [hosts ?? [], snis ?? []].flat().map((host) => String(host).toLowerCase().replace(/:\d+$/, ''))

@@ -60,10 +60,10 @@ export class Turn {
    * due.
    */
   static async take(tools: JobTools, clock: Clock, host: string): Promise<Turn | undefined> {
+    const { id, config } = tools.plugin as PluginRow
     const { value } = await tools.transact(host, async (rows) => {
-      const plugin = await rows.read(gatewayTables.plugins, { id: String(tools.plugin.id) })
-      if (!plugin || plugin.enabled === false || !isDeepStrictEqual(plugin.config, tools.plugin.config))
-        return undefined
+      const plugin = (await rows.read(gatewayTables.plugins, { id })) as PluginRow | null
+      if (!plugin || plugin.enabled === false || !isDeepStrictEqual(plugin.config, config)) return undefined
       const certificate = await readCertificate(rows, host)
       if (certificate && !isManaged(certificate)) return undefined
       const stored = await orderOf(rows, host)

@@ -1,9 +1,10 @@
 // The two OAuth endpoints and the checks that they share.
 import { forwardedScheme } from '../../../base/http/forwarded-proto.ts'
-import type { Json, JsonObject } from '../../../base/json.ts'
+import type { Json } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { isSame } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
+import type { OAuthConfig } from './oauth2-fields.ts'
 import { faults, type OAuthError } from './responses.ts'
 
 export type Endpoint = 'authorize' | 'token'
@@ -16,7 +17,7 @@ export function validateRequest({ request, config, parameters }: EndpointRequest
   )
 }
 
-function validateTransport(request: PluginRequest, config: JsonObject): OAuthError | undefined {
+function validateTransport(request: PluginRequest, config: OAuthConfig): OAuthError | undefined {
   if (request.incoming.encrypted) return undefined
   if (config.accept_http_if_already_terminated !== true) return faults.notHttps
   if (request.headers.all('x-forwarded-proto').length > 1) return faults.severalProtos

@@ -1,11 +1,12 @@
 // Decides where a code, an access token or a refresh token is valid.
 import type { Row } from '../../../base/json.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 
 /** A request that presents a grant, with the plugin that receives it. */
 export interface Receiver {
-  readonly request: PluginRequest
-  readonly plugin: Row
+  readonly request: TypedRequest
+  readonly plugin: Unchecked<PluginRow>
   readonly config: { readonly global_credentials?: unknown }
 }
 

@@ -1,12 +1,13 @@
 // Stores codes and tokens, and exchanges one for another.
 
-import type { JsonObject, Row } from '../../../base/json.ts'
+import type { Row } from '../../../base/json.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import type { PluginHost, Where } from '../../api/host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { Receiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
+import type { OAuthConfig } from './oauth2-fields.ts'
 
 /** Client, user and scope of a code or token. */
 export interface Grant {
@@ -17,7 +18,7 @@ export interface Grant {
 
 /** A request to an endpoint, with the configuration that applies. */
 export interface GrantRequest extends Receiver {
-  readonly config: JsonObject
+  readonly config: OAuthConfig
   readonly once: AccessTools['once']
 }
 
@@ -96,7 +97,7 @@ export class GrantStore {
     return ask.once(`grant ${this.#model.placeOf(ask.request)}`, write)
   }
 
-  #pair(config: JsonObject, renewable: boolean): Row {
+  #pair(config: OAuthConfig, renewable: boolean): Row {
     const { random, clock } = this.#host
     const seconds = Number(config.token_expiration ?? 0)
     const ends = seconds > 0

@@ -1,8 +1,9 @@
 // Differences between the two models in the OAuth 2.0 grants.
-import type { JsonObject, Row } from '../../../base/json.ts'
+import type { Row } from '../../../base/json.ts'
 import type { Table } from '../../../model/tables/define.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { TypedRequest } from '../../api/shipped.ts'
 import type { Receiver } from './grant-binding.ts'
+import type { OAuthConfig } from './oauth2-fields.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'
 
@@ -15,12 +16,12 @@ export interface OAuthModel extends ParameterRules {
    * Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token.
    */
   readonly columns: { readonly client: string; readonly place: string }
-  placeOf(request: PluginRequest): string | null
+  placeOf(request: TypedRequest): string | null
   /** Whether the receiver may exchange the row of a code or of a refresh token. */
   mayTake(receiver: Receiver, grant: Row): boolean
   urisOf(client: Row): readonly string[]
   /** Lifetime of refresh tokens in seconds; 0: unlimited. */
-  refreshSeconds(config: JsonObject): number
+  refreshSeconds(config: OAuthConfig): number
   /**
    * True if tokens of the implicit grant are sent in the fragment, which servers do not see (RFC 6749,
    * 4.2.2).

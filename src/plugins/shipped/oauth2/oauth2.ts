@@ -3,32 +3,16 @@
 import type { Clock } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
-import { Fault } from '../../../model/fault.ts'
-import {
-  described,
-  flag,
-  list,
-  notForConsumers,
-  number,
-  record,
-  required,
-  text,
-  when,
-} from '../../../model/fields.ts'
+import { notForConsumers } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import {
-  type AuthenticationConfig,
-  Authenticator,
-  authenticationFields,
-  Denial,
-} from '../../kit/auth/authenticator.ts'
+import { type AuthenticationConfig, Authenticator, Denial } from '../../kit/auth/authenticator.ts'
 import { setIdentityHeader } from '../../kit/auth/identity.ts'
-import { fieldName, forHttp } from '../../kit/schema-fields.ts'
+import { forHttp } from '../../kit/schema-fields.ts'
 import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
@@ -36,6 +20,7 @@ import { mayTakeGrant, type Receiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
 import { oauth2Credentials } from './oauth2-credentials.ts'
+import { oauth2Config } from './oauth2-fields.ts'
 import { oauth2Tokens } from './oauth2-tokens.ts'
 import { type PresentedToken, takeHeaderToken } from './presented-token.ts'
 import { fault, faults } from './responses.ts'
@@ -45,13 +30,6 @@ const codes = tableOf(oauth2AuthorizationCodes)
 const tokens = tableOf(oauth2Tokens)
 const byId = lookupBy(clients, 'id')
 const byAccessToken = lookupBy(tokens, 'access_token')
-
-const grants = [
-  'enable_authorization_code',
-  'enable_implicit_grant',
-  'enable_client_credentials',
-  'enable_password_grant',
-] as const
 
 export const oauth2 = defineShippedPlugin({
   name: 'oauth2',
@@ -67,74 +45,7 @@ export const oauth2 = defineShippedPlugin({
     fields: {
       ...forHttp,
       ...notForConsumers,
-      config: record(
-        {
-          ...authenticationFields,
-          scopes: described(
-            list(text()),
-            'The scopes that applications can ask for. If not set, the scopes of requests are ignored.',
-          ),
-          mandatory_scope: described(
-            flag(false),
-            'Refuses applications that ask for no scope. It needs `scopes`.',
-          ),
-          provision_key: described(
-            text({ ...required, auto: true, unique: true, encrypted: true }),
-            'The secret by which your login page proves that it may act for users. It is random if not set.',
-          ),
-          token_expiration: described(
-            { type: 'number', ...required, default: 7200 },
-            'Seconds for which an access token is valid. With 0, tokens never expire.',
-          ),
-          enable_authorization_code: described(
-            flag(false),
-            'Allows the grant in which an application exchanges a code for a token. At least one of the four grants must be allowed.',
-          ),
-          enable_implicit_grant: described(
-            flag(false),
-            'Allows the grant in which the redirect URI carries the token itself.',
-          ),
-          enable_client_credentials: described(
-            flag(false),
-            'Allows the grant in which an application gets a token for itself.',
-          ),
-          enable_password_grant: described(
-            flag(false),
-            'Allows the grant in which your backend gets a token for a user whose password it has checked.',
-          ),
-          accept_http_if_already_terminated: described(
-            flag(false),
-            'Lets the endpoints accept plain HTTP from a trusted load balancer that sends `X-Forwarded-Proto: https`.',
-          ),
-          global_credentials: described(
-            flag(false),
-            'Issues tokens that are bound to no service, and accepts such tokens. It accepts no token that is bound to another service.',
-          ),
-          auth_header_name: described(
-            text({ default: 'authorization', format: fieldName }),
-            'The header that holds the access token.',
-          ),
-          refresh_token_ttl: described(
-            number(0, 100_000_000, { ...required, default: 1_209_600 }),
-            'Seconds for which a refresh token is valid. With 0, refresh tokens never expire.',
-          ),
-          reuse_refresh_token: described(
-            flag(false),
-            'Keeps a refresh token valid after it was used. Otherwise a new one replaces it.',
-          ),
-          pkce: described(
-            text({ required: false, default: 'lax', one_of: ['none', 'lax', 'strict'] }),
-            'Which applications need a `code_challenge`: public ones with `lax`, all with `strict`, and none with `none`.',
-          ),
-        },
-        {
-          entity_checks: [when('mandatory_scope', { eq: true }, 'scopes', required)],
-          check: (config: Row) =>
-            grants.some((grant) => config[grant] === true)
-              ? undefined
-              : new Fault('plugin', `at least one of these fields must be true: ${grants.join(', ')}`),
-        },
-      ),
+      config: oauth2Config,
     },
   },
   open(host) {
@@ -163,7 +74,7 @@ const model: OAuthModel = {
   codes,
   tokens,
   columns: { client: 'credential', place: 'service' },
-  placeOf: ({ service }) => (service?.id as string | undefined) ?? null,
+  placeOf: ({ service }) => service?.id ?? null,
   mayTake: mayTakeGrant,
   urisOf: ({ redirect_uris }) => (redirect_uris ?? []) as readonly string[],
   refreshSeconds: ({ refresh_token_ttl }) => Number(refresh_token_ttl),

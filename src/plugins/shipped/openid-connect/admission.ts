@@ -2,6 +2,7 @@
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow } from '../../../model/entity-rows.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
@@ -88,7 +89,7 @@ export function admit(
   if (!settings.consumer_claim?.length) return credential
   const name = nameAt(caller.claims, settings.consumer_claim)
   return andThen(name ? findConsumer(catalog, name, settings.consumer_by) : null, (consumer) => {
-    if (consumer) return { ...credential, consumer: consumer.id as string }
+    if (consumer) return { ...credential, consumer: consumer.id }
     if (settings.consumer_optional) return credential
     throw forbidden('The caller has no consumer')
   })
@@ -118,11 +119,11 @@ function findConsumer(
   catalog: View,
   name: string,
   [field, ...others]: readonly string[],
-): Row | null | Promise<Row | null> {
+): ConsumerRow | null | Promise<ConsumerRow | null> {
   if (field === undefined) return null
   const found =
     field === 'id' && !isUuid(name) ? null : catalog.one(consumers, lookupBy(consumers, field), name)
-  return andThen(found, (consumer) => consumer ?? findConsumer(catalog, name, others))
+  return andThen(found, (consumer) => (consumer as ConsumerRow | null) ?? findConsumer(catalog, name, others))
 }
 
 /** One entry is enough. An entry with spaces is one name, or several that are all needed. */

@@ -2,6 +2,7 @@
 
 import type { JsonObject } from '../../../base/json.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../base/threads/shared-cache.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   described,
@@ -252,7 +253,7 @@ function isSameVariant({ vary }: CachedResponse, request: PluginRequest): boolea
   return Object.entries(vary).every(([name, text]) => headerText(request, name) === text)
 }
 
-function checkMemory({ config }: JsonObject): Fault | undefined {
+function checkMemory({ config }: Unchecked<PluginRow>): Fault | undefined {
   const { dictionary_name: name } = ((config as JsonObject).memory ?? {}) as JsonObject
   return name === memoryName ? undefined : new Fault('plugin', `missing shared dict '${name}'`)
 }

@@ -1,5 +1,6 @@
 // The configuration of rate-limiting-advanced.
 import type { JsonObject } from '../../../base/json.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   described,
@@ -105,7 +106,7 @@ export const windowConfig = record(fields, {
 /** A consumer can be in several groups, so the plugin's row must say which one counts. */
 export const groupCheck: EntityCheck = {
   custom_entity_check: { field_sources: ['config', 'consumer_group'], run_with_missing_fields: true },
-  check: ({ config, consumer_group }) =>
+  check: ({ config, consumer_group }: Unchecked<PluginRow>) =>
     config && !consumer_group && identifiersOf(config as WindowConfig).includes('consumer-group')
       ? new Fault('plugin', 'the identifier consumer-group needs a plugin with a consumer_group')
       : undefined,

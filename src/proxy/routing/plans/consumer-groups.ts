@@ -2,6 +2,7 @@
 // consumer.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
@@ -34,7 +35,7 @@ export class ConsumerGroups implements GroupFinder {
     this.version = {}
   }
 
-  of(view: View, { id }: Row): readonly Row[] | Promise<readonly Row[]> {
+  of(view: View, { id }: Unchecked<ConsumerRow>): readonly Row[] | Promise<readonly Row[]> {
     // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
     if (this.size === 0 || !isUuid(id)) return noGroups
     return andThen(view.many(memberships, ofConsumer, id), (rows) =>

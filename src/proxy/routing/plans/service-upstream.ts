@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
-import type { ServiceRow } from '../../../model/entity-rows.ts'
+import type { ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { ClientCertificate, Upstream } from '../../http/upstream.ts'
 
 /**
@@ -40,14 +40,14 @@ export function serviceUpstream(
 }
 
 /** Applies `serviceChanges` of a request. Nothing has validated these, so a port may be a text. */
-export function changedService(service: ServiceRow, changes: Row): ServiceRow {
+export function changedService(service: ServiceRow, changes: Unchecked<ServiceRow>): ServiceRow {
   const changed = { ...service, ...changes }
   changed.id = String(changed.id)
   changed.host = String(changed.host)
   changed.port = Number(changed.port)
   for (const name of optionalTexts) if (changed[name] != null) changed[name] = String(changed[name])
   for (const name of optionalNumbers) if (changed[name] != null) changed[name] = Number(changed[name])
-  return changed
+  return changed as ServiceRow
 }
 
 const optionalTexts = ['path', 'client_certificate'] as const

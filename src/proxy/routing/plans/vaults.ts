@@ -3,6 +3,7 @@ import type { JsonObject, Row } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import { checkConstraints } from '../../../model/checks/constraints.ts'
 import { certificates } from '../../../model/entities/certificates.ts'
+import type { NamedRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
 import { readReference, type VaultValue, withVaultValues } from '../../../model/secrets/vault-values.ts'
 import { tableLimits } from '../router/table-limits.ts'
@@ -49,7 +50,7 @@ export class Vaults extends GroupedRows {
    * Missing and invalid values are null, and logged once.
    * @param owner  the certificate or plugin that the record belongs to
    */
-  fill(record: JsonObject, fields: Fields, owner: Row): JsonObject {
+  fill(record: JsonObject, fields: Fields, owner: Unchecked<NamedRow>): JsonObject {
     let filled = this.#filled.get(record)
     if (!filled) {
       filled = withVaultValues(record, fields, (reference, field) => this.#readValid(reference, field, owner))
@@ -63,7 +64,11 @@ export class Vaults extends GroupedRows {
     return readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options().envPrefix)
   }
 
-  #readValid(reference: string, field: Field, { name = 'certificate', id }: Row): string | null {
+  #readValid(
+    reference: string,
+    field: Field,
+    { name = 'certificate', id }: Unchecked<NamedRow>,
+  ): string | null {
     const { variable, value } = this.read(reference)
     if (value !== undefined && !checkConstraints(field, value)) return value
     this.#options().logger?.warn('a vault reference has no valid value', {
