@@ -207,12 +207,13 @@ export class ClusterQuery {
     throw new Error(members().some((member) => member.name === name) ? 'no connection to it' : unknownNode)
   }
 
-  /** Pings all other members at the same time. */
+  /** Pings all other nodes at the same time. One that has just registered gets time to become a member. */
   async #measureLinks(): Promise<PeerRoundTrip[]> {
-    const { members, self, limits, clock } = this.#deps
+    const { roster, members, self, limits, clock } = this.#deps
     const endMs = clock.monotonic() + limits().reportMs
-    const others = members().filter(({ name, status }) => name !== self() && status !== 'left')
-    return Promise.all(
+    await roster.refresh(limits().reportMs / 2)
+    const others = roster.list().filter(({ name }) => name !== self())
+    const measured = await Promise.all(
       others.map(async ({ name: to }) => {
         try {
           await this.#waitForPeer(to, endMs)
@@ -224,6 +225,7 @@ export class ClusterQuery {
         }
       }),
     )
+    return measured.filter(({ to }) => members().some(({ name }) => name === to))
   }
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { answerLimits } from '../../../src/cluster/answer-limits.ts'
@@ -117,6 +118,21 @@ describe('the cluster query', () => {
     expect((await query.ask('ping', undefined, { isReport: true })).get('stranger')).to.have.key('error')
     peers.set('stranger', { call: async () => 'here' })
     expect((await replies).get('stranger')).to.deep.equal({ value: 'here' })
+  })
+
+  it('measures the link to a node that has just registered, before it is a member', async () => {
+    const clock = new ManualClock()
+    const known = [member('self', 'alive')]
+    const peers = new Map<string, Pick<Peer, 'call'>>()
+    const given = { clock, members: () => known }
+    const roster = rosterWith({ ...given, rows: async () => [row('self'), row('new')], uptimeMs: () => 0 })
+    const query = new ClusterQuery({ ...deps, ...given, roster, peer: (name) => peers.get(name) as Peer })
+    const links = query.handlers.get('reach')?.(undefined)
+    await nextTurn()
+    known.push(member('new', 'alive'))
+    peers.set('new', { call: async () => ({}) })
+    clock.advance(100)
+    expect(await links).to.deep.equal([{ to: 'new', roundTripMs: 0 }])
   })
 
   it('distinguishes a failed link from a node that sent no report', async () => {
