@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { byCreation } from '../../../src/catalog/apply.ts'
 import { PluginShapes } from '../../../src/kong08/admin/plugin-shapes.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../../support/admin/admin.ts'
@@ -143,7 +144,7 @@ describe('Admin API of oauth2', () => {
       const one = await makeToken({ scope: 'email', refresh_token: 'r' })
       const two = await makeToken()
       const { data, total } = (await admin.get(tokens)).body
-      expect([data, total]).to.deep.equal([[one, two].sort((a, b) => (a.id < b.id ? -1 : 1)), 2])
+      expect([data, total]).to.deep.equal([[one, two].sort(byCreation), 2])
       expect((await admin.get(tokens + one.id)).body).to.deep.equal(one)
       const patched = await admin.json('PATCH', tokens + one.id, { access_token: '123' })
       expect(told(patched)).to.deep.equal([200, { ...one, access_token: '123' }])
