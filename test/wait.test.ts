@@ -1,7 +1,8 @@
 import { EventEmitter, once } from 'node:events'
+import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { askUntil, eventually, runningNodes, until } from './support/wait.ts'
+import { askUntil, eventually, inTime, nextEvent, runningNodes, until } from './support/wait.ts'
 
 describe('a wait', () => {
   /** Starts a wait with a limit of 10 ms, and resolves with its error. The test keeps its own timeout. */
@@ -59,6 +60,12 @@ describe('a wait', () => {
     expect(message).to.include('Last seen: no result\nThe latest check has not returned.')
   })
 
+  it('names the event that has not come, and the state of its emitter', async function () {
+    const { message, stack } = await failureOf(this, () => nextEvent(new Socket().destroy(), 'data'))
+    expect(message).to.match(/^Waited 10 ms for the event 'data' of Socket\nLast seen: .*destroyed: true/s)
+    expect(stack).to.include('wait.test.ts')
+  })
+
   it('checks no more after its limit', async function () {
     let checks = 0
     const due = Promise.withResolvers<void>()
@@ -84,8 +91,13 @@ describe('a wait', () => {
   describe('that is open at the end of its test', () => {
     const due = Promise.withResolvers<void>()
     const steps: string[] = []
+    let limited: Promise<string>
 
-    it('neither checks again nor settles', () => {
+    it('neither checks again nor settles, unless it only limits a promise', () => {
+      limited = inTime(
+        due.promise.then(() => 'done'),
+        'the hook',
+      )
       const waits = [
         until(() => steps.push('checked') > 1, { pause: () => due.promise }),
         until(() => due.promise.then(() => expect.fail('the server has stopped'))),
@@ -95,6 +107,7 @@ describe('a wait', () => {
 
     afterEach(async () => {
       due.resolve()
+      expect(await limited).to.equal('done')
       await nextTurn()
       expect(steps).to.deep.equal(['checked'])
     })

@@ -1,6 +1,5 @@
 // The plugin acme on three nodes, against pebble. The tests build on each other.
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +20,7 @@ import { buildGoProgram } from '../support/programs/go-program.ts'
 import { Pebble, writePebbleFiles } from '../support/programs/pebble.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
-import { askUntil } from '../support/wait.ts'
+import { askUntil, nextEvent } from '../support/wait.ts'
 
 const eab_hmac_key = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'
 const bindings = ['kid-1', 'kid-2'].map((kid) => [kid, eab_hmac_key] as const)
@@ -106,7 +105,7 @@ describe('acme with pebble', function () {
   async function handshake(node: NodeProcess, servername: string, ca: string): Promise<X509Certificate> {
     const socket = connect({ host: '127.0.0.1', port: node.tlsPort, servername, ca })
     try {
-      await once(socket, 'secureConnect')
+      await nextEvent(socket, 'secureConnect')
       return socket.getPeerX509Certificate() as X509Certificate
     } finally {
       socket.destroy()

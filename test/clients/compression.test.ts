@@ -1,6 +1,5 @@
 // A real node compresses the files of nginx for curl and Chromium.
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
@@ -12,6 +11,7 @@ import { curl } from '../support/programs/curl.ts'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { usageOf } from '../support/usage.ts'
+import { nextEvent } from '../support/wait.ts'
 
 const codings = ['zstd', 'br', 'gzip']
 const files = { small: randomBytes(1000).toString('hex'), large: randomBytes(300_000).toString('hex') }
@@ -123,9 +123,9 @@ describe('compression with real clients @slow', () => {
       const streams = sessions.flatMap((session) =>
         Array.from({ length: 50 }, () => session.request(request).on('error', () => {})),
       )
-      await Promise.all(streams.map((stream) => once(stream, 'response')))
+      await Promise.all(streams.map((stream) => nextEvent(stream, 'response')))
       // While one client takes its whole body, the node has the time to read all others, too.
-      for (const stream of streams.slice(0, 1)) await once(stream.resume(), 'end')
+      for (const stream of streams.slice(0, 1)) await nextEvent(stream.resume(), 'end')
       const grown = (await usageOf(node.pid)).residentBytes - before.residentBytes
       expect(grown).below((200 * bytes) / 10)
     } finally {

@@ -1,5 +1,4 @@
 // nginx on either side of the gateway: as its upstream, and as its client.
-import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { join } from 'node:path'
@@ -15,7 +14,7 @@ import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { exchange } from '../support/proxy/raw-http.ts'
-import { eventually } from '../support/wait.ts'
+import { eventually, nextEvent } from '../support/wait.ts'
 
 const words = 'a text of some length, that is worth to be compressed. '.repeat(2000)
 
@@ -197,9 +196,9 @@ describe('nginx as upstream', () => {
       headers: { expect: '100-continue', 'content-length': 12 },
     })
     asking.flushHeaders()
-    await once(asking, 'continue')
+    await nextEvent(asking, 'continue')
     asking.end('asked for it')
-    const [answered] = (await once(asking, 'response')) as [http.IncomingMessage]
+    const [answered] = (await nextEvent(asking, 'response')) as [http.IncomingMessage]
     expect([answered.statusCode, await text(answered)]).deep.equal([204, ''])
     expect(await readFile(file, 'utf8')).equal('asked for it')
     const gone = await request('/put/a/body', { method: 'DELETE' })
@@ -348,15 +347,15 @@ describe('nginx in front of the gateway', () => {
     const sockets = new WebSocketServer({ server })
     sockets.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
     server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const { port } = server.address() as { port: number }
     gateway.catalog.put('apis', { ...api, upstream_url: `http://127.0.0.1:${port}` })
     const socket = new WebSocket(`ws://127.0.0.1:${nginx.port}/socket`)
-    await once(socket, 'open')
+    await nextEvent(socket, 'open')
     socket.send('hello')
-    expect(String((await once(socket, 'message'))[0])).equal('told hello')
+    expect(String((await nextEvent(socket, 'message'))[0])).equal('told hello')
     socket.close(4001)
-    expect((await once(socket, 'close'))[0]).equal(4001)
+    expect((await nextEvent(socket, 'close'))[0]).equal(4001)
     await eventually(() => expect(sockets.clients.size).equal(0))
     server.close()
   })

@@ -1,7 +1,6 @@
 // Three nodes behind HAProxy are replaced one by one. HAProxy repeats no request, so it hides no failure. The
 // test ends each drain delay by a second signal once HAProxy has noticed it, since no fixed delay suits a
 // busy machine.
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
@@ -16,7 +15,7 @@ import { NodeGroup } from '../support/node/node-group.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
-import { until } from '../support/wait.ts'
+import { nextEvent, until } from '../support/wait.ts'
 
 const servers = ['gw-1', 'gw-2', 'gw-3']
 const draining = { stop_on_sigterm: 'quit', proxy: { drain_delay: '1h' } }
@@ -186,7 +185,7 @@ class Load {
 
 async function openWebSocket(port: number, headers = {}): Promise<WebSocket> {
   const socket = new WebSocket(`ws://127.0.0.1:${port}/ws`, { headers })
-  await once(socket, 'open')
+  await nextEvent(socket, 'open')
   return socket
 }
 
@@ -202,6 +201,6 @@ async function lastEcho(socket: WebSocket): Promise<string | undefined> {
     socket.close()
   })
   socket.send('hello')
-  await once(socket, 'close')
+  await nextEvent(socket, 'close')
   return answer
 }

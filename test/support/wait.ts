@@ -1,4 +1,6 @@
-// Waits for conditions. Each wait has a limit, says what it saw when it fails, and ends with its test.
+// Waits for conditions and events. Each wait has a limit, says what it saw when it fails, and ends with its
+// test.
+import { type EventEmitter, once } from 'node:events'
 import { inspect } from 'node:util'
 import { systemClock } from '../../src/base/clock.ts'
 
@@ -22,6 +24,16 @@ const timeoutShare = 1 / 3
 /** The limit where mocha sets none, as in a benchmark that waits for a million rows. */
 const defaultLimitMs = 3_600_000
 const shownLinesMax = 15
+/** The members of sockets, streams and processes that a failed wait for an event shows. */
+const stateMembers = [
+  'readyState',
+  'destroyed',
+  'bytesRead',
+  'readableLength',
+  'pid',
+  'exitCode',
+  'signalCode',
+]
 
 export const runningNodes = new Set<OutputSource>()
 const openWaits = new Set<AbortController>()
@@ -29,7 +41,7 @@ let runner: Mocha.Runner | undefined
 
 /**
  * Takes the limits from mocha's timeouts, and abandons the waits that are open when a test or suite ends.
- * An abandoned wait never settles, because a rejection that nobody awaits would fail a later test.
+ * A test that hangs elsewhere gets the last lines of the nodes with mocha's timeout.
  */
 export function tieWaitsTo(mochaRunner: Mocha.Runner): void {
   runner = mochaRunner
@@ -37,6 +49,9 @@ export function tieWaitsTo(mochaRunner: Mocha.Runner): void {
     for (const wait of openWaits) wait.abort()
   }
   runner.on('test end', abandon).on('suite end', abandon)
+  runner.prependListener('fail', (_test, error) => {
+    if (error.code === 'ERR_MOCHA_TIMEOUT') error.message = withNodeOutputs(error.message)
+  })
 }
 
 /** Waits until `condition` holds. For a comparison use `eventually`, whose failure shows the value. */
@@ -63,7 +78,10 @@ export async function eventually(check: () => unknown): Promise<void> {
   await until(passes, { claim: String(check), seen: () => failure })
 }
 
-/** Repeats a request, and returns the first result that `isFinal` accepts. */
+/**
+ * Repeats a request, and returns the first result that `isFinal` accepts. If it is abandoned, it never
+ * settles, because a rejection that nobody awaits would fail a later test.
+ */
 export function askUntil<T>(
   ask: () => T | Promise<T>,
   isFinal: (result: T) => boolean,
@@ -86,25 +104,49 @@ export function askUntil<T>(
     }
   }
 
-  return withinLimit(repeat, () => {
+  const wait = new AbortController()
+  const describe = () => {
     const result = seen?.() ?? (last ? inspect(last.result, { depth: 4 }) : 'no result')
     return `${claim}\nLast seen: ${result}${isAsking ? '\nThe latest check has not returned.' : ''}`
+  }
+  return Promise.race([expiryOf(wait, describe), repeat(wait.signal)]).finally(() => {
+    const isAbandoned = wait.signal.aborted
+    return isAbandoned ? new Promise(() => {}) : wait.abort()
   })
+}
+
+/** Like `once` of node:events, with a limit. */
+export function nextEvent(emitter: EventEmitter | EventTarget, name: string): ReturnType<typeof once> {
+  const seen = () => {
+    const present = stateMembers.filter((member) => member in emitter)
+    return inspect(Object.fromEntries(present.map((member) => [member, Reflect.get(emitter, member)])))
+  }
+  return inTime(
+    once(emitter as EventEmitter, name),
+    `the event '${name}' of ${emitter.constructor.name}`,
+    seen,
+  )
+}
+
+/** Gives `promise` a limit. If the wait is abandoned, only the limit ends. */
+export function inTime<T>(promise: Promise<T>, claim: string, seen?: () => string): Promise<T> {
+  const wait = new AbortController()
+  const describe = () => (seen ? `${claim}\nLast seen: ${seen()}` : claim)
+  return Promise.race([promise, expiryOf(wait, describe)]).finally(() => wait.abort())
 }
 
 export function lastLines(output: string): string {
   return output.trimEnd().split('\n').slice(-shownLinesMax).join('\n')
 }
 
-function withinLimit<T>(work: (signal: AbortSignal) => Promise<T>, describe: () => string): Promise<T> {
+/** Rejects at the limit, unless `wait` is aborted before. The end of the test aborts it. */
+function expiryOf(wait: AbortController, describe: () => string): Promise<never> {
   const limitMs = Math.ceil((runner?.currentRunnable?.timeout() ?? 0) * timeoutShare) || defaultLimitMs
   // The stack of an error that is made in the timer lacks the caller.
   const caller = new Error()
-  const wait = new AbortController()
   const expiry = Promise.withResolvers<never>()
   const timer = systemClock.after(limitMs, () => {
-    const outputs = [...runningNodes].map(({ pid, output }) => `Node with pid ${pid}:\n${lastLines(output)}`)
-    const error = new Error([`Waited ${limitMs} ms for ${describe()}`, ...outputs].join('\n\n'))
+    const error = new Error(withNodeOutputs(`Waited ${limitMs} ms for ${describe()}`))
     error.stack = `${error}${caller.stack?.slice(caller.name.length)}`
     expiry.reject(error)
   })
@@ -113,10 +155,12 @@ function withinLimit<T>(work: (signal: AbortSignal) => Promise<T>, describe: () 
     timer.cancel()
     openWaits.delete(wait)
   })
-  return Promise.race([work(wait.signal), expiry.promise]).finally(() => {
-    const isAbandoned = wait.signal.aborted
-    return isAbandoned ? new Promise(() => {}) : wait.abort()
-  })
+  return expiry.promise
+}
+
+function withNodeOutputs(message: string): string {
+  const outputs = [...runningNodes].map(({ pid, output }) => `Node with pid ${pid}:\n${lastLines(output)}`)
+  return [message, ...outputs].join('\n\n')
 }
 
 /** Without growing pauses, a condition that sends requests would take a core from the nodes. */

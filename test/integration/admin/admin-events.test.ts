@@ -1,5 +1,4 @@
 // GET /cluster/events: the log, as pages and as a stream, through a real listener on a real log.
-import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
 import { EventStreams, streamLimits } from '../../../src/admin/server/event-streams.ts'
@@ -15,7 +14,7 @@ import { EventClient } from '../../support/admin/event-client.ts'
 import { type EventNode, startEventNode } from '../../support/admin/event-node.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const upstream_url = 'http://a.com'
 
@@ -424,7 +423,7 @@ describe('/cluster/events', () => {
         streams: new EventStreams({ clock: fairClock, logger }, { ...streamLimits, ...times }),
       })
       const socket = connect(Number(new URL(admin().origin).port), '127.0.0.1').pause()
-      await once(socket, 'connect')
+      await nextEvent(socket, 'connect')
       socket.write('GET /cluster/events HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n')
       // More than the system keeps for a connection; a client that reads has no trouble with it.
       await test.query('alter table consumers drop constraint consumers_username_key')
@@ -437,7 +436,7 @@ describe('/cluster/events', () => {
       }
       socket.resume()
       socket.on('error', () => {})
-      await once(socket, 'close')
+      await nextEvent(socket, 'close')
       expect(warned).to.deep.equal([
         {
           sentence: 'event stream closed: client does not read',

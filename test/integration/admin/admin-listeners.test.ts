@@ -1,5 +1,4 @@
 // Which Admin APIs of a node listen, and how they name each other.
-import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { inspect } from 'node:util'
@@ -16,6 +15,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { textHeader } from '../../support/proxy/proxy-headers.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 describe('Admin APIs of a node', () => {
   const anyPort = { host: '127.0.0.1', port: 0 }
@@ -28,7 +28,7 @@ describe('Admin APIs of a node', () => {
     lines = []
     resources = new CleanupStack()
     other = createServer().listen(anyPort)
-    await once(other, 'listening')
+    await nextEvent(other, 'listening')
     taken = { host: '127.0.0.1', port: (other.address() as AddressInfo).port }
   })
   afterEach(async () => {
@@ -105,10 +105,10 @@ describe('Admin APIs of a node', () => {
     const server = new AdminServer(setup, { certificate, key: certificateKey })
     const address = await server.start({ ...anyPort, ssl: true })
     const silent = connect(address).on('error', () => {})
-    await once(silent, 'connect')
+    await nextEvent(silent, 'connect')
     // Connections are accepted in order, so this handshake shows that the server has the silent one.
     const later = connectTls({ ...address, rejectUnauthorized: false }).on('error', () => {})
-    await once(later, 'secureConnect')
+    await nextEvent(later, 'secureConnect')
     const stopped = server.stop()
     clock.advance(2000)
     await stopped

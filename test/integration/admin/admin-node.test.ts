@@ -1,5 +1,4 @@
 // What the Admin API asks of the node that runs it: its state, its cache, its datastore and who may come in.
-import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { expect } from 'chai'
@@ -16,6 +15,7 @@ import { createKong08Admin, type Kong08AdminOptions } from '../../../src/kong08/
 import type { ApiCache } from '../../../src/kong08/admin/api-table.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { emptyCluster, samplePlugins, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const upstream_url = 'http://a.com'
 
@@ -393,7 +393,7 @@ describe('Admin API', () => {
     /** fetch sets these headers itself. */
     const ask = async (headers: Record<string, string>, method = 'GET') => {
       const sent = request(`${admin.origin}/apis`, { headers, method, agent: false }).end()
-      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       response.resume()
       return response
     }
@@ -477,7 +477,7 @@ describe('Admin API', () => {
     it('refuses a Host with the origin that admits it', async () => {
       await start({})
       const sent = request(`${admin.origin}/apis`, { headers: { host: 'kong:8001' }, agent: false }).end()
-      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       expect(await json(response)).to.deep.equal({
         message:
           'Host kong:8001 is not this Admin API; add http://kong:8001 to admin_api_origins, or send a valid token',

@@ -1,5 +1,4 @@
 // How requests come in and answers go out, whatever they are about; hostile ones above all.
-import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { connect } from 'node:net'
 import { expect } from 'chai'
@@ -7,6 +6,7 @@ import { bodyBytesMax } from '../../../src/admin/server/body.ts'
 import { packageVersion } from '../../../src/base/os/version.ts'
 import { startAdminOnPostgres, type TestAdmin } from '../../support/admin/admin.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const upstream_url = 'http://api-test.com'
 const json = { 'content-type': 'application/json' }
@@ -267,7 +267,7 @@ describe('admin requests', () => {
       socket.write(
         'POST /apis HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{',
       )
-      await once(socket, 'ready')
+      await nextEvent(socket, 'ready')
       socket.destroy()
       expect((await admin.get('/apis')).status).to.equal(200)
     })
@@ -276,7 +276,7 @@ describe('admin requests', () => {
   describe('Admin API behind a proxy that terminates TLS', () => {
     const next = async (headers: Record<string, string>, path = '/consumers?size=1') => {
       const sent = request(admin.origin + path, { headers, agent: false }).end()
-      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
       return JSON.parse((await response.setEncoding('utf8').toArray()).join('')).next
     }
     beforeEach(async () => {

@@ -15,7 +15,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('rights at the Admin API', () => {
   let server: Server
@@ -37,14 +37,14 @@ describe('rights at the Admin API', () => {
     server.on('connection', (socket) => {
       for (const [name, value] of Object.entries(ends ?? {})) Object.defineProperty(socket, name, { value })
     })
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
   }
   afterEach(() => once(server.close(), 'close'))
 
   async function ask(path: string, headers = {}, method = 'GET', body = '') {
     const { port } = server.address() as AddressInfo
     const sent = request({ host: '127.0.0.1', port, path, method, headers, agent: false }).end(body)
-    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
     return { status: response.statusCode, body: await text(response) }
   }
 
@@ -133,9 +133,9 @@ describe('rights at the Admin API', () => {
       const { port } = server.address() as AddressInfo
       const leaving = request({ host: '127.0.0.1', port, path: '/config/plan', method: 'POST', headers })
       leaving.on('error', () => {}).end(body)
-      const [, response] = await once(server, 'request')
+      const [, response] = await nextEvent(server, 'request')
       leaving.destroy()
-      await once(response, 'close')
+      await nextEvent(response, 'close')
       const last = plan()
       await timeOut(1)
       await timeOut(2)

@@ -1,5 +1,4 @@
 // Server-sent events through the proxy: replies that have no end, and in which silence means nothing.
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import { expect } from 'chai'
@@ -8,6 +7,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { fairClock } from '../../support/base/fair-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { trusting } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 for (const scheme of ['http', 'https'] as const) {
   describe(`server-sent events over ${scheme}`, () => {
@@ -78,7 +78,7 @@ for (const scheme of ['http', 'https'] as const) {
       const events = await open()
       events.send(1)
       await events.read()
-      const ended = once(events.source, 'close')
+      const ended = nextEvent(events.source, 'close')
       events.body.destroy()
       await ended
       expect((await gateway.record()).response).include({ status: 200 })
@@ -102,7 +102,7 @@ class EventStream {
   /** The next piece, as it comes. */
   async read(): Promise<string> {
     let chunk = this.body.read()
-    for (; chunk === null; chunk = this.body.read()) await once(this.body, 'readable')
+    for (; chunk === null; chunk = this.body.read()) await nextEvent(this.body, 'readable')
     return String(chunk)
   }
 }

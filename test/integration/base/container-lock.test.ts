@@ -1,12 +1,11 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ContainerLock, lockHolder } from '../../../src/base/os/container-lock.ts'
 import { requireProgram } from '../../support/programs/program.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('a lock across containers', () => {
   let dir: string
@@ -65,8 +64,8 @@ describe('a lock across containers', () => {
       stdio: ['ignore', 'pipe', 'inherit', lock.descriptor],
     })
     const [[pid]] = await Promise.all([
-      once(parent.stdout as NodeJS.ReadableStream, 'data'),
-      once(parent, 'exit'),
+      nextEvent(parent.stdout as NodeJS.ReadableStream, 'data'),
+      nextEvent(parent, 'exit'),
     ])
     await lock.close()
     const second = await ContainerLock.acquire(path)

@@ -1,7 +1,6 @@
 // Assumptions of src/base/node-internals/DESIGN.md that the tests of the protocols could miss.
 import { executionAsyncResource } from 'node:async_hooks'
 import { execFile } from 'node:child_process'
-import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
@@ -9,6 +8,7 @@ import { http } from '../../../src/base/http/http.ts'
 import { acceptedBytes } from '../../../src/base/node-internals/accepted-bytes.ts'
 import { detachFromNodeHttp } from '../../../src/base/node-internals/node-http-lane.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 describe('private parts of Node', () => {
   it('counts the accepted part of an unfinished write', async () => {
@@ -27,7 +27,7 @@ describe('private parts of Node', () => {
     detachFromNodeHttp(accepted)
     expect(accepted).to.have.property('parser', null)
     client.write('no request')
-    expect(String(await once(accepted, 'data'))).to.equal('no request')
+    expect(String(await nextEvent(accepted, 'data'))).to.equal('no request')
   })
 
   it('finds the handle of standard output', async () => {
@@ -48,8 +48,8 @@ describe('private parts of Node', () => {
 
 /** Returns both ends of a connection. Their disposal closes the server, too. */
 async function connectTo(server: Server) {
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const arrival = once(server, 'connection')
+  await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+  const arrival = nextEvent(server, 'connection')
   const client = await connect((server.address() as AddressInfo).port)
   const [accepted] = (await arrival) as [Socket]
   return {

@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import fs, { closeSync, openSync } from 'node:fs'
 import { chmod, chown, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
@@ -9,6 +8,7 @@ import { expect } from 'chai'
 import { lockHolderPid, PidLockFile, takeoverLockPath } from '../../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { requireProgram } from '../../support/programs/program.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const processes = 6
 const rounds = 25
@@ -33,7 +33,7 @@ describe('pid lock file', () => {
 
   before(async () => {
     const child = spawn(process.execPath, ['--version'], { stdio: 'ignore' })
-    await once(child, 'exit')
+    await nextEvent(child, 'exit')
     dead = child.pid as number
     for (let i = 0; i < processes; i++) {
       children.push(
@@ -42,7 +42,7 @@ describe('pid lock file', () => {
         }),
       )
     }
-    await Promise.all(children.map((child) => once(child, 'message')))
+    await Promise.all(children.map((child) => nextEvent(child, 'message')))
   })
 
   after(() => {
@@ -66,7 +66,7 @@ describe('pid lock file', () => {
     await chown(path, nobody, nobody)
     const holder = spawn(requireProgram(this, 'setpriv'), [...words, 'sh', '-c', hold], { stdio: [...stdio] })
     closeSync(stdio[3])
-    await once(holder.stdout as NodeJS.ReadableStream, 'data')
+    await nextEvent(holder.stdout as NodeJS.ReadableStream, 'data')
     process.setegid?.(nobody)
     process.seteuid?.(nobody)
     try {
@@ -94,7 +94,7 @@ describe('pid lock file', () => {
   })
 
   async function tell(message: string): Promise<boolean[]> {
-    const answers = children.map((child) => once(child, 'message'))
+    const answers = children.map((child) => nextEvent(child, 'message'))
     for (const child of children) child.send(message)
     return (await Promise.all(answers)).map(([answer]) => answer)
   }

@@ -1,11 +1,10 @@
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { AgentCatalog } from '../../../src/catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../../src/catalog/worker-link.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 import {
   api,
   create,
@@ -37,7 +36,7 @@ async function run(catalog: AgentCatalog, shared: SharedArrayBuffer, index: numb
     transferList: [end.port],
   })
   const link = new AgentLink({ end: agent, catalog, logger: silentLogger, onLost: expect.fail })
-  await once(worker, 'message')
+  await nextEvent(worker, 'message')
   return { worker, link, lookups: () => Atomics.load(new Int32Array(shared), index) }
 }
 
@@ -46,7 +45,7 @@ async function end(running: readonly Running[]): Promise<void> {
   await Promise.all(running.map(({ worker }) => worker.terminate()))
 }
 
-const reportOf = async ({ worker }: Running) => (await once(worker, 'message'))[0] as Report
+const reportOf = async ({ worker }: Running) => (await nextEvent(worker, 'message'))[0] as Report
 
 /** Two workers that look up what is changed under them, until all has been changed. */
 async function amongChanges(

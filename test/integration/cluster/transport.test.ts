@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -26,7 +25,7 @@ import {
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { root } from '../../support/sources.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 const limitMs = 60_000
 const key = () => makeKey(systemRandom)
@@ -90,7 +89,7 @@ describe('TLS transport', () => {
     const socket = connect(port, host)
     releases.push(() => socket.destroy())
     socket.on('error', () => {})
-    await once(socket, 'connect')
+    await nextEvent(socket, 'connect')
     return socket
   }
   const gone = (socket: Socket) =>
@@ -199,7 +198,7 @@ describe('TLS transport', () => {
     const first = connectPsk(a.address, keys[0])
     releases.push(() => first.destroy())
     first.on('error', () => {}).resume()
-    const [session] = (await once(first, 'session')) as [Buffer]
+    const [session] = (await nextEvent(first, 'session')) as [Buffer]
     const again = connectTls({ ...a.address, session, minVersion: 'TLSv1.3', rejectUnauthorized: false })
     again.on('error', () => {})
     await gone(again)
@@ -283,7 +282,7 @@ describe('TLS transport', () => {
     half.write(Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00, 0x01]))
     const withKey = connectPsk(a.address, keys[0])
     withKey.on('error', () => {})
-    await once(withKey, 'secureConnect')
+    await nextEvent(withKey, 'secureConnect')
     await until(() => a.transport.counts().strangers === 3, { claim: 'three wait' })
     clock.elapse(29_999)
     await new Promise(setImmediate)
@@ -330,7 +329,7 @@ describe('TLS transport', () => {
       const socket = connectPsk(node.address, keys[0])
       releases.push(() => socket.destroy())
       socket.on('error', () => {})
-      await once(socket, 'secureConnect')
+      await nextEvent(socket, 'secureConnect')
       return socket
     }
     const notice = (method: string, params: unknown) => encodeFrame({ method, params }, 2 << 20)
@@ -364,7 +363,7 @@ describe('TLS transport', () => {
       const a = await start('a')
       const socket = await intruder(a)
       socket.write(encodeFrame({ id: 1, method: 'echo', params: 'secret' }, 1000))
-      const [answer] = (await once(socket, 'data')) as [Buffer]
+      const [answer] = (await nextEvent(socket, 'data')) as [Buffer]
       expect(answer.toString())
         .to.match(/rpc-closed/)
         .and.not.to.match(/secret/)
@@ -479,7 +478,7 @@ describe('TLS transport during failures', () => {
 
 async function listening(server: Server): Promise<{ port: number }> {
   server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  await nextEvent(server, 'listening')
   releases.push(() => new Promise((resolve) => server.close(resolve)))
   return { port: (server.address() as AddressInfo).port }
 }

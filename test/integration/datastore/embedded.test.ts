@@ -1,5 +1,4 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import {
   appendFile,
   chmod,
@@ -41,7 +40,7 @@ import {
   serverPlace,
 } from '../../support/datastore/postgres.ts'
 import { requireProgram } from '../../support/programs/program.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const speed = { settings: { fsync: 'off', shared_buffers: '16MB' }, durable: false }
 const asRoot = process.getuid?.() === 0
@@ -216,7 +215,7 @@ describe('embedded Postgres', () => {
     const before = await first.start()
     await first.stop()
     const thief = createServer().listen(before.port, '127.0.0.1')
-    await once(thief, 'listening')
+    await nextEvent(thief, 'listening')
     const after = await user().start()
     thief.close()
     expect(after.port).to.not.equal(before.port)
@@ -256,7 +255,7 @@ describe('embedded Postgres', () => {
       .then(() => users.pop()?.stop())
     // Of the server's own account: processes of others, Postgres does not take for a server.
     const stranger = spawn('sleep', ['60'], { ...(await serverAccount()), stdio: 'ignore' })
-    await once(stranger, 'spawn')
+    await nextEvent(stranger, 'spawn')
     await writeFile(join(dir, 'data', 'postmaster.pid'), pidFile(stranger.pid as number, dir))
     const address = await user().start()
     stranger.kill()
@@ -268,7 +267,7 @@ describe('embedded Postgres', () => {
     // Ends after its shell has become a program that does not reap it.
     const script = 'sleep 0.1 & echo $!; exec sleep 60'
     const parent = spawn('sh', ['-c', script], { ...account, stdio: ['ignore', 'pipe', 'ignore'] })
-    const pid = Number((await once(parent.stdout, 'data'))[0])
+    const pid = Number((await nextEvent(parent.stdout, 'data'))[0])
     await until(async () => !(await isRunning(pid)))
     await writeFile(join(dir, 'data', 'postmaster.pid'), pidFile(pid, dir))
     const address = await user().start()
@@ -442,7 +441,7 @@ describe('embedded Postgres', () => {
   it('outlives the process that started it @slow', async () => {
     const child = await startUserProcess(dir)
     child.kill('SIGKILL')
-    await once(child, 'exit')
+    await nextEvent(child, 'exit')
     expect(await postmaster()).to.have.property('state', 'ready')
     await user().start()
   })
@@ -545,7 +544,7 @@ async function failure(promise: Promise<unknown>): Promise<unknown> {
 /** The process id of a process that has ended. */
 async function deadPid(): Promise<number> {
   const child = spawn(process.execPath, ['--version'], { stdio: 'ignore' })
-  await once(child, 'exit')
+  await nextEvent(child, 'exit')
   return child.pid as number
 }
 

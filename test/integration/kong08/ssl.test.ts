@@ -1,6 +1,5 @@
 // The plugin ssl: real handshakes with a gateway, and what its configuration may be.
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
 import { expect } from 'chai'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
@@ -14,6 +13,7 @@ import { startAdminOnPostgres } from '../../support/admin/admin.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { ask, connect, connectTls } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const own = { certificate, key: certificateKey }
 const one = newPair()
@@ -162,9 +162,9 @@ describe('ssl', () => {
       socket.write('POST / HTTP/1.1\r\nHost: one.test\r\nContent-Length: 9000000\r\n\r\n')
       const chunks: Buffer[] = []
       socket.on('data', (chunk) => chunks.push(chunk))
-      await once(socket, 'end')
+      await nextEvent(socket, 'end')
       expect(Buffer.concat(chunks).toString()).match(/^HTTP\/1\.1 426 /)
-      const sent = once(socket, 'finish')
+      const sent = nextEvent(socket, 'finish')
       socket.end(Buffer.alloc(9_000_000))
       await sent
       socket.destroy()

@@ -1,5 +1,4 @@
 // The counters of a node on real threads that share its memory.
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -11,6 +10,7 @@ import {
 } from '../../../src/limits/counters/local-counters.ts'
 import type { Ask, Tally } from '../../../src/plugins/api/host.ts'
 import { askFor } from '../../support/limits/counting-suite.ts'
+import { nextEvent } from '../../support/wait.ts'
 import type { CountingTask } from './counting-worker.ts'
 
 describe('local counters on several threads', () => {
@@ -36,8 +36,8 @@ describe('local counters on several threads', () => {
   /** All that `count` threads were told, once each has asked `times` times, all at the same time. */
   async function race(count: number, ask: Ask, times: number): Promise<Tally[]> {
     const racing = Array.from({ length: count }, () => spawn(ask, times))
-    await Promise.all(racing.map((thread) => once(thread, 'message')))
-    const told = Promise.all(racing.map((thread) => once(thread, 'message')))
+    await Promise.all(racing.map((thread) => nextEvent(thread, 'message')))
+    const told = Promise.all(racing.map((thread) => nextEvent(thread, 'message')))
     Atomics.store(signals, 0, 1)
     Atomics.notify(signals, 0)
     return (await told).flatMap(([tallies]) => tallies as Tally[])
@@ -79,8 +79,8 @@ describe('local counters on several threads', () => {
     const own = new LocalCounters({ buffer, owner: 9, clock: systemClock, logger: silentLogger })
     expect(own.take(ask)).nested.property('used.year', 1)
     const hanging = spawn(ask, 1, { hangs: true })
-    await once(hanging, 'message')
-    const holds = once(hanging, 'message')
+    await nextEvent(hanging, 'message')
+    const holds = nextEvent(hanging, 'message')
     Atomics.store(signals, 0, 1)
     Atomics.notify(signals, 0)
     expect(await holds).deep.equal(['holds'])

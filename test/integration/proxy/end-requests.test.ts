@@ -1,5 +1,4 @@
 // A gateway ends the open requests of a consumer or a route, with real sockets on both sides.
-import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { status } from '@grpc/grpc-js'
@@ -13,7 +12,7 @@ import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
 import { connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls } from '../../support/proxy/raw-http.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, nextEvent } from '../../support/wait.ts'
 
 const nothing = { requests: 0, websockets: 0, connections: 0 }
 const oneRequest = { ...nothing, requests: 1 }
@@ -55,7 +54,7 @@ describe('ending open requests', () => {
       if (request.url === '/events') response.write('data: 1\n\n')
       if (request.url === '/large') response.write(Buffer.alloc(16 * 2 ** 20))
     })
-    await once(service.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(service.listen(0, '127.0.0.1'), 'listening')
     const plugins = [gate('early-gate', 100_000), gate('late-gate', 1), bulk]
     gateway = await new TestGateway({ plugins, ...options }).start()
     const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`
@@ -80,7 +79,7 @@ describe('ending open requests', () => {
   /** Resolves when the response has begun. The client reads no further. */
   async function begin(socket: Socket, path: string, key: string, version = '1.1'): Promise<Socket> {
     socket.on('error', () => {}).write(`GET ${path} HTTP/${version}\r\nHost: test\r\napikey: ${key}\r\n\r\n`)
-    await once(socket, 'readable')
+    await nextEvent(socket, 'readable')
     return socket
   }
 
@@ -98,7 +97,7 @@ describe('ending open requests', () => {
       expect(await endAlice()).to.deep.equal(nothing)
       ofBob.read()
       open[1]?.write('more')
-      expect(String(await once(ofBob, 'data'))).to.include('more')
+      expect(String(await nextEvent(ofBob, 'data'))).to.include('more')
       ofBob.destroy()
     })
 
@@ -113,7 +112,7 @@ describe('ending open requests', () => {
   it('resets the connection of an HTTP/1.0 client, for which a close would complete the response', async () => {
     await start()
     const client = await begin(await connect(gateway.port), '/events', 'a', '1.0')
-    const failed = once(client.resume(), 'error')
+    const failed = nextEvent(client.resume(), 'error')
     await endAlice()
     expect((await failed)[0].code).to.equal('ECONNRESET')
   })
@@ -135,7 +134,7 @@ describe('ending open requests', () => {
         client.write(
           'POST / HTTP/1.1\r\nHost: test\r\napikey: a\r\nConnection: close\r\nContent-Length: 9\r\n\r\n',
         )
-        await once(client, 'readable')
+        await nextEvent(client, 'readable')
         const closed = closeOf(client.on('error', () => {}))
         expect(await endAlice()).to.deep.equal(oneRequest)
         client.resume()
@@ -220,15 +219,15 @@ describe('ending open requests', () => {
     const session = await connectHttp2(gateway.tlsPort)
     const stream = async (apikey: string) => {
       const begun = session.request({ ':path': '/events', ':authority': 'test', apikey })
-      await once(begun, 'data')
+      await nextEvent(begun, 'data')
       return begun
     }
     const [ofAlice, ofBob] = [await stream('a'), await stream('b')]
-    const failed = once(ofAlice, 'error')
+    const failed = nextEvent(ofAlice, 'error')
     expect(await endAlice()).to.deep.equal(oneRequest)
     expect((await failed)[0].message).to.include('NGHTTP2_INTERNAL_ERROR')
     open[1]?.end('more')
-    expect(String(await once(ofBob, 'data'))).to.equal('more')
+    expect(String(await nextEvent(ofBob, 'data'))).to.equal('more')
     session.destroy()
   })
 
@@ -237,7 +236,7 @@ describe('ending open requests', () => {
     const session = await connectHttp2(gateway.tlsPort)
     await new Promise((resolve) => session.settings({ initialWindowSize: 0 }, resolve))
     const stream = session.request({ ':path': '/', ':authority': 'test', apikey: 'a' })
-    const failed = once(stream, 'error')
+    const failed = nextEvent(stream, 'error')
     await eventually(() => expect(open.length).to.equal(1))
     expect(await endAlice()).to.deep.equal(oneRequest)
     await failed
@@ -253,8 +252,8 @@ describe('ending open requests', () => {
       const { id } = route.forward(gateway, { host: 'test', url: `grpc://127.0.0.1:${server.port}` })
       const stream = client.both()
       stream.write(Buffer.from('1'))
-      await once(stream, 'data')
-      const failed = once(stream, 'error')
+      await nextEvent(stream, 'data')
+      const failed = nextEvent(stream, 'error')
       const waiting = client.one('wait', '')
       await eventually(() => expect(server.calls.length).to.equal(2))
       expect(await endRoute(id)).to.include({ requests: 2 })
@@ -274,8 +273,8 @@ describe('ending open requests', () => {
     const options = { headers: { host: 'test', apikey: 'a' }, ca: certificate, servername: 'localhost' }
     const urls = [`ws://127.0.0.1:${gateway.port}`, `wss://127.0.0.1:${gateway.tlsPort}`]
     const clients = urls.map((url) => new WebSocket(url, options))
-    await Promise.all(clients.map((client) => once(client, 'open')))
-    const closes = [...clients, ...server.clients].map((socket) => once(socket, 'close'))
+    await Promise.all(clients.map((client) => nextEvent(client, 'open')))
+    const closes = [...clients, ...server.clients].map((socket) => nextEvent(socket, 'close'))
     expect(await endAlice()).to.deep.equal({ ...nothing, websockets: 2 })
     expect((await Promise.all(closes)).map(([code]) => code)).to.deep.equal([1006, 1006, 1006, 1006])
   })

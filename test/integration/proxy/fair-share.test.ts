@@ -1,5 +1,4 @@
 // A worker that is nearly full, over real sockets: which requests are shed, and which connections make room.
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import net, { type Socket } from 'node:net'
 import { expect } from 'chai'
@@ -21,7 +20,7 @@ import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { lanes } from '../../support/proxy/lanes.ts'
 import { api, type Model, route, type Subject } from '../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 describe('a worker that is nearly full', () => {
   let clock: ManualClock
@@ -81,7 +80,7 @@ describe('a worker that is nearly full', () => {
 
   async function askOn(socket: Socket, text = get('/well')): Promise<string> {
     socket.write(text)
-    return String((await once(socket, 'data'))[0])
+    return String((await nextEvent(socket, 'data'))[0])
   }
 
   function streamEvents(): void {
@@ -95,7 +94,7 @@ describe('a worker that is nearly full', () => {
     cleanups.push(() => session.destroy())
     for (let i = 0; i < streams; i++) {
       const stream = session.request({ ':path': '/sick' }).on('error', () => {})
-      expect((await once(stream, 'response'))[0]).to.include({ ':status': 200 })
+      expect((await nextEvent(stream, 'response'))[0]).to.include({ ':status': 200 })
     }
     return session
   }
@@ -209,7 +208,7 @@ describe('a worker that is nearly full', () => {
         ':path': '/sick',
         'content-type': 'application/grpc',
       })
-      expect((await once(call.end(), 'response'))[0]).to.include({ 'grpc-status': '14' })
+      expect((await nextEvent(call.end(), 'response'))[0]).to.include({ 'grpc-status': '14' })
       expect(await askHttp2(session, { ':path': '/sick' })).to.include({ status: 503 })
       expect(await askHttp2(session, { ':path': '/well' })).to.include({ status: 200 })
     })
@@ -259,7 +258,7 @@ describe('a worker that is nearly full', () => {
           .to.match(/^HTTP\/1.1 200 /)
           .and.not.include('Connection: close')
         clock.advance(evictionSweepMs)
-        await once(longest, 'close')
+        await nextEvent(longest, 'close')
         expect(await askOn(recent)).to.match(/^HTTP\/1.1 200 /)
         expect(count('evicted')).to.equal(1)
       })
@@ -315,7 +314,7 @@ describe('a worker that is nearly full', () => {
       becomeIdle()
       await open()
       clock.advance(evictionSweepMs)
-      await once(idle, 'close')
+      await nextEvent(idle, 'close')
       expect(await askOn(sending, 'Host: test\r\n\r\n')).to.match(/^HTTP\/1.1 200 /)
     })
 
@@ -347,7 +346,7 @@ describe('a worker that is nearly full', () => {
         await until(() => gateway.subjects.service.of('').requests.responding === 1)
         const unused = await open()
         becomeIdle()
-        await once(unused, 'close')
+        await nextEvent(unused, 'close')
         expect(gateway.subjects.service.of('').requests).to.eql({ waiting: 0, responding: 1 })
       })
 
@@ -357,7 +356,7 @@ describe('a worker that is nearly full', () => {
       'has not finished its TLS handshake': () => open('\x16\x03', gateway.tlsPort),
       'has sent nothing after its TLS handshake': async () => {
         const socket = keep(await connectTls(gateway.tlsPort))
-        await once(socket, 'session')
+        await nextEvent(socket, 'session')
         return socket
       },
       'has sent no hello to a stream listener': async () => open('', await openStreamListener(true)),
@@ -379,7 +378,7 @@ describe('a worker that is nearly full', () => {
       const socket = keep(await connect(gateway.port))
       await fill(1, `PROXY UNKNOWN\r\n${get('/sick')}`)
       becomeIdle()
-      await once(socket, 'close')
+      await nextEvent(socket, 'close')
       expect(count('evicted')).to.equal(1)
     })
 
@@ -391,7 +390,7 @@ describe('a worker that is nearly full', () => {
         await eventually(() => expect(count('waiting')).to.equal(1))
         await fill(1)
         becomeIdle()
-        expect((await once(session, 'goaway')).slice(0, 2)).to.eql([0, 1])
+        expect((await nextEvent(session, 'goaway')).slice(0, 2)).to.eql([0, 1])
         await eventually(() => expect(count('active')).to.equal(1))
       })
   })

@@ -1,5 +1,4 @@
 // Real sockets at both ends, a scripted catalog in the middle.
-import { once } from 'node:events'
 import http from 'node:http'
 import { createServer } from 'node:net'
 import { expect } from 'chai'
@@ -20,7 +19,7 @@ import {
   type RawRequest,
   type RawResponse,
 } from '../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 forEachProtocolAndModel('proxy', (way, model) => {
   let upstream: Upstream
@@ -1138,10 +1137,10 @@ forEachProtocolAndModel('proxy', (way, model) => {
         const socket = await connect(gateway.port)
         socket.write(`POST / HTTP/1.1\r\nHost: test\r\n${framing}`)
         socket.write(Buffer.alloc(1_500_000))
-        const [reply] = await once(socket, 'data')
+        const [reply] = await nextEvent(socket, 'data')
         expect(String(reply)).match(/^HTTP\/1\.1 413 /)
         socket.end()
-        await once(socket.resume(), 'close')
+        await nextEvent(socket.resume(), 'close')
       }
       await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
       expect(new ProxyCounters(gateway.counters).refusals).include({ syntax: 0 })

@@ -1,5 +1,4 @@
 // Rows of `certificates` in TLS handshakes with clients and services.
-import { once } from 'node:events'
 import http2 from 'node:http2'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -25,7 +24,7 @@ import {
 } from '../../support/network/certificate.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { ask, connect, connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const rsa = { cert: rsaCertificate, key: rsaCertificateKey }
 const ecdsa = { cert: sitesCertificate, key: sitesCertificateKey }
@@ -145,7 +144,7 @@ describe('stored certificates', () => {
       const socket = await connect(gateway.tlsPort)
       await eventually(() => expect(count('accepted')).equal(3))
       clock.advance(10_000)
-      await once(socket.resume(), 'close')
+      await nextEvent(socket.resume(), 'close')
       await eventually(() => expect(count('active')).equal(0))
       expect(count('handshakesFailed')).equal(3)
     })
@@ -189,12 +188,12 @@ describe('stored certificates', () => {
       expect([await statusOf(), await statusOf()]).deep.equal([401, 401])
 
       const first = tls.connect(gateway.tlsPort, '127.0.0.1', options)
-      const [session] = await once(first.resume(), 'session')
+      const [session] = await nextEvent(first.resume(), 'session')
       first.destroy()
       const resumed = await connectTls(gateway.tlsPort, { ...options, session, ALPNProtocols: ['h2'] })
       expect(resumed.isSessionReused()).equal(true)
       const client = http2.connect('https://shop.example', { createConnection: () => resumed })
-      const [headers] = await once(client.request(), 'response')
+      const [headers] = await nextEvent(client.request(), 'response')
       client.destroy()
       expect(headers[':status']).equal(401)
     })
@@ -205,7 +204,7 @@ describe('stored certificates', () => {
       upstream = https.createServer({ cert: certificate, key: certificateKey }, (_, response) =>
         response.end(),
       )
-      await once(upstream.listen(0, '127.0.0.1'), 'listening')
+      await nextEvent(upstream.listen(0, '127.0.0.1'), 'listening')
     })
     afterEach(() => void upstream.close())
 

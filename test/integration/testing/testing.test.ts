@@ -1,11 +1,11 @@
 // The bench that plugins are tried on (troop/testing), as a plugin's own test uses it.
 import { X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { expect } from 'chai'
 import { commonFields, consumerField, defineEntity, definePlugin, Refusal } from '../../../src/index.ts'
 import { type Bench, startBench } from '../../../src/testing/testing.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const badge = defineEntity({
   name: 'badges',
@@ -184,7 +184,7 @@ describe('test bench for plugins', () => {
         servername,
         rejectUnauthorized: false,
       })
-      await once(socket, 'secureConnect')
+      await nextEvent(socket, 'secureConnect')
       const { raw } = socket.getPeerCertificate()
       socket.destroy()
       return raw.equals(new X509Certificate(certificate).raw)

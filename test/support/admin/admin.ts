@@ -1,5 +1,4 @@
 // An Admin API on its own port, with a client that sends requests like those of 0.8.
-import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
@@ -16,6 +15,7 @@ import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { emptyCluster, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { openDatabase } from '../event-log/log.ts'
+import { nextEvent } from '../wait.ts'
 import { patientDatabase } from './gateway-admin.ts'
 
 export interface Reply {
@@ -78,7 +78,7 @@ export async function startAdmin(
   const app = createKong08Admin(all)
   const server = createServer(app.callback())
   server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  await nextEvent(server, 'listening')
   return clientOf(server, all)
 }
 
@@ -137,7 +137,7 @@ function clientOf(server: Server, options: Kong08AdminOptions): TestAdmin {
     async stop() {
       server.closeAllConnections()
       server.close()
-      await once(server, 'close')
+      await nextEvent(server, 'close')
     },
   }
 }
@@ -145,7 +145,7 @@ function clientOf(server: Server, options: Kong08AdminOptions): TestAdmin {
 async function getWithBody(url: string, body: string): Promise<Reply> {
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
   const sent = request(url, { method: 'GET', headers, agent: false }).end(body)
-  const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
   const text = (await response.setEncoding('utf8').toArray()).join('')
   return { status: response.statusCode ?? 0, headers: new Headers(), text, body: parse(text) }
 }

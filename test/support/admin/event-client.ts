@@ -1,7 +1,6 @@
 // A client of server-sent events that can disconnect, reconnect and stop reading.
-import { once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
-import { until } from '../wait.ts'
+import { nextEvent, until } from '../wait.ts'
 
 export interface ReceivedEvent {
   readonly id: number
@@ -35,7 +34,7 @@ export class EventClient {
   /** Resolves with the response head, whatever its status. */
   static async open(url: string, headers: Readonly<Record<string, string>> = {}): Promise<EventClient> {
     const sent = request(url, { headers: { accept: 'text/event-stream', ...headers }, agent: false }).end()
-    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    const [response] = (await nextEvent(sent, 'response')) as [IncomingMessage]
     sent.on('error', () => {})
     return new EventClient(sent, response)
   }

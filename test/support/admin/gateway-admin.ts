@@ -1,5 +1,4 @@
 // Kong 3's Admin API on its own port.
-import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { ChangeLog } from '../../../src/admin/history/change-log.ts'
@@ -16,6 +15,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { testDatabase } from '../datastore/postgres.ts'
 import { openDatabase } from '../event-log/log.ts'
+import { nextEvent } from '../wait.ts'
 
 export interface GatewayAdmin {
   readonly origin: string
@@ -36,13 +36,13 @@ export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin>
     ...options,
   })
   const server = createServer(app.callback()).listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  await nextEvent(server, 'listening')
   return {
     origin: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     async stop() {
       server.closeAllConnections()
       server.close()
-      await once(server, 'close')
+      await nextEvent(server, 'close')
     },
   }
 }

@@ -9,6 +9,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../network/free-port.ts'
 import { troopProgram } from '../node/bundle.ts'
 import { type DatastoreAddress, patientCluster, patientPostgres } from '../node/node-process.ts'
+import { inTime, lastLines } from '../wait.ts'
 
 export interface Ran {
   /** The exit code. */
@@ -113,10 +114,11 @@ export class CommandLine {
     child.stdin.on('error', () => undefined)
     if (typed === undefined) child.stdin.end(input)
     else child.stdin.write(`${typed}\n`)
-    return new Promise((resolve, reject) => {
+    const ran = new Promise<Ran>((resolve, reject) => {
       child.once('error', reject)
       child.once('close', (code) => resolve({ code, stdout, stderr }))
     })
+    return inTime(ran, `the end of ${args.join(' ')}`, () => lastLines(stdout + stderr))
   }
 
   /** Runs a command on this configuration. */

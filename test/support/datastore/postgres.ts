@@ -2,7 +2,6 @@
 // prepared if there is one. Each test file gets its own databases, copied from a template with all
 // migrations.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { chmod, mkdtemp, readFile, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +9,7 @@ import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { EmbeddedServer } from '../../../src/datastore/postgres/embedded/embedded-server.ts'
-import { until } from '../wait.ts'
+import { nextEvent, until } from '../wait.ts'
 
 export interface TestDatabase {
   readonly host: string
@@ -145,7 +144,7 @@ function openServer(dir: string, settings: Readonly<Record<string, string>>): Pr
 /** Copies the directory of a stopped server with owners and modes, as servers run under another account. */
 export async function copyServer(from: string, to: string): Promise<void> {
   const copied = spawn('cp', ['-a', from, to], { stdio: ['ignore', 'inherit', 'inherit'] })
-  const [code] = await once(copied, 'exit')
+  const [code] = await nextEvent(copied, 'exit')
   if (code !== 0) throw new Error(`cp -a ${from} ${to} ended with ${code}`)
 }
 
@@ -286,7 +285,7 @@ export async function serverPlace(): Promise<ServerPlace> {
       // An unreferenced child alone does not keep this process alive, which would exit here with 0.
       reaper.ref()
       reaper.stdin?.end()
-      if (reaper.exitCode === null) await once(reaper, 'exit')
+      if (reaper.exitCode === null) await nextEvent(reaper, 'exit')
     },
   }
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import net, { type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { fairClock } from '../base/fair-clock.ts'
+import { nextEvent } from '../wait.ts'
 
 export interface DeafServer {
   readonly port: number
@@ -19,7 +20,7 @@ export async function deafServer(host = '127.0.0.1'): Promise<DeafServer> {
       setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))
     })`
   const worker = new Worker(script, { eval: true })
-  const [port] = (await once(worker, 'message')) as [number]
+  const [port] = (await nextEvent(worker, 'message')) as [number]
   const waiting = await fill(host, port)
   return {
     port,

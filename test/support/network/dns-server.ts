@@ -1,8 +1,8 @@
 // A DNS server on UDP with scripted responses, which records queries.
 import { createSocket, type Socket } from 'node:dgram'
 import type { SrvRecord } from 'node:dns'
-import { once } from 'node:events'
 import { isIPv4 } from 'node:net'
+import { nextEvent } from '../wait.ts'
 
 export interface DnsAnswer {
   /** IPv4 and IPv6 addresses. A query gets those of its type. */
@@ -30,7 +30,7 @@ export class DnsServer {
       if (reply) this.#socket.send(reply, port, address)
     })
     this.#socket.bind(0, '127.0.0.1')
-    await once(this.#socket, 'listening')
+    await nextEvent(this.#socket, 'listening')
     return this
   }
 
@@ -41,7 +41,7 @@ export class DnsServer {
 
   async stop(): Promise<void> {
     this.#socket.close()
-    await once(this.#socket, 'close')
+    await nextEvent(this.#socket, 'close')
   }
 
   /** Encodes a response by RFC 1035, 4.1: header and question of the query, then the answers. */

@@ -1,9 +1,9 @@
 // An outgoing HTTP proxy on loopback. It connects to 127.0.0.1 for every name, so tests can use names that do
 // not resolve.
-import { once } from 'node:events'
 import { createServer, type IncomingMessage, request } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { nextEvent } from '../wait.ts'
 
 const host = '127.0.0.1'
 
@@ -37,13 +37,13 @@ export class ForwardProxy {
       this.seen.push(incoming)
       this.onConnect(incoming, socket)
     })
-    await once(this.#server.listen(0, host), 'listening')
+    await nextEvent(this.#server.listen(0, host), 'listening')
     return this
   }
 
   async stop(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy()
-    await once(this.#server.close(), 'close')
+    await nextEvent(this.#server.close(), 'close')
   }
 }
 

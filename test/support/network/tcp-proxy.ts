@@ -1,9 +1,9 @@
 // A TCP proxy that tests can delay, interrupt, block or observe.
 
-import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { nextEvent } from '../wait.ts'
 import { freePort } from './free-port.ts'
 
 export class TcpProxy {
@@ -36,7 +36,7 @@ export class TcpProxy {
   static async to(host: string, port: number | Promise<number>, at = '127.0.0.1'): Promise<TcpProxy> {
     const server = createServer({ noDelay: true })
     server.listen(await freePort(), at)
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const proxy = new TcpProxy(server)
     server.on('connection', async (client) => {
       client.on('error', () => {})
@@ -91,7 +91,7 @@ export class TcpProxy {
   async stop(): Promise<void> {
     this.cut()
     this.#server.close()
-    await once(this.#server, 'close')
+    await nextEvent(this.#server, 'close')
   }
 
   /** Closes one connection. */

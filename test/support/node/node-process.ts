@@ -9,7 +9,7 @@ import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../network/free-port.ts'
 import { root } from '../sources.ts'
-import { lastLines, runningNodes, until } from '../wait.ts'
+import { inTime, lastLines, runningNodes, until } from '../wait.ts'
 import { troopProgram } from './bundle.ts'
 import { NodePauses } from './node-pauses.ts'
 
@@ -41,7 +41,7 @@ export interface Launch {
   readonly env?: Readonly<Record<string, string>>
 }
 
-type HeaderValues = Readonly<Record<string, string>>
+export type HeaderValues = Readonly<Record<string, string>>
 
 /** A busy machine leaves healthy nodes without CPU time for a second. */
 export const patientCluster = { ack_timeout: '10s', suspicion_timeout: '3s' }
@@ -59,7 +59,7 @@ export class NodeProcess {
   readonly #settings: JsonObject
   #child: ChildProcess | undefined
   /** Resolves when the process has ended and its output is read. */
-  #closed: Promise<unknown> | undefined
+  #closed: Promise<unknown> = Promise.resolve()
   #output = ''
   /** True if the node got a signal to end since its launch. */
   #isEnding = false
@@ -196,7 +196,7 @@ export class NodeProcess {
       })
       child.once('close', (code) => reject(new Error(`the node ended with ${code}:\n${this.#output}`)))
     })
-    await started
+    await inTime(started, `the start of the node with pid ${child.pid}`)
     pauses.add(child)
     for (const [, setting, address] of this.#output.matchAll(
       /(\w+?)\.*((?:(?:\d+\.){3}\d+|\[[\da-f:]+\]):\d+)$/gm,
@@ -249,7 +249,9 @@ export class NodeProcess {
 
   /** Resolves with the exit code, once the output is complete. */
   async ended(): Promise<number | null> {
-    await this.#closed
+    await inTime(this.#closed, `the end of the node with pid ${this.pid}`, () =>
+      this.#runs ? 'it runs' : `it has exited, but its output is still open:\n${lastLines(this.#output)}`,
+    )
     return this.#child?.exitCode ?? null
   }
 

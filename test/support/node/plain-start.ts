@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { inTime, lastLines } from '../wait.ts'
 import type { DatastoreAddress } from './node-process.ts'
 
 export interface PlainStart {
@@ -43,7 +44,7 @@ export async function withPlainStart<T>(start: PlainStart, use: (pid: number) =>
     return await use(child.pid as number)
   } finally {
     child.kill()
-    await closed
+    await inTime(closed, `the end of the node with pid ${child.pid}`)
   }
 }
 
@@ -64,7 +65,7 @@ function environmentOf({ dir, datastore, env }: PlainStart): NodeJS.ProcessEnv {
 
 function waitForStart(child: ChildProcess): Promise<void> {
   let output = ''
-  return new Promise((resolve, reject) => {
+  const started = new Promise<void>((resolve, reject) => {
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => {
         output += text
@@ -73,4 +74,5 @@ function waitForStart(child: ChildProcess): Promise<void> {
     }
     child.once('close', (code) => reject(new Error(`the node ended with ${code}:\n${output}`)))
   })
+  return inTime(started, 'the start of the node', () => lastLines(output))
 }

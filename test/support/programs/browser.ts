@@ -1,10 +1,10 @@
 // Drives headless Chromium by its DevTools protocol (https://chromedevtools.github.io/devtools-protocol/).
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { WebSocket } from 'ws'
+import { inTime, lastLines, nextEvent } from '../wait.ts'
 
 /** Turns off background requests, and trusts the certificate of the tests. */
 const flags = [
@@ -55,7 +55,7 @@ export class Browser {
     })
     const socket = new WebSocket(await debuggerOf(child), { maxPayload: 1e8 })
     socket.setMaxListeners(0)
-    await once(socket, 'open')
+    await nextEvent(socket, 'open')
     const browser = new Browser(dir, child, socket)
     await browser.#openTab()
     return browser
@@ -111,7 +111,7 @@ export class Browser {
   async stop(): Promise<void> {
     this.#socket.terminate()
     process.kill(-(this.#child.pid as number), 'SIGKILL')
-    if (this.#child.signalCode === null) await once(this.#child, 'exit')
+    if (this.#child.signalCode === null) await nextEvent(this.#child, 'exit')
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 })
   }
 
@@ -126,7 +126,7 @@ export class Browser {
     const id = ++this.#asked
     const replied = this.#heard((message) => message.id === id)
     this.#socket.send(JSON.stringify({ id, method, params, sessionId: this.#session }))
-    const { error, result } = await replied
+    const { error, result } = await inTime(replied, `the browser's reply to ${method}`)
     if (error) throw new Error(`${method}: ${error.message}`)
     return result
   }
@@ -148,7 +148,7 @@ export class Browser {
 /** Reads the DevTools address that Chromium prints. */
 function debuggerOf(child: ChildProcess): Promise<string> {
   let printed = ''
-  return new Promise((resolve, reject) => {
+  const address = new Promise<string>((resolve, reject) => {
     child.stderr?.setEncoding('utf8').on('data', (text) => {
       printed += text
       const url = /DevTools listening on (ws:\/\/\S+)/.exec(printed)?.[1]
@@ -157,4 +157,5 @@ function debuggerOf(child: ChildProcess): Promise<string> {
     child.once('error', reject)
     child.once('exit', () => reject(new Error(`the browser did not start:\n${printed}`)))
   })
+  return inTime(address, 'the start of the browser', () => lastLines(printed))
 }

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Json } from '../../../src/base/json.ts'
 import { freePort } from '../network/free-port.ts'
+import { lastLines, until } from '../wait.ts'
 
 /**
  * Most of Keycloak's code runs once, so neither the optimizing compiler nor the verifier of classes pays off.
@@ -76,11 +77,9 @@ export class Keycloak {
 
   /** Resolves when Keycloak serves. */
   async started(): Promise<void> {
-    const ended = this.#closed.then(() => 'ended')
-    while (!this.#isStarted) {
-      const next = await Promise.race([ended, once(this.#child.stdout, 'data')])
-      if (next === 'ended') throw new Error(`Keycloak did not start:\n${this.#output}`)
-    }
+    const hasEnded = () => this.#child.exitCode !== null || this.#child.signalCode !== null
+    await until(() => this.#isStarted || hasEnded(), { seen: () => lastLines(this.#output) })
+    if (!this.#isStarted) throw new Error(`Keycloak did not start:\n${this.#output}`)
   }
 
   /**

@@ -2,6 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
+import { nextEvent } from '../wait.ts'
 import { skipWithout } from './program.ts'
 
 const flags = ['--pid', '--net', '--ipc', '--uts', '--mount-proc', '--kill-child']
@@ -29,7 +30,7 @@ export class Namespaces {
   static async start(hostName: string, env: NodeJS.ProcessEnv): Promise<Namespaces> {
     const init = ['sh', '-c', 'echo; read -r line']
     const unshare = spawn('unshare', [...flags, 'sh', '-c', setUp, hostName, ...init])
-    await once(unshare.stdout, 'data')
+    await nextEvent(unshare.stdout, 'data')
     return new Namespaces(unshare, env)
   }
 
@@ -54,7 +55,7 @@ export class Namespaces {
         output += text
       })
     }
-    const [code] = await once(child, 'close')
+    const [code] = await nextEvent(child, 'close')
     return { code, output }
   }
 

@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { HttpClient } from '../../../src/plugins/kit/http-client.ts'
+import { inTime, lastLines } from '../wait.ts'
 
 export interface PebbleOptions {
   readonly program: string
@@ -78,7 +79,9 @@ export class Pebble {
     child.stderr.on('data', (chunk) => {
       this.#log += chunk
     })
-    const [line] = await once(createInterface(child.stdout), 'line')
+    const [line] = await inTime(once(createInterface(child.stdout), 'line'), 'the start of pebble', () =>
+      lastLines(this.#log),
+    )
     ;({ directory: this.directory, management: this.#management } = JSON.parse(line))
     return this
   }

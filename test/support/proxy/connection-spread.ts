@@ -1,12 +1,11 @@
 // Counts the connections that the kernel gives each of several listeners on one port, as workers have them.
-import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { HttpInbound } from '../../../src/proxy/inbound/http-inbound.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 import { counterCount, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
-import { until } from '../wait.ts'
+import { nextEvent, until } from '../wait.ts'
 
 /** Resolves with the number of connections per worker. */
 export async function countAccepted(workers: number, connections: number): Promise<readonly number[]> {
@@ -37,7 +36,7 @@ export async function countAccepted(workers: number, connections: number): Promi
   for (let n = 0; n < connections; n++) {
     const client = connect(address)
     clients.push(client)
-    await once(client, 'connect')
+    await nextEvent(client, 'connect')
   }
   await until(() => accepted().reduce((sum, count) => sum + count, 0) === connections)
   return accepted()

@@ -1,6 +1,7 @@
 // A gRPC server and client without a schema: messages are bytes.
 import * as grpc from '@grpc/grpc-js'
 import { certificate, certificateKey } from '../network/certificate.ts'
+import { inTime } from '../wait.ts'
 
 const bytes = (value: Buffer) => value
 const method = (name: string, requestStream: boolean, responseStream: boolean) => ({
@@ -170,7 +171,10 @@ export class GrpcClient {
     })
     made.on('status', status.resolve)
     begun(made)
-    const [text, { code, details, metadata: trailers }] = await Promise.all([answer.promise, status.promise])
+    const [text, { code, details, metadata: trailers }] = await inTime(
+      Promise.all([answer.promise, status.promise]),
+      `the status of the call ${name}`,
+    )
     return { message: text, code, details, headers, trailers }
   }
 
@@ -183,7 +187,7 @@ export class GrpcClient {
   }
 
   collect(messages: readonly Buffer[]): Promise<string> {
-    return new Promise((resolve, reject) => {
+    const collected = new Promise<string>((resolve, reject) => {
       const call = this.#client.makeClientStreamRequest<Buffer, Buffer>(
         '/test.Echo/collect',
         bytes,
@@ -193,6 +197,7 @@ export class GrpcClient {
       for (const message of messages) call.write(message)
       call.end()
     })
+    return inTime(collected, 'the response to the call collect')
   }
 
   close(): void {

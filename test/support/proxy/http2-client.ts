@@ -1,5 +1,4 @@
 // An HTTP/2 client that records everything it receives.
-import { once } from 'node:events'
 import http2, {
   type ClientHttp2Session,
   type ClientHttp2Stream,
@@ -8,6 +7,7 @@ import http2, {
   type OutgoingHttpHeaders,
 } from 'node:http2'
 import { certificate } from '../network/certificate.ts'
+import { inTime, nextEvent } from '../wait.ts'
 import {
   framed,
   type PendingExchange,
@@ -16,6 +16,7 @@ import {
   type RawResponse,
   type StreamedResponse,
   sent,
+  tailOf,
 } from './raw-http.ts'
 
 export interface Http2Answered {
@@ -37,7 +38,7 @@ export async function connectHttp2(
   ca: string | null = certificate,
 ): Promise<ClientHttp2Session> {
   const session = openHttp2(port, ca)
-  await once(session, 'remoteSettings')
+  await nextEvent(session, 'remoteSettings')
   return session
 }
 
@@ -82,7 +83,8 @@ export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Answered
   })
   stream.on('data', (chunk: Buffer) => chunks.push(chunk))
   stream.on('error', () => {})
-  await new Promise<void>((resolve) => stream.once('close', resolve))
+  const closed = new Promise<void>((resolve) => stream.once('close', resolve))
+  await inTime(closed, `the end of stream ${stream.id}`, () => `status ${head[':status']}, ${tailOf(chunks)}`)
   const { ':status': status = 0, ...headers } = head
   return {
     status,

@@ -6,6 +6,7 @@ import net, { type Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import tls, { type ConnectionOptions, type TLSSocket } from 'node:tls'
 import { certificate } from '../network/certificate.ts'
+import { inTime, nextEvent } from '../wait.ts'
 
 export interface RawResponse {
   readonly status: number
@@ -112,9 +113,12 @@ function isInPieces(body: string | Buffer | readonly string[]): body is readonly
 
 /** Reads the whole response. */
 export async function answeredTo({ answer }: PendingExchange): Promise<RawResponse> {
-  const answering = await answer
+  const answering = await inTime(answer, 'the head of a response')
   const chunks: Buffer[] = []
-  for await (const chunk of answering.body) chunks.push(chunk)
+  const readBody = async () => {
+    for await (const chunk of answering.body) chunks.push(chunk)
+  }
+  await inTime(readBody(), `the end of a response with status ${answering.status}`, () => tailOf(chunks))
   return { ...answering, trailers: answering.trailers(), body: Buffer.concat(chunks).toString() }
 }
 
@@ -131,18 +135,30 @@ export async function exchange(port: number, bytes: string, how?: 'tls'): Promis
   const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
   socket.on('error', () => {})
   socket.write(bytes, 'latin1')
-  await closed
+  await inTime(closed, `port ${port} to close the connection`, () => tailOf(chunks))
   return Buffer.concat(chunks).toString('latin1')
+}
+
+/** Shows the end of the received data, for a failed wait. */
+export function tailOf(chunks: readonly Buffer[]): string {
+  const received = Buffer.concat(chunks)
+  return `${received.length} bytes, which end with ${JSON.stringify(received.subarray(-500).toString('latin1'))}`
 }
 
 export async function connect(port: number): Promise<Socket> {
   const socket = net.connect(port, '127.0.0.1')
-  await new Promise<void>((resolve, reject) => socket.once('connect', resolve).once('error', reject))
+  await nextEvent(
+    socket.on('error', () => {}),
+    'connect',
+  )
   return socket
 }
 
 export async function connectTls(port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
   const socket = tls.connect({ host: '127.0.0.1', port, ...trusting, ...options })
-  await new Promise<void>((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
+  await nextEvent(
+    socket.on('error', () => {}),
+    'secureConnect',
+  )
   return socket
 }

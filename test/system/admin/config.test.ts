@@ -1,6 +1,5 @@
 // `troop config apply` and `troop config export`, as people and scripts use them.
 
-import { once } from 'node:events'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import https from 'node:https'
 import { join } from 'node:path'
@@ -15,6 +14,7 @@ import { CommandLine, type Ran } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { Issuing } from '../../support/network/issuing.ts'
 import { requireProgram } from '../../support/programs/program.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const first = `_format_version: "3.0"
 services:
@@ -323,7 +323,10 @@ On 1 of 1 nodes in 9 ms. To take it back: troop undo 7
       issuing.stop()
       const url = `https://${(await line.status()).status.listeners.proxy_listen_ssl}/till`
       const call = async () => {
-        const [response] = await once(https.get(url, { cert, key, rejectUnauthorized: false }), 'response')
+        const [response] = await nextEvent(
+          https.get(url, { cert, key, rejectUnauthorized: false }),
+          'response',
+        )
         return response.resume().statusCode
       }
       const id = '6c2f4d2f-9b3e-4a8f-8d4c-1e2f3a4b5c6d'

@@ -1,6 +1,5 @@
 // `troop end-requests` and its Admin call, on two nodes.
 
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
@@ -11,7 +10,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const asWriter = { authorization: 'Bearer sesame-writes' }
 const asReader = { authorization: 'Bearer sesame-reads' }
@@ -32,7 +31,7 @@ describe('ending open requests on all nodes @slow', () => {
 
   before(async () => {
     service = createServer((_request, response) => response.write('data: 1\n\n'))
-    await once(service.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(service.listen(0, '127.0.0.1'), 'listening')
     url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`
     group = await NodeGroup.make()
     line = await CommandLine.on(group.database)
@@ -109,8 +108,8 @@ describe('ending open requests on all nodes @slow', () => {
     await write('POST', '/services/raw/routes', { name: 'raw', protocols: ['tcp'], destinations: [{ port }] })
     const client = connect(port, '127.0.0.1')
     client.write('GET / HTTP/1.1\r\nHost: test\r\n\r\n')
-    await once(client, 'data')
-    const failed = once(client, 'error')
+    await nextEvent(client, 'data')
+    const failed = nextEvent(client, 'error')
     await write('DELETE', '/routes/raw')
     expect((await end({ route: 'raw' })).body).to.include({ connections: 1, applied: 2, nodes: 2 })
     expect((await failed)[0].code).to.equal('ECONNRESET')

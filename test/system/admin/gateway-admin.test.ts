@@ -1,5 +1,4 @@
 // Services and routes that are written through one node, and served by three.
-import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
@@ -8,7 +7,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('services and routes of a cluster', () => {
   let group: NodeGroup
@@ -55,7 +54,7 @@ describe('services and routes of a cluster', () => {
         await systemClock.sleep(20)
         response.end('served')
       })
-      await once(server.listen(port, '127.0.0.1'), 'listening')
+      await nextEvent(server.listen(port, '127.0.0.1'), 'listening')
       servers.push(server)
       return `127.0.0.1:${port}`
     }
@@ -66,7 +65,7 @@ describe('services and routes of a cluster', () => {
       const server = servers.find((one) => (one.address() as AddressInfo | null)?.port === port) as Server
       server.closeAllConnections()
       server.close()
-      await once(server, 'close')
+      await nextEvent(server, 'close')
       await serve(port)
     }
 

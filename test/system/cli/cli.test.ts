@@ -1,5 +1,4 @@
 // The command line, each command a real process and each node a real one in the background.
-import { once } from 'node:events'
 import { access, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
@@ -13,7 +12,7 @@ import { CommandLine } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { certificate } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('command line', () => {
   let database: TestDatabase
@@ -265,12 +264,12 @@ describe('command line', () => {
 
     it('exits with 0 in the foreground when it is stopped before it serves', async () => {
       const silent = createServer().listen(0, '127.0.0.1')
-      await once(silent, 'listening')
+      await nextEvent(silent, 'listening')
       const { port } = silent.address() as AddressInfo
       // The process ends with its attempt to connect.
       await line.configure({ postgres: { host: '127.0.0.1', port, connect_timeout: '15s' } })
       const running = line.troop('start', '--foreground')
-      const [socket] = await once(silent, 'connection')
+      const [socket] = await nextEvent(silent, 'connection')
       process.kill(await line.pid(), 'SIGTERM')
       const { code, stderr } = await running
       socket.destroy()

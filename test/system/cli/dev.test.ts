@@ -1,6 +1,5 @@
 // What `npm start` runs, as a newcomer meets it: the commands that it prints work, and Ctrl-C leaves nothing.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { access, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -11,7 +10,7 @@ import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type ServerPlace, serverPlace } from '../../support/datastore/postgres.ts'
 import { sourceProgram, troopProgram } from '../../support/node/bundle.ts'
 import { root } from '../../support/sources.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('troop dev', () => {
   let place: ServerPlace
@@ -243,7 +242,7 @@ class Running {
 
   /** Resolves with its exit code. */
   async ended(): Promise<number | null> {
-    if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, 'close')
+    if (this.child.exitCode === null && this.child.signalCode === null) await nextEvent(this.child, 'close')
     return this.child.exitCode
   }
 

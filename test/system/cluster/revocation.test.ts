@@ -1,6 +1,5 @@
 // The table of docs/reference/revocation.md, on two real nodes: a right is taken away at one node, and its
 // holder is connected to the other. cluster-keys.test.ts has the row of the cluster key.
-import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
@@ -19,7 +18,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { askHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, connect } from '../../support/proxy/raw-http.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, nextEvent } from '../../support/wait.ts'
 
 /** What a client shows to the gateway. Its consumer and the host of its route have its name. */
 interface Holder {
@@ -366,7 +365,7 @@ async function startEchoService(): Promise<Server> {
   new WebSocketServer({ server }).on('connection', (socket) => {
     socket.on('error', () => {}).on('message', (message) => socket.send(message))
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
   return server
 }
 
@@ -384,10 +383,10 @@ async function connectInAllWays(port: number, { name, headers = {}, certificate 
   const echo = async (text: string) => {
     stream.write(text)
     webSocket.send(text)
-    const echoes = await Promise.all([once(stream, 'data'), once(webSocket, 'message')])
+    const echoes = await Promise.all([nextEvent(stream, 'data'), nextEvent(webSocket, 'message')])
     return echoes.map(([bytes]) => String(bytes))
   }
-  await once(webSocket, 'open')
+  await nextEvent(webSocket, 'open')
   await echo('hello')
   return {
     keptSockets,
@@ -415,7 +414,7 @@ async function askOnNewConnection(options: ConnectionOptions, fields: readonly s
     session = ticket
   })
   socket.write(headOf('GET /', fields))
-  const [response] = await once(socket, 'data')
+  const [response] = await nextEvent(socket, 'data')
   const isResumed = socket.isSessionReused()
   socket.destroy()
   return { status: Number(String(response).split(' ')[1]), isResumed, session }
@@ -434,11 +433,11 @@ async function beginWrite(url: string, caller: string, username: string) {
     'content-length': String(body.length),
   }
   socket.write(headOf('POST /consumers', Object.entries(fields)))
-  expect(String(await once(socket, 'data'))).to.include(' 100 ')
+  expect(String(await nextEvent(socket, 'data'))).to.include(' 100 ')
   return {
     finish(): Promise<string> {
       socket.write(body)
-      return Promise.race([closed, once(socket, 'data').then(String, () => closed)])
+      return Promise.race([closed, nextEvent(socket, 'data').then(String, () => closed)])
     },
   }
 }

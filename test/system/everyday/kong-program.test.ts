@@ -1,6 +1,5 @@
 // The program `kong`, called in the order of a start script. The tests share one datastore and one node.
 import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +9,7 @@ import type { Ran } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
 import { root } from '../../support/sources.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const anyPort = '127.0.0.1:0'
 
@@ -127,7 +127,7 @@ describe('the program kong', () => {
     const script = join(root, 'docs/deploy/docker-entrypoint.sh')
     const words = [process.execPath, kongProgram, 'start', '-c', 'kong.conf']
     const child = spawn(script, words, { cwd: dir, env, stdio: ['ignore', 'ignore', 'pipe'] })
-    const ended = once(child, 'exit')
+    const ended = nextEvent(child, 'exit')
     for await (const line of createInterface(child.stderr)) if (line === '[OK] Started') break
     child.stderr.resume()
     const { printed, request } = await status()

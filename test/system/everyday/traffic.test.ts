@@ -1,5 +1,4 @@
 // Each protocol and each kind of plugin, written through one node and served by a whole node.
-import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -7,7 +6,7 @@ import { certificate, certificateKey } from '../../support/network/certificate.t
 import { asReader, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls, exchange } from '../../support/proxy/raw-http.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('traffic through a cluster', () => {
   let cluster: SharedCluster
@@ -47,14 +46,14 @@ describe('traffic through a cluster', () => {
   it('passes the messages of a WebSocket in both directions, until end-requests ends it', async () => {
     const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
     server.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     try {
       await cluster.addRoute('socket', `http://127.0.0.1:${(server.address() as AddressInfo).port}`)
       const client = new WebSocket(`${cluster.two.proxy.replace('http', 'ws')}/socket`)
-      await once(client, 'open')
+      await nextEvent(client, 'open')
       client.send('hello')
-      expect(String((await once(client, 'message'))[0])).to.equal('told hello')
-      const closed = once(client, 'close')
+      expect(String((await nextEvent(client, 'message'))[0])).to.equal('told hello')
+      const closed = nextEvent(client, 'close')
       expect(await cluster.troop('end-requests', 'route', 'socket')).to.equal(
         'Ended 1 WebSocket of route socket, on 2 of 2 nodes.\n',
       )

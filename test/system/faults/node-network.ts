@@ -2,9 +2,9 @@
 // dropped: real silence, as between machines. Everything vanishes with this process, however it ends: what
 // holds a namespace is a process that reads our end of a pipe.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { systemRandom } from '../../../src/base/random.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 const run = promisify(execFile)
 
@@ -115,7 +115,7 @@ async function holdNamespace(): Promise<ChildProcess> {
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo; exec cat'], {
     stdio: ['pipe', 'pipe', 'ignore'],
   })
-  await once(holder.stdout as NodeJS.ReadableStream, 'data')
+  await nextEvent(holder.stdout as NodeJS.ReadableStream, 'data')
   holder.stdout?.resume()
   holder.unref()
   return holder

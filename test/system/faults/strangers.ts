@@ -1,8 +1,8 @@
 // Programs on the ports of a cluster that are no nodes of it.
-import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { parseAddress } from '../../../src/base/net/address.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 /** Long enough to be taken for a frame, or for the beginning of one. */
 const garbageBytes = 4096
@@ -25,7 +25,7 @@ export async function listenAt(address: string, says: 'nothing' | 'garbage'): Pr
   })
   const { host, port } = parseAddress(address) as { host: string; port: number }
   server.listen(port, host)
-  await once(server, 'listening')
+  await nextEvent(server, 'listening')
   return {
     get met() {
       return met
@@ -33,7 +33,7 @@ export async function listenAt(address: string, says: 'nothing' | 'garbage'): Pr
     async leave() {
       for (const socket of sockets) socket.destroy()
       server.close()
-      await once(server, 'close')
+      await nextEvent(server, 'close')
     },
   }
 }
@@ -53,7 +53,7 @@ export function pester(address: string): Stranger {
       // The beginning of a TLS record, so that the garbage gets as far as it can.
       socket.write(met % 4 === 0 ? Buffer.concat([Buffer.from('160301', 'hex'), garbage()]) : garbage())
       socket.resume()
-      await once(socket, 'close')
+      await nextEvent(socket, 'close')
       met++
     }
   })()

@@ -1,12 +1,11 @@
 // `status_listen` through the life of one node: it waits for Postgres, serves, and drains.
-import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('status_listen', () => {
   let database: TestDatabase
@@ -36,7 +35,7 @@ describe('status_listen', () => {
       headers: { host: 'troop.prod.svc' },
       agent: false,
     })
-    const [response] = (await once(sent.end(), 'response')) as [IncomingMessage]
+    const [response] = (await nextEvent(sent.end(), 'response')) as [IncomingMessage]
     return { status: response.statusCode, body: await text(response) }
   }
 

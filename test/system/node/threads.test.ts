@@ -1,5 +1,4 @@
 // Workers, reloads and the end of a node, seen from its clients.
-import { once } from 'node:events'
 import { mkdir, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { connect } from 'node:net'
@@ -8,7 +7,7 @@ import { expect } from 'chai'
 import type { Upstream } from '../../../src/testing/upstream.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 /** A plugin that marks requests, and ends its thread when a request says so. */
 const fragile = (mark: string) => `
@@ -200,9 +199,9 @@ function refusesConnections(url: string): Promise<boolean> {
 
 async function statusOn(agent: http.Agent, url: string, sockets: Set<unknown>): Promise<number> {
   const request = http.get(url, { agent })
-  const [response] = (await once(request, 'response')) as [http.IncomingMessage]
+  const [response] = (await nextEvent(request, 'response')) as [http.IncomingMessage]
   sockets.add(request.socket)
   response.resume()
-  await once(response, 'end')
+  await nextEvent(response, 'end')
   return response.statusCode as number
 }

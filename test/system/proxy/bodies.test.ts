@@ -1,6 +1,5 @@
 // Bodies that no memory holds, through a whole node: what it keeps of them, and what is left when they break
 // off.
-import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import net, { type AddressInfo } from 'node:net'
 import type { Writable } from 'node:stream'
@@ -9,7 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { usageOf } from '../../support/usage.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const chunk = Buffer.alloc(1024 * 1024, 'troop')
 const largeBytes = 512 * 1024 * 1024
@@ -41,7 +40,7 @@ describe('body of 512 MB', () => {
       else request.on('end', () => response.end())
     })
     upstream.listen(0, '127.0.0.1')
-    await once(upstream, 'listening')
+    await nextEvent(upstream, 'listening')
     node = await NodeProcess.start(database)
     const { port } = upstream.address() as AddressInfo
     await node.ask('POST', '/apis', {
@@ -90,7 +89,7 @@ describe('body of 512 MB', () => {
     }
     const socket = net.connect({ host: '127.0.0.1', port: Number(new URL(node.proxy).port), onread })
     socket.write(`GET / HTTP/1.1\r\nHost: test\r\nX-Size: ${size}\r\nConnection: close\r\n\r\n`)
-    await once(socket, 'close')
+    await nextEvent(socket, 'close')
     return bytes
   }
 
@@ -98,11 +97,11 @@ describe('body of 512 MB', () => {
   async function upload(size: number): Promise<number> {
     read = 0
     const request = http.request(node.proxy, { method: 'POST', agent: false })
-    const answered = once(request, 'response')
+    const answered = nextEvent(request, 'response')
     fill(request, size)
     const [response] = (await answered) as [IncomingMessage]
     response.resume()
-    await once(response, 'end')
+    await nextEvent(response, 'end')
     return read
   }
 
@@ -143,9 +142,9 @@ describe('body of 512 MB', () => {
         const request = http.request(node.proxy, { method, agent: false, headers: { 'x-size': largeBytes } })
         request.on('error', () => {})
         if (method === 'GET') {
-          const [response] = (await once(request.end(), 'response')) as [IncomingMessage]
+          const [response] = (await nextEvent(request.end(), 'response')) as [IncomingMessage]
           response.on('error', () => {})
-          await once(response, 'readable')
+          await nextEvent(response, 'readable')
         } else {
           read = 0
           fill(request, largeBytes)

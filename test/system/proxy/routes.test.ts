@@ -1,5 +1,4 @@
 // Requests through routes and services of a whole node, with rows that SQL has written.
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -13,6 +12,7 @@ import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
 import { GrpcClient, GrpcServer } from '../../support/proxy/grpc-server.ts'
 import { askHttp2, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 describe('routes of a node', () => {
   let group: NodeGroup
@@ -82,15 +82,15 @@ describe('routes of a node', () => {
   it('passes WebSockets on', async () => {
     const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
     server.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const { port } = server.address() as AddressInfo
     const sockets = await insert('services', { host: '127.0.0.1', port, protocol: 'http' })
     await insert('routes', { paths: ['/ws'], service: sockets })
     await get('/x')
     const socket = new WebSocket(`${node.proxy.replace('http', 'ws')}/ws`)
-    await once(socket, 'open')
+    await nextEvent(socket, 'open')
     socket.send('a')
-    expect(String((await once(socket, 'message'))[0])).equal('told a')
+    expect(String((await nextEvent(socket, 'message'))[0])).equal('told a')
     socket.terminate()
     server.close()
   })

@@ -1,5 +1,4 @@
 // Where a client can resume its TLS session: at all workers of the node that has issued it, and nowhere else.
-import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
@@ -15,6 +14,7 @@ import {
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { connectTls } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 /** The system chooses the worker. So many connections all miss one of two workers once in 65,000 times. */
 const connections = 16
@@ -94,7 +94,7 @@ describe('TLS sessions of a node @slow', () => {
 
 async function withSession(node: NodeProcess, client: ConnectionOptions): Promise<ConnectionOptions> {
   const socket = connect({ host: '127.0.0.1', port: node.tlsPort, ...client })
-  const [session] = await once(socket, 'session')
+  const [session] = await nextEvent(socket, 'session')
   socket.destroy()
   return { ...client, session }
 }

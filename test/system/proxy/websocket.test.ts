@@ -1,5 +1,4 @@
 // WebSockets through a whole node: what they outlive, and what ends them.
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -7,7 +6,7 @@ import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('WebSocket through a node', () => {
   let database: TestDatabase
@@ -56,14 +55,14 @@ describe('WebSocket through a node', () => {
     const ca = await readFile(join(node.dir, 'work', 'ssl', 'troop-default.crt'))
     const plain = new WebSocket(`${node.proxy.replace('http', 'ws')}/ws`)
     const secure = new WebSocket(`wss://localhost:${node.tlsPort}/ws`, { ca })
-    await Promise.all([once(plain, 'open'), once(secure, 'open')])
+    await Promise.all([nextEvent(plain, 'open'), nextEvent(secure, 'open')])
     return [plain, secure]
   }
 
   async function expectEcho(sockets: readonly WebSocket[], text: string): Promise<void> {
     for (const socket of sockets) {
       socket.send(text)
-      const [data] = await once(socket, 'message')
+      const [data] = await nextEvent(socket, 'message')
       expect(String(data)).to.equal(`told ${text}`)
     }
   }
@@ -84,14 +83,14 @@ describe('WebSocket through a node', () => {
     const sockets = await Promise.all(
       Array.from({ length: 1000 }, async () => {
         const socket = new WebSocket(url)
-        await once(socket, 'open')
+        await nextEvent(socket, 'open')
         return socket
       }),
     )
     let dropped = 0
     for (const socket of sockets) socket.on('close', () => dropped++)
     const expectEchoes = async (text: string) => {
-      const heard = sockets.map((socket) => once(socket, 'message'))
+      const heard = sockets.map((socket) => nextEvent(socket, 'message'))
       for (const [i, socket] of sockets.entries()) socket.send(`${text} ${i}`)
       const echoes = (await Promise.all(heard)).map(([data]) => String(data))
       expect(echoes).to.deep.equal(sockets.map((_, i) => `told ${text} ${i}`))
@@ -124,7 +123,7 @@ describe('WebSocket through a node', () => {
 
   it('closes open WebSockets by stop', async () => {
     const sockets = await open()
-    const closed = sockets.map((socket) => once(socket, 'close'))
+    const closed = sockets.map((socket) => nextEvent(socket, 'close'))
     node.signal('SIGTERM')
     await Promise.all(closed)
     await eventually(() => expect(upstream.clients.size).to.equal(0))

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 describe('TcpProxy', () => {
   const echo = createServer((socket) => socket.on('error', () => {}).pipe(socket))
@@ -10,7 +11,7 @@ describe('TcpProxy', () => {
   const open = () => connect(proxy.port, '127.0.0.1').on('error', () => {})
   const exchange = async (socket: Socket, text = 'a') => {
     socket.write(text)
-    return String(await once(socket, 'data'))
+    return String(await nextEvent(socket, 'data'))
   }
 
   before(() => once(echo.listen(0, '127.0.0.1'), 'listening'))

@@ -1,6 +1,5 @@
 // An undo that lists no opening admits no request that was refused before it. A real data plane judges that,
 // with the rows before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
-import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { isDeepStrictEqual } from 'node:util'
@@ -45,6 +44,7 @@ import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { routeId as idOf } from '../../../support/proxy/routing.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 const modelOf = (plugins = pluginTypes([])) =>
   new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
@@ -168,8 +168,8 @@ describe('the openings of an undo', () => {
         ? https.request({ ...tls, ...options })
         : http.request({ ...options, port: gateway.port, agent: agents[0] })
       request.end('x'.repeat(Number(headers?.['content-length'] ?? 0)))
-      const [response] = (await once(request, 'response')) as [IncomingMessage]
-      await once(response.resume(), 'end')
+      const [response] = (await nextEvent(request, 'response')) as [IncomingMessage]
+      await nextEvent(response.resume(), 'end')
       return response
     }
 

@@ -1,5 +1,4 @@
 // Lua chooses the route in `rewrite`, and answers, for clients of HTTP/2, gRPC and WebSocket.
-import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { status } from '@grpc/grpc-js'
@@ -9,6 +8,7 @@ import type { Row } from '../../../../src/base/json.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 describe('Lua over other protocols than HTTP/1.1', () => {
   let lua: LuaGateway
@@ -29,7 +29,7 @@ describe('Lua over other protocols than HTTP/1.1', () => {
     grpcServer = await new GrpcServer().start()
     sockets = new WebSocketServer({ host: '127.0.0.1', port: 0 })
     sockets.on('connection', (socket) => socket.on('message', (data) => socket.send(data)))
-    await once(sockets, 'listening')
+    await nextEvent(sockets, 'listening')
     addRoute('inner', { port: lua.upstream.port, path: '/inner' })
     addRoute('grpc', { protocol: 'grpc', port: grpcServer.port })
     addRoute('socket', { port: (sockets.address() as AddressInfo).port })
@@ -72,8 +72,8 @@ describe('Lua over other protocols than HTTP/1.1', () => {
       await rewrite(sendTo('grpc'))
       const call = grpc.both()
       call.write(Buffer.from('hello'))
-      expect(String((await once(call, 'data'))[0])).to.equal('told hello')
-      expect((await once(call.end().resume(), 'status'))[0].code).to.equal(status.OK)
+      expect(String((await nextEvent(call, 'data'))[0])).to.equal('told hello')
+      expect((await nextEvent(call.end().resume(), 'status'))[0].code).to.equal(status.OK)
     })
 
     const answers: [source: string, code: status, details: string][] = [
@@ -129,9 +129,9 @@ describe('Lua over other protocols than HTTP/1.1', () => {
     it('opens on the route that rewrite chooses', async () => {
       await rewrite(`assert(kong.request.get_header("Upgrade") == "websocket"); ${sendTo('socket')}`)
       const socket = open()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       socket.send('hello')
-      expect(String((await once(socket, 'message'))[0])).to.equal('hello')
+      expect(String((await nextEvent(socket, 'message'))[0])).to.equal('hello')
       socket.terminate()
     })
 
@@ -141,7 +141,7 @@ describe('Lua over other protocols than HTTP/1.1', () => {
     ] as const)
       it(`stays closed after ${source}`, async () => {
         await rewrite(source)
-        const [error] = await once(open({ 'x-to': 'socket' }), 'error')
+        const [error] = await nextEvent(open({ 'x-to': 'socket' }), 'error')
         expect(error.message).to.equal(`Unexpected server response: ${answer}`)
       })
   })

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { buffer, text } from 'node:stream/consumers'
 import { brotliCompressSync, constants, gunzipSync, gzipSync } from 'node:zlib'
@@ -11,7 +10,7 @@ import { createDecoder } from '../../../../src/proxy/http/content-coding.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { begin } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 const json = JSON.stringify({ orders: Array.from({ length: 200 }, (_, id) => ({ id })) })
 const large = randomBytes(300_000).toString('hex')
@@ -144,11 +143,11 @@ describe('compression', () => {
       for (const line of ['{"a":1}\n', `"${large}"\n`, '{"b":2}\n']) {
         received = ''
         stream.service.write(line)
-        await until(() => received === line, { pause: () => once(stream.decoded, 'data') })
+        await until(() => received === line, { pause: () => nextEvent(stream.decoded, 'data') })
       }
       stream.service.addTrailers({ 'X-Rows': '3', 'Content-Digest': 'x' })
       stream.service.end()
-      await once(stream.body, 'end')
+      await nextEvent(stream.body, 'end')
       expect(stream.trailers()).deep.equal({ 'x-rows': '3' })
     })
   }
@@ -156,7 +155,7 @@ describe('compression', () => {
   it('cuts the response if the service does', async () => {
     const { service, body } = await openStream('gzip')
     service.write('half', () => service.destroy())
-    expect(String(await once(body, 'error'))).include('aborted')
+    expect(String(await nextEvent(body, 'error'))).include('aborted')
   })
 
   it('passes on the last line before the service cuts the response', async () => {
@@ -165,7 +164,7 @@ describe('compression', () => {
     body.on('data', (chunk) => chunks.push(chunk))
     // The invalid chunk size arrives in the same read as the line.
     service.socket?.end('5\r\nlast\n\r\nzz\r\n')
-    await once(body, 'error')
+    await nextEvent(body, 'error')
     expect(String(gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }))).equal('last\n')
   })
 
@@ -178,7 +177,7 @@ describe('compression', () => {
     const stream = session.request({ ':path': '/', ':authority': 'test', 'accept-encoding': 'gzip' })
     const chunks: Buffer[] = []
     stream.on('data', (chunk: Buffer) => chunks.push(chunk))
-    await once(stream, 'error')
+    await nextEvent(stream, 'error')
     session.destroy()
     expect(String(gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }))).equal('last\n')
   })

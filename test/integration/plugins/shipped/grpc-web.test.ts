@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { createServer, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2'
@@ -15,6 +14,7 @@ import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 describe('grpc-web', () => {
   let server: GrpcServer
@@ -259,7 +259,7 @@ describe('grpc-web', () => {
       before(async () => {
         service = createServer().on('session', (session) => sessions.push(session))
         service.on('stream', (stream) => respond(stream.on('error', () => {}).resume()))
-        await once(service.listen(0, '127.0.0.1'), 'listening')
+        await nextEvent(service.listen(0, '127.0.0.1'), 'listening')
       })
       after(() => {
         for (const session of sessions) session.destroy()
@@ -298,8 +298,11 @@ describe('grpc-web', () => {
         }
         const headers = { host: 'test', 'content-type': json }
         const options = { host: '127.0.0.1', port: plugin.gateway.port, method: 'POST', headers }
-        const [response] = await once(request({ ...options, path: '/test.Echo/twice' }).end(), 'response')
-        expect(String((await once(response, 'data'))[0])).equal(greeting())
+        const [response] = await nextEvent(
+          request({ ...options, path: '/test.Echo/twice' }).end(),
+          'response',
+        )
+        expect(String((await nextEvent(response, 'data'))[0])).equal(greeting())
         response.destroy()
       })
 

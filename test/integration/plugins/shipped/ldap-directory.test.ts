@@ -1,5 +1,4 @@
 // Connections to directories that do what a good one does not.
-import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { createSecureContext, TLSSocket } from 'node:tls'
 import { expect } from 'chai'
@@ -9,6 +8,7 @@ import { element, integer, text } from '../../../../src/base/net/der.ts'
 import { Directory, type DirectoryOptions } from '../../../../src/plugins/shipped/ldap-auth/directory.ts'
 import { endpointOf } from '../../../../src/plugins/shipped/ldap-auth/ldap-authenticator.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 describe('LDAP client', () => {
   let server: Server
@@ -29,7 +29,7 @@ describe('LDAP client', () => {
       socket.on('data', (bytes) => hear(socket, bytes[4] as number))
     })
     server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const { port } = server.address() as AddressInfo
     directory = new Directory({
       host: '127.0.0.1',
@@ -47,7 +47,7 @@ describe('LDAP client', () => {
   afterEach(async () => {
     directory.stop()
     server.close()
-    await once(server, 'close')
+    await nextEvent(server, 'close')
   })
 
   const ask = () => directory.isRight('cn=x', 'password')

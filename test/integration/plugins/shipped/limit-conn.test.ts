@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -7,7 +6,7 @@ import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 describe('limit-conn', () => {
   let plugin: RoutePlugin
@@ -110,7 +109,7 @@ describe('limit-conn', () => {
     waiter.destroy()
     await waiting(0)
     holder.destroy()
-    await once(kept.get('/kept') as ServerResponse, 'close')
+    await nextEvent(kept.get('/kept') as ServerResponse, 'close')
     expect([await statusOf(), plugin.upstream.requests]).deep.equal([200, 2])
   })
 

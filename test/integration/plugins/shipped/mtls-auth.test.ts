@@ -1,6 +1,5 @@
 // mtls-auth on real sockets, with the certificates, lists and OCSP responses of openssl.
 import { X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { Agent } from 'node:https'
 import type { Socket } from 'node:net'
@@ -21,7 +20,7 @@ import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { beginHttp2 } from '../../../support/proxy/http2-client.ts'
 import { route } from '../../../support/proxy/models.ts'
 import { answeredTo, ask, type RawRequest, type RawResponse } from '../../../support/proxy/raw-http.ts'
-import { eventually } from '../../../support/wait.ts'
+import { eventually, nextEvent } from '../../../support/wait.ts'
 
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
@@ -473,7 +472,7 @@ describe('mtls-auth', () => {
     /** Resolves with the outcome for each host, all on one connection of HTTP/2. */
     async function sendOnOne(tls: ConnectionOptions, ...hosts: string[]): Promise<string[]> {
       const session = connect(`https://127.0.0.1:${gateway.tlsPort}`, tls)
-      await once(session, 'connect')
+      await nextEvent(session, 'connect')
       const all = hosts.map((host) => answeredTo(beginHttp2(session, '/', { headers: ['Host', host] })))
       return (await Promise.all(all).finally(() => session.destroy())).map(outcomeOf)
     }

@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { type AddressInfo, connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { createServer } from 'node:tls'
@@ -17,7 +16,7 @@ import { encodedPart, signedToken } from '../../../support/plugins/token.ts'
 import { CatalogWriter } from '../../../support/plugins/writer.ts'
 import { connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import type { RawResponse } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 const form = ['Content-Type', 'application/x-www-form-urlencoded']
 const bearer = (token: string) => ['Authorization', `Bearer ${token}`]
@@ -252,7 +251,7 @@ describe('sign-in by OpenID Connect', () => {
       const front = createServer({ cert: certificate, key: certificateKey }, (socket) =>
         pipeline(socket, connect(issuer.port, '127.0.0.1'), socket, () => {}),
       )
-      await once(front.listen(0, '127.0.0.1'), 'listening')
+      await nextEvent(front.listen(0, '127.0.0.1'), 'listening')
       const statusAt = async (host: string, ssl_verify: boolean) => {
         issuer.origin = `https://${host}:${(front.address() as AddressInfo).port}`
         await configure({ ssl_verify })
@@ -518,7 +517,7 @@ describe('sign-in by OpenID Connect', () => {
       try {
         for (const unauthorized_redirect_uri of [null, ['/sorry']]) {
           await configure({ unauthorized_redirect_uri })
-          const [headers] = await once(session.request(call).end(), 'response')
+          const [headers] = await nextEvent(session.request(call).end(), 'response')
           expect(headers).include({ 'grpc-status': '16' })
         }
       } finally {

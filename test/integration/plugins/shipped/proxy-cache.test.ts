@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
@@ -9,6 +8,7 @@ import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { ask, begin, exchange, type RawRequest } from '../../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 /** Authenticates callers that have no consumer, as ldap-auth does. */
 const directory = definePlugin({
@@ -400,7 +400,7 @@ describe('proxy-cache', () => {
       return all
     }
     const broken = await beginAll('broken')
-    const closed = open.splice(0).map((response) => once(response, 'close'))
+    const closed = open.splice(0).map((response) => nextEvent(response, 'close'))
     for (const { begun, body } of broken) {
       body.on('error', () => {})
       begun.abandon()
@@ -409,7 +409,7 @@ describe('proxy-cache', () => {
 
     const whole = await beginAll('whole')
     for (const response of open.splice(0)) response.end()
-    await Promise.all(whole.map(({ body }) => once(body, 'end')))
+    await Promise.all(whole.map(({ body }) => nextEvent(body, 'end')))
     answer()
     const statuses = await Promise.all(whole.map((_, i) => statusOf(`/whole${i}`)))
     expect(statuses).deep.equal(['Hit', 'Hit', 'Hit', 'Hit', 'Miss'])

@@ -1,6 +1,5 @@
 // request-size-limiting on real sockets: what the client sees, and what the upstream must never take for
 // complete.
-import { once } from 'node:events'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
@@ -11,6 +10,7 @@ import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../../support/proxy/models.ts'
 import { ask, connect, exchange, type RawResponse } from '../../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 const mebibyte = 1024 * 1024
 const message = { message: 'Request size limit exceeded' }
@@ -172,7 +172,7 @@ describe('request-size-limiting', () => {
       socket.on('error', () => {})
       socket.write(`${big}\r\n`)
       const reply = allOf(socket)
-      const closed = once(socket, 'close')
+      const closed = nextEvent(socket, 'close')
       const trickle = setInterval(() => socket.write('x'), 20)
       await closed
       clearInterval(trickle)
@@ -223,7 +223,7 @@ describe('request-size-limiting', () => {
     it('sends 100 Continue before the size is known, and 417 afterwards', async () => {
       watchUpstream()
       const { socket, chunk, reply } = await upload('Expect: 100-continue')
-      await once(socket, 'data')
+      await nextEvent(socket, 'data')
       for (let i = 0; i < 40; i++) chunk(64 * 1024)
       expect(await reply).match(/^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 417 .*\}\n$/s)
     })
@@ -235,7 +235,7 @@ describe('request-size-limiting', () => {
       })
       const { socket, chunk, reply } = await upload()
       chunk(10)
-      await once(socket, 'data')
+      await nextEvent(socket, 'data')
       for (let i = 0; i < 40; i++) chunk(64 * 1024)
       expect(await reply)
         .match(/^HTTP\/1\.1 200 /)
@@ -250,7 +250,7 @@ describe('request-size-limiting', () => {
       }
       const { socket, chunk, end, reply } = await upload('Connection: close')
       chunk(10)
-      await once(socket, 'data')
+      await nextEvent(socket, 'data')
       for (let i = 0; i < 40; i++) chunk(64 * 1024)
       end()
       expect(await reply).match(/^HTTP\/1\.1 200 .*enough/s)

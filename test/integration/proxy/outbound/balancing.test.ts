@@ -1,6 +1,5 @@
 // Requests to upstreams with several targets, on real sockets: the main thread's monitor and a worker's
 // balancers in one process.
-import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { constants, createServer as createHttp2Server, type ServerHttp2Session } from 'node:http2'
 import https from 'node:https'
@@ -27,7 +26,7 @@ import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 /** A server that names itself. */
 class Target {
@@ -50,7 +49,7 @@ class Target {
   })
 
   async start(port?: number, host = '127.0.0.1'): Promise<this> {
-    await once(this.#server.listen(port ?? (await freePort()), host), 'listening')
+    await nextEvent(this.#server.listen(port ?? (await freePort()), host), 'listening')
     this.port = (this.#server.address() as AddressInfo).port
     return this
   }
@@ -63,7 +62,7 @@ class Target {
     if (this.isStopped) return
     this.#server.closeAllConnections()
     this.#server.close()
-    await once(this.#server, 'close')
+    await nextEvent(this.#server, 'close')
   }
 }
 
@@ -181,7 +180,7 @@ describe('balancing', () => {
 
     const client = connect(gateway.port, '127.0.0.1')
     client.write(`GET / HTTP/1.1\r\nHost: test\r\n${upgrade}`)
-    const [head] = await once(client, 'data')
+    const [head] = await nextEvent(client, 'data')
     client.destroy()
     expect(String(head)).to.include(' 101 ')
     expect(healths()).to.deep.equal(['HEALTHY'])
@@ -550,7 +549,7 @@ describe('balancing', () => {
     const server = https.createServer({ cert: certificate, key: certificateKey }, (_, response) =>
       response.end(),
     )
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
     const { port } = server.address() as AddressInfo
     const service = gateway.add('services', { protocol: 'https', host: 'up', retries: 0 })
     gateway.add('routes', { hosts: ['tls'], service: service.id as string })
@@ -670,7 +669,7 @@ describe('balancing', () => {
         stream.end(Buffer.alloc(5))
       })
     })
-    await Promise.all(servers.map((server) => once(server.listen(0, '127.0.0.1'), 'listening')))
+    await Promise.all(servers.map((server) => nextEvent(server.listen(0, '127.0.0.1'), 'listening')))
     const hosts = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`)
     update(targetRows(Object.fromEntries(hosts.map((host) => [host, 100]))), {
       healthchecks: { passive: passiveChecks(1) },

@@ -1,6 +1,5 @@
 // Upstreams that fail in every way that there is, again and again: each with its status and its reason, and
 // nothing is left behind of it.
-import { once } from 'node:events'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
@@ -9,7 +8,7 @@ import { fairClock } from '../../../support/base/fair-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const whole = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'
 const half = 'HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf'
@@ -45,7 +44,7 @@ describe('failing upstream', () => {
       })
     })
     server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
   })
 
   afterEach(async () => {
@@ -101,11 +100,11 @@ describe('failing upstream', () => {
     await start()
     const { port: own } = server.address() as AddressInfo
     server.close()
-    await once(server, 'close')
+    await nextEvent(server, 'close')
     expect(await outcome()).equal(502)
     expect(reasons()).deep.equal({ refused: 1 })
     server.listen(own, '127.0.0.1')
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     expect(await outcome()).equal(200)
   })
 

@@ -1,5 +1,4 @@
 // Names of upstreams, asked of a real name server on UDP.
-import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
@@ -21,7 +20,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 describe('host resolver', () => {
   let dns: DnsServer
@@ -83,10 +82,10 @@ describe('host resolver', () => {
   it('tells whether a name accepts connections', async () => {
     dns.names.set('web.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
     const server = createServer().listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const address = { host: 'web.test', port: (server.address() as AddressInfo).port }
     const whileListening = await canConnect(address, names.lookup)
-    await once(server.close(), 'close')
+    await nextEvent(server.close(), 'close')
     expect([whileListening, await canConnect(address, names.lookup)]).to.deep.equal([true, false])
   })
 

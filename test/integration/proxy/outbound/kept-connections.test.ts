@@ -1,6 +1,5 @@
 // Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands
 // still.
-import { once } from 'node:events'
 import http from 'node:http'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
@@ -12,7 +11,7 @@ import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 describe('kept upstream connections', () => {
   let server: http.Server
@@ -38,7 +37,7 @@ describe('kept upstream connections', () => {
     // Only the gateway is to close connections.
     server.keepAliveTimeout = 0
     server.on('connection', (socket) => sockets.push(socket))
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
     clock = new ManualClock()
     const numbers = new Float64Array(counterCount)
     counters = new ProxyCounters(numbers)
@@ -113,7 +112,7 @@ describe('kept upstream connections', () => {
   it('repeats any request on a new connection if the kept one closes before anything was sent', async () => {
     await send('POST')
     const other = net.connect((server.address() as AddressInfo).port, '127.0.0.1')
-    await once(other, 'connect')
+    await nextEvent(other, 'connect')
     await eventually(() => expect(sockets.length).equal(2))
     const reply = new Promise<number>((resolve) => other.once('data', () => resolve(send('POST'))))
     // Both arrive in one turn of the event loop, the end after the request has its connection and before it

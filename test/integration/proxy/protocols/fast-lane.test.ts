@@ -1,6 +1,5 @@
 // Which requests take the fast lane, and what becomes of a connection when one does not.
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
@@ -13,7 +12,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 const get = 'GET / HTTP/1.1\r\nHost: test\r\n\r\n'
 const last = 'GET /last HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n'
@@ -43,7 +42,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
 
   /** Resolves with what came back since, once there is something of it. */
   async function heard(socket: Socket): Promise<string> {
-    const [chunk] = (await once(socket, 'data')) as [Buffer]
+    const [chunk] = (await nextEvent(socket, 'data')) as [Buffer]
     return chunk.toString('latin1')
   }
 
@@ -121,7 +120,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
       0,
       '127.0.0.1',
     )
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const url = `http://127.0.0.1:${(server.address() as { port: number }).port}`
     model.forward(gateway, { host: 'socket', url })
     const client = await connect(gateway.port)
@@ -133,7 +132,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     const socket = await asked.promise
     await ask(gateway.port, '/', { method: 'POST', body: 'x'.repeat(10_000) })
     socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n')
-    expect(String((await once(socket, 'data'))[0])).equal('early bytes')
+    expect(String((await nextEvent(socket, 'data'))[0])).equal('early bytes')
     client.destroy()
     server.close()
   })
@@ -261,7 +260,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     socket.write(get)
     await heard(socket)
     const since = fairClock.monotonic()
-    await once(socket.resume(), 'close')
+    await nextEvent(socket.resume(), 'close')
     // A second is what clients are given over what they are told.
     expect(fairClock.monotonic() - since).greaterThan(1000)
   })
@@ -270,7 +269,7 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     await start()
     const server = createServer((socket) => accepted.resolve(socket)).listen(0, '127.0.0.1')
     const accepted = Promise.withResolvers<Socket>()
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     const client = await connect((server.address() as { port: number }).port)
     const own = SharedBufferSocket.over(await accepted.promise, Buffer.alloc(100)) as SharedBufferSocket
     expect(own).instanceOf(SharedBufferSocket)
@@ -281,9 +280,9 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
     expect(taken.map(({ length }) => length)).deep.equal([100, 50])
     own.onRead = undefined
     client.write('as a stream')
-    expect(String((await once(own, 'data'))[0])).equal('as a stream')
+    expect(String((await nextEvent(own, 'data'))[0])).equal('as a stream')
     // The server still knows of it: it closes when the connection does.
-    const closed = once(server, 'close')
+    const closed = nextEvent(server, 'close')
     server.close()
     client.end()
     own.end()

@@ -1,5 +1,4 @@
 // gRPC through the gateway, on real sockets: a client and a server of @grpc/grpc-js at its ends.
-import { once } from 'node:events'
 import {
   constants,
   createServer as createHttp2Server,
@@ -26,7 +25,7 @@ import { GrpcClient, GrpcServer, tlsCredentials } from '../../../support/proxy/g
 import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 forRoutesAndApis('gRPC through the gateway', (model) => {
   let server: GrpcServer
@@ -111,10 +110,10 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       const call = client.both()
       for (const message of ['one', 'two', 'three']) {
         call.write(Buffer.from(message))
-        expect(String((await once(call, 'data'))[0])).equal(`told ${message}`)
+        expect(String((await nextEvent(call, 'data'))[0])).equal(`told ${message}`)
       }
       call.end()
-      const [{ code }] = await once(call.resume(), 'status')
+      const [{ code }] = await nextEvent(call.resume(), 'status')
       expect(code).equal(status.OK)
     })
 
@@ -287,7 +286,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         }
       })
       relay.listen(0, '127.0.0.1')
-      await once(relay, 'listening')
+      await nextEvent(relay, 'listening')
       await restart({ outbound: { timeouts: { connectMs: 1000 } } })
       forward({ url: `grpc://127.0.0.1:${(relay.address() as AddressInfo).port}` })
       expect(await client.one('one', 'x')).include({ code: status.OK })
@@ -322,12 +321,12 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       forward({ url: `grpc://several.test:${server.port}` })
       const call = client.both()
       call.write(Buffer.from('one'))
-      await once(call, 'data')
+      await nextEvent(call, 'data')
       while (other.calls.length === 0) expect(await client.one('one', 'x')).include({ code: status.OK })
       call.write(Buffer.from('two'))
-      expect(String((await once(call, 'data'))[0])).equal('told two')
+      expect(String((await nextEvent(call, 'data'))[0])).equal('told two')
       call.end()
-      expect((await once(call.resume(), 'status'))[0]).include({ code: status.OK })
+      expect((await nextEvent(call.resume(), 'status'))[0]).include({ code: status.OK })
       other.stop()
     })
   })
@@ -358,7 +357,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
         stream.end(body)
       })
       http2Server.listen(0, '127.0.0.1')
-      await once(http2Server, 'listening')
+      await nextEvent(http2Server, 'listening')
       return forward({ url: `grpc://127.0.0.1:${(http2Server.address() as AddressInfo).port}` })
     }
 

@@ -1,5 +1,4 @@
 // HTTP/2 for clients, with and without TLS, on real sockets.
-import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import type { ClientHttp2Session } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
@@ -25,7 +24,7 @@ import {
   type Subject,
 } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
@@ -93,7 +92,7 @@ function suite(isEncrypted: boolean, model: Model): void {
           const socket = (await connect(gateway.port)).setNoDelay()
           for (const char of preface)
             await new Promise<void>((resolve) => socket.write(char, () => resolve()))
-          const [settings] = await once(socket, 'data')
+          const [settings] = await nextEvent(socket, 'data')
           expect(settings[3], lane).equal(4)
           socket.destroy()
         }
@@ -129,15 +128,15 @@ function suite(isEncrypted: boolean, model: Model): void {
 
     it('accepts WebSockets over HTTP/1.1 on the same port', async () => {
       const echo = new WebSocketServer({ port: 0, host: '127.0.0.1' })
-      await once(echo, 'listening')
+      await nextEvent(echo, 'listening')
       echo.on('connection', (socket) => socket.on('message', (data) => socket.send(`told ${data}`)))
       const { port } = echo.address() as AddressInfo
       forward({ url: `http://127.0.0.1:${port}` })
       const headers = { Host: 'test' }
       const socket = new WebSocket(`wss://localhost:${gateway.tlsPort}/`, { ca: certificate, headers })
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       socket.send('hello')
-      expect(String((await once(socket, 'message'))[0])).equal('told hello')
+      expect(String((await nextEvent(socket, 'message'))[0])).equal('told hello')
       socket.terminate()
       echo.close()
     })
@@ -352,7 +351,7 @@ function suite(isEncrypted: boolean, model: Model): void {
         more()
       }
       const stream = session.request({ ':authority': 'test', ':path': '/' })
-      await once(stream, 'response')
+      await nextEvent(stream, 'response')
       await stopped.promise
       expect((await askHttp2(session, { ':authority': 'none' })).status).equal(404)
       expect(written).lessThan(size / 2)
@@ -465,7 +464,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       await restart({ limits: { idleMs: 100 } })
       forward()
       await askHttp2(session)
-      const [code] = await once(session, 'goaway')
+      const [code] = await nextEvent(session, 'goaway')
       expect(code).equal(0)
       await eventually(() => expect(count('active')).equal(0))
     })
@@ -473,7 +472,7 @@ function suite(isEncrypted: boolean, model: Model): void {
     it('closes an HTTP/2 connection that never sends a request', async () => {
       await restart({ limits: { headMs: 100 } })
       const socket = await connectSilentClient()
-      await once(socket.resume(), 'close')
+      await nextEvent(socket.resume(), 'close')
       await eventually(() => expect(count('active')).equal(0))
     })
 
@@ -494,7 +493,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       upstream.answer = ({ url }, response) => response.end(Buffer.alloc(url === '/' ? 5 : 8 * 1024 * 1024))
       const stream = session.request({ ':authority': 'test', ':path': '/large' })
       stream.on('error', () => {})
-      const [headers] = await once(stream, 'response')
+      const [headers] = await nextEvent(stream, 'response')
       expect(headers).include({ ':status': 200 })
       await new Promise<void>((resolve) => stream.once('close', resolve))
       expect(stream.rstCode).equal(2)
@@ -528,7 +527,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       forward()
       inbound().endKeepAlive()
       for (const client of [session, await connectClient()]) {
-        const goodbye = once(client, 'goaway')
+        const goodbye = nextEvent(client, 'goaway')
         expect(await askHttp2(client)).include({ status: 200 })
         expect((await goodbye).slice(0, 2)).deep.equal([0, 1])
         await until(() => client.destroyed)

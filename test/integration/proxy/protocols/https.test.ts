@@ -1,6 +1,5 @@
 // The listener for TLS, on real sockets.
 import { X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import https from 'node:https'
 import { tmpdir } from 'node:os'
@@ -18,7 +17,7 @@ import { requireProgram } from '../../../support/programs/program.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { type Forwarding, forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
 import { ask, connect, connectTls, exchange, type RawResponse } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 forRoutesAndApis('HTTPS listener', (model) => {
   let upstream: Upstream
@@ -186,7 +185,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       'half a ClientHello': async (port) => {
         const socket = await connect(port)
         socket.end('\x16\x03\x01\x02\x00\x01')
-        await once(socket.resume(), 'close')
+        await nextEvent(socket.resume(), 'close')
       },
       'TLS 1.1': (port) =>
         connectTls(port, {
@@ -233,7 +232,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       const since = performance.now()
       const socket = await connect(gateway.tlsPort)
       socket.write('\x16\x03\x01\x02\x00\x01')
-      await once(socket.resume(), 'close')
+      await nextEvent(socket.resume(), 'close')
       expect(performance.now() - since).least(90)
       await eventually(() => expect(count('active')).equal(0))
       expect(count('handshakesFailed')).equal(1)
@@ -443,7 +442,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       await arrived.promise
       await gateway.tlsInbound.stop()
       expect(await reply).equal('ECONNRESET')
-      await (shaking.closed || once(shaking.resume(), 'close'))
+      await (shaking.closed || nextEvent(shaking.resume(), 'close'))
       expect(open()).deep.equal([0, 0, 0, 0])
     })
   })

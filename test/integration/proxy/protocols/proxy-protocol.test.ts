@@ -1,5 +1,4 @@
 // Listeners with `proxy_protocol`. The tests play the load balancer.
-import { once } from 'node:events'
 import http2 from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { json, text } from 'node:stream/consumers'
@@ -14,7 +13,7 @@ import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Subject } from '../../../support/proxy/models.ts'
 import { binaryHeader, extensions, ipv4Block, textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { connect, exchange, trusting } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const client = '203.0.113.7'
 const headers = { 'version 1': textHeader(client), 'version 2': binaryHeader('2111', ipv4Block + extensions) }
@@ -63,7 +62,7 @@ inEachLaneAndModel('the PROXY protocol', (lane, model) => {
     // With unwritten bytes in the socket, node:tls writes through its stream.
     const secure = tls.connect({ socket, ...trusting, ALPNProtocols })
     setImmediate(() => socket.uncork())
-    await once(secure, 'secureConnect')
+    await nextEvent(secure, 'secureConnect')
     return secure
   }
 
@@ -131,16 +130,16 @@ inEachLaneAndModel('the PROXY protocol', (lane, model) => {
     server.on('connection', (peer, { headers }) =>
       peer.on('message', (word) => peer.send(`${word} ${headers['x-real-ip']}`)),
     )
-    await once(server, 'listening')
+    await nextEvent(server, 'listening')
     model.forward(gateway, {
       path: '/ws',
       url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     })
     const socket = await open(textHeader(client))
     const webSocket = new WebSocket('ws://test/ws', { createConnection: () => socket })
-    await once(webSocket, 'open')
+    await nextEvent(webSocket, 'open')
     webSocket.send('hello')
-    const [answer] = await once(webSocket, 'message')
+    const [answer] = await nextEvent(webSocket, 'message')
     webSocket.terminate()
     server.close()
     expect(String(answer)).to.equal(`hello ${client}`)

@@ -1,5 +1,4 @@
 // Routes for tcp, tls and tls_passthrough, with real sockets on both sides.
-import { once } from 'node:events'
 import net, { type AddressInfo, type Server, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import tls from 'node:tls'
@@ -26,7 +25,7 @@ import { collect, TestGateway, type TestGatewayOptions } from '../../../support/
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { textHeader } from '../../../support/proxy/proxy-headers.ts'
 import { ask, trusting } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const host = '127.0.0.1'
 const sites = { cert: sitesCertificate, key: sitesCertificateKey }
@@ -44,7 +43,7 @@ function received(socket: Socket): Promise<string> {
 
 /** Resolves with `end`, or with the code of the error that comes in its place. */
 function endOf(socket: Socket): Promise<string> {
-  return once(socket.resume(), 'end').then(
+  return nextEvent(socket.resume(), 'end').then(
     () => 'end',
     ({ code }) => code,
   )
@@ -108,7 +107,7 @@ describe('a stream route', () => {
     server.on('connection', (socket: Socket) => accepted.push(socket.on('error', () => {})))
     server.on('secureConnection', (socket: Socket) => socket.on('error', () => {}))
     servers.push(server)
-    await once(server.listen(0, host), 'listening')
+    await nextEvent(server.listen(0, host), 'listening')
     return (server.address() as AddressInfo).port
   }
 
@@ -132,7 +131,7 @@ describe('a stream route', () => {
   /** Returns both ends of a connection that has carried a byte. */
   async function openPair(): Promise<[client: Socket, service: Socket]> {
     const client = open()
-    await once(client, 'data')
+    await nextEvent(client, 'data')
     return [client, accepted.at(-1) as Socket]
   }
   const greet = (socket: Socket) => void socket.write('hello')
@@ -143,7 +142,7 @@ describe('a stream route', () => {
     const { id } = addRoute({ port: await serve(flood) })
     const clients = [open(), tls.connect({ host, port: tlsPort, ...trusting })]
     for (const client of clients) flood(client.on('error', () => {}))
-    await Promise.all(clients.map((client) => once(client, 'readable')))
+    await Promise.all(clients.map((client) => nextEvent(client, 'readable')))
     const end = (ids: string[]) => gateway.gateway.endRequests({ kind: 'route', ids })
     expect(await end(['another'])).to.include({ connections: 0 })
     expect(await end([id as string])).to.include({ connections: 2 })
@@ -159,7 +158,7 @@ describe('a stream route', () => {
       net.connect({ ...options, port }),
       tls.connect({ ...options, port: tlsPort, ...trusting }),
     ]
-    await Promise.all(clients.map((client) => once(client.resume(), 'end')))
+    await Promise.all(clients.map((client) => nextEvent(client.resume(), 'end')))
     const ended = await gateway.gateway.endRequests({ kind: 'route', ids: [id as string] })
     for (const client of clients) client.destroy()
     expect(ended).to.include({ connections: 2 })
@@ -179,7 +178,7 @@ describe('a stream route', () => {
       const heard = Promise.withResolvers<string>()
       addRoute({ port: await serve((socket) => heard.resolve(received(socket.end('hello')))) })
       const client = net.connect({ host, port, allowHalfOpen: true }).resume()
-      await once(client, 'end')
+      await nextEvent(client, 'end')
       client.end('x'.repeat(4_000_000))
       expect(await heard.promise).to.have.length(4_000_000)
     })
@@ -208,7 +207,7 @@ describe('a stream route', () => {
       for (let i = 0; i < 3; i++) {
         clock.advance(3900)
         client.write('still here')
-        await once(service, 'data')
+        await nextEvent(service, 'data')
       }
       clock.advance(5000)
       await received(client)
@@ -251,7 +250,7 @@ describe('a stream route', () => {
         isDrained = true
       })
       service.write('more')
-      await once(client, 'data')
+      await nextEvent(client, 'data')
       expect(isDrained).to.equal(false)
       void inbound.stop()
       clock.advance(1000)
@@ -327,7 +326,7 @@ describe('a stream route', () => {
     it('outlives a client that resets its connection after the handshake', async () => {
       addRoute({ port: await serve(greet) })
       const socket = open(tlsPort)
-      await once(
+      await nextEvent(
         tls.connect({ socket, ...trusting }).on('error', () => {}),
         'data',
       )
@@ -342,7 +341,7 @@ describe('a stream route', () => {
       for (const isByClient of [true, false]) {
         const socket = open(tlsPort)
         const client = tls.connect({ socket, ...trusting }).on('error', () => {})
-        await once(client, 'data')
+        await nextEvent(client, 'data')
         const [cut, other] = isByClient ? [socket, secured.at(-1)] : [accepted.at(-1), client]
         cut?.resetAndDestroy()
         expect(await endOf(other as Socket)).to.equal('ECONNRESET')
@@ -414,7 +413,7 @@ describe('a stream route', () => {
       const memories = await balance([await serve(greet)], { algorithm: 'least-connections' })
       const client = open()
       client.write(textHeader('10.0.0.1'))
-      await once(client, 'data')
+      await nextEvent(client, 'data')
       expect(memories[0]?.open).to.equal(1)
       client.resetAndDestroy()
       await eventually(() => expect(memories[0]?.open).to.equal(0))
@@ -580,7 +579,7 @@ describe('a stream route', () => {
     })
     const socket = open(tlsPort)
     socket.write(textHeader('203.0.113.7'))
-    await once(socket, 'connect')
+    await nextEvent(socket, 'connect')
     expect(await sayOverTls('y', { socket, ...trusting })).to.equal('got y')
   })
 

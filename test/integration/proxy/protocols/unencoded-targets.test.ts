@@ -1,5 +1,4 @@
 // Paths and queries with bytes beyond ASCII. hostile/targets.ts has the ones that are refused.
-import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
 import { Upstream } from '../../../../src/testing/upstream.ts'
@@ -8,6 +7,7 @@ import { askHttp2, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import { api, route } from '../../../support/proxy/models.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 const cafe = Buffer.from('café').toString('latin1')
 const get = (target: string, more = '') => `GET ${target} HTTP/1.1\r\nHost: test\r\n${more}\r\n`
@@ -17,7 +17,7 @@ const last = (target: string) => get(target, 'Connection: close\r\n')
 async function send(socket: Socket, request: string): Promise<string> {
   socket.write(request, 'latin1')
   let text = ''
-  while (!/\}\s*(?:0\r\n\r\n)?$/.test(text)) text += (await once(socket, 'data'))[0]
+  while (!/\}\s*(?:0\r\n\r\n)?$/.test(text)) text += (await nextEvent(socket, 'data'))[0]
   return text
 }
 

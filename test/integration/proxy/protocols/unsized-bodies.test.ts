@@ -1,5 +1,4 @@
 // Request bodies without a length, for upstreams that may not be able to read chunks.
-import { once } from 'node:events'
 import net, { type AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
@@ -7,6 +6,7 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forEachProtocolAndModel } from '../../../support/proxy/protocol-variants.ts'
 import type { RawRequest } from '../../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 /** Reads as many bytes as `Content-Length` announces, and responds with them, as wsgiref does. */
 class OldServer {
@@ -27,7 +27,7 @@ class OldServer {
   })
 
   async start(): Promise<this> {
-    await once(this.#server.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(this.#server.listen(0, '127.0.0.1'), 'listening')
     return this
   }
 
@@ -120,9 +120,9 @@ forEachProtocolAndModel('request bodies without Content-Length', (way, model) =>
     model.forward(gateway, { host: 'test', url: upstream.url, streamsBodies: true })
     const begun = way.begin(gateway, '/', { method: 'POST', body: ['one'], isOpen: true })
     const { body } = await begun.answer
-    expect(String((await once(body, 'data'))[0])).equal('one')
+    expect(String((await nextEvent(body, 'data'))[0])).equal('one')
     begun.body.end('two')
-    expect(String((await once(body, 'data'))[0])).equal('two')
+    expect(String((await nextEvent(body, 'data'))[0])).equal('two')
     await upstream.stop()
   })
 })

@@ -1,5 +1,4 @@
 // WebSocket through the proxy, and what may not go that way.
-import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import net, { type AddressInfo, type Socket } from 'node:net'
@@ -16,7 +15,7 @@ import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gat
 import { inEachLaneAndModel } from '../../../support/proxy/lanes.ts'
 import type { Forwarding, Subject } from '../../../support/proxy/models.ts'
 import { connect, connectTls, exchange } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 inEachLaneAndModel('WebSocket', (lane, model) => {
   let gateway: TestGateway
@@ -76,7 +75,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
 
   async function echoed(socket: WebSocket, data: string | Buffer): Promise<string | Buffer> {
     socket.send(data)
-    const [told, isBinary] = (await once(socket, 'message')) as [Buffer, boolean]
+    const [told, isBinary] = (await nextEvent(socket, 'message')) as [Buffer, boolean]
     return isBinary ? told : told.toString()
   }
 
@@ -91,8 +90,8 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
     it('carries text and binary messages of any size both ways, with subprotocol and close code', async () => {
       forward()
       const socket = client('/chat?room=1')
-      const opened = once(socket, 'open')
-      const [response] = (await once(socket, 'upgrade')) as [IncomingMessage]
+      const opened = nextEvent(socket, 'open')
+      const [response] = (await nextEvent(socket, 'upgrade')) as [IncomingMessage]
       expect(response.headers).include({ via: model.via, 'sec-websocket-protocol': 'b' })
       const product = model.isApi ? 'troop' : 'kong'
       expect(response.headers).include.keys(`x-${product}-upstream-latency`, `x-${product}-proxy-latency`)
@@ -100,7 +99,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       expect(await echoed(socket, 'hello')).equal('hello')
       const large = Buffer.alloc(4 * 1024 * 1024, 'troop')
       expect(large.equals((await echoed(socket, large)) as Buffer)).equal(true)
-      const pong = once(socket, 'pong')
+      const pong = nextEvent(socket, 'pong')
       socket.ping('still there?')
       expect(String((await pong)[0])).equal('still there?')
       expect(asked[0]).include({ url: '/chat?room=1' })
@@ -112,7 +111,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
         'x-forwarded-host': 'test',
       })
       socket.close(4001, 'enough')
-      const [code, reason] = (await once(socket, 'close')) as [number, Buffer]
+      const [code, reason] = (await nextEvent(socket, 'close')) as [number, Buffer]
       expect([code, String(reason)]).deep.equal([4001, 'enough'])
       await eventually(() => expect(count('active')).equal(0))
     })
@@ -120,7 +119,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
     it('accepts a handshake with Content-Length 0', async () => {
       forward()
       const socket = client('/', { headers: { host: 'test', 'content-length': '0' } })
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       expect(await echoed(socket, 'hello')).equal('hello')
       socket.terminate()
     })
@@ -128,7 +127,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
     it('counts an open WebSocket, and logs the bytes of both directions at its end', async () => {
       forward()
       const socket = client()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       expect([count('active'), count('writing'), count('requests'), count('routed')]).deep.equal([1, 1, 1, 1])
       await echoed(socket, 'x'.repeat(10_000))
       expect(gateway.records).length(0)
@@ -149,11 +148,11 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       await restart({ outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate }) } })
       forward({ url: `https://localhost:${(secure.address() as AddressInfo).port}` })
       const socket = tlsClient()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       expect(await echoed(socket, 'hello')).equal('hello')
       expect(asked[0]?.headers).include({ 'x-forwarded-proto': 'https' })
       socket.close()
-      await once(socket, 'close')
+      await nextEvent(socket, 'close')
       secure.close()
       await eventually(() => expect(count('active')).equal(0))
     })
@@ -193,7 +192,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
         if (told === '') socket.end()
         told += String(chunk)
       })
-      await once(socket, 'close')
+      await nextEvent(socket, 'close')
       expect(told).match(/\r\n\r\nthe rest$/)
       upstream.close()
     })
@@ -218,7 +217,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       forward({ url: upstream.url })
       const socket = await connect(gateway.port)
       socket.write(handshake())
-      await once(socket, 'readable')
+      await nextEvent(socket, 'readable')
       for (let before = -1; before !== written; ) {
         before = written
         await fairClock.sleep(200)
@@ -235,7 +234,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
     it("survives changes of its API's configuration", async () => {
       const subject = forward()
       const socket = client()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       subject.addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       expect(await echoed(socket, 'one')).equal('one')
       subject.remove()
@@ -247,13 +246,13 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       await restart({ outbound: { timeouts: { readMs: 200 } } })
       forward()
       const socket = client()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       for (let i = 0; i < 8; i++) {
         await fairClock.sleep(60)
         socket.send('still here')
       }
       const since = fairClock.monotonic()
-      const [code] = (await once(socket, 'close')) as [number]
+      const [code] = (await nextEvent(socket, 'close')) as [number]
       expect(code).equal(1006)
       expect(fairClock.monotonic() - since).within(100, 5000)
       await until(() => sockets.clients.size === 0 && count('active') === 0)
@@ -263,7 +262,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       await restart({ outbound: { idleMs: 80 }, inboundTimeoutMs: 80 })
       forward()
       const socket = client()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       await fairClock.sleep(400)
       expect(await echoed(socket, 'still there')).equal('still there')
       socket.terminate()
@@ -272,12 +271,12 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
     it('closes when either side disconnects', async () => {
       forward()
       const [one, two] = [client(), client()]
-      await Promise.all([once(one, 'open'), once(two, 'open')])
+      await Promise.all([nextEvent(one, 'open'), nextEvent(two, 'open')])
       await eventually(() => expect(sockets.clients.size).equal(2))
       one.terminate()
       await eventually(() => expect(sockets.clients.size).equal(1))
       for (const left of sockets.clients) left.terminate()
-      await once(two, 'close')
+      await nextEvent(two, 'close')
       await eventually(() => expect(count('active')).equal(0))
     })
 
@@ -285,14 +284,14 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       await restart({ graceMs: 50 })
       forward()
       const socket = client()
-      await once(socket, 'open')
+      await nextEvent(socket, 'open')
       let drained = false
       const drain = gateway.inbound.drain().then(() => {
         drained = true
       })
       expect(await echoed(socket, 'hello')).equal('hello')
       expect(drained).equal(false)
-      const closed = once(socket, 'close')
+      const closed = nextEvent(socket, 'close')
       await gateway.inbound.stop()
       await Promise.all([closed, drain])
       expect((await gateway.record()).response).include({ status: 101 })
@@ -302,7 +301,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
   describe('declined handshake', () => {
     it('runs plugins before it forwards a handshake, which they can decline', async () => {
       forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
-      const [, response] = (await once(client(), 'unexpected-response')) as [unknown, IncomingMessage]
+      const [, response] = (await nextEvent(client(), 'unexpected-response')) as [unknown, IncomingMessage]
       expect(response.statusCode).equal(401)
       expect(response.headers).include({ connection: 'close', server: 'troop/1.2.3' })
       let body = ''
@@ -314,7 +313,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
 
     it('declines a handshake if no API matches or the upstream is unreachable', async () => {
       const statusOf = async (socket: WebSocket) => {
-        const [, response] = (await once(socket, 'unexpected-response')) as [unknown, IncomingMessage]
+        const [, response] = (await nextEvent(socket, 'unexpected-response')) as [unknown, IncomingMessage]
         response.resume()
         return response.statusCode
       }
@@ -340,7 +339,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       const read = async (path: string) => {
         const socket = client(path)
         socket.on('error', () => {})
-        const [, response] = (await once(socket, 'unexpected-response')) as [unknown, IncomingMessage]
+        const [, response] = (await nextEvent(socket, 'unexpected-response')) as [unknown, IncomingMessage]
         let bytes = 0
         for await (const chunk of response) bytes += (chunk as Buffer).length
         return [response.statusCode, bytes, response.trailers['x-sum']]
@@ -364,7 +363,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       })
       await restart({ plugins: [broken] })
       forward().addPlugin('broken')
-      const [, response] = (await once(client(), 'unexpected-response')) as [unknown, IncomingMessage]
+      const [, response] = (await nextEvent(client(), 'unexpected-response')) as [unknown, IncomingMessage]
       expect(response.resume().statusCode).equal(500)
       await until(() => sockets.clients.size === 0 && count('active') === 0)
     })

@@ -1,6 +1,5 @@
 // A stream of events against a log that moves on, loses its past or becomes another one, at the worst of
 // moments.
-import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { Writable } from 'node:stream'
 import { expect } from 'chai'
@@ -11,7 +10,7 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Stamp } from '../../../../src/base/stamp.ts'
 import type { LoggedChange, LogPage, LogRequest } from '../../../../src/event-log/event-pages.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 /** More than any of these tests has reason for. */
 const readsMax = 1000
@@ -308,14 +307,14 @@ describe('EventStream', () => {
   it("ends if the log can't be read for another reason, or an event can't be shown", async () => {
     log.meanwhile = () => Promise.reject(new TroopError('datastore-error', 'no'))
     start({ since: 5 })
-    await once(sink, 'finish')
+    await nextEvent(sink, 'finish')
     sink = new Sink()
     const show = () => {
       throw new TypeError('never to reach the follower')
     }
     start({ show })
     log.append()
-    await once(sink, 'finish')
+    await nextEvent(sink, 'finish')
     expect(warnings).to.deep.equal(['event stream failed', 'event stream failed'])
     expect(ended).to.equal(2)
     expect(log.watchers.size).to.equal(0)
@@ -356,7 +355,7 @@ describe('EventStream', () => {
   it('ends on stop, also if its client does not read', async () => {
     start()
     stream.stop()
-    await once(sink, 'finish')
+    await nextEvent(sink, 'finish')
     sink = new Sink()
     start()
     sink.cork()
@@ -369,7 +368,7 @@ describe('EventStream', () => {
 
   it('does not start for a client that has disconnected', async () => {
     sink.destroy()
-    await once(sink, 'close')
+    await nextEvent(sink, 'close')
     start()
     expect(ended).to.equal(1)
     expect(log.watchers.size).to.equal(0)
@@ -378,7 +377,7 @@ describe('EventStream', () => {
   it('ends when its client disconnects', async () => {
     start()
     sink.destroy()
-    await once(sink, 'close')
+    await nextEvent(sink, 'close')
     expect(ended).to.equal(1)
     expect(log.watchers.size).to.equal(0)
     log.append()

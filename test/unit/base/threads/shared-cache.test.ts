@@ -1,7 +1,7 @@
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 describe('SharedCache', () => {
   const [a, b] = ['a', 'b'].map(SharedCache.keyOf) as [string, string]
@@ -75,7 +75,7 @@ describe('SharedCache', () => {
         }
       })`
     const workers = [0, 1].map((number) => new Worker(writer, { eval: true, workerData: { buffer, number } }))
-    const exits = Promise.all(workers.map((worker) => once(worker, 'exit')))
+    const exits = Promise.all(workers.map((worker) => nextEvent(worker, 'exit')))
     let isRunning = true
     void exits.then(() => {
       isRunning = false

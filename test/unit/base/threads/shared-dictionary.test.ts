@@ -1,8 +1,8 @@
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { SharedDictionary, sharedDictionaryBuffer } from '../../../../src/base/threads/shared-dictionary.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 const staying = (value: string) => () => ({ value, expiresAt: Number.POSITIVE_INFINITY })
 
@@ -46,7 +46,7 @@ describe('a shared dictionary', () => {
       buffer,
       url: import.meta.resolve('../../../../src/base/threads/shared-dictionary.ts'),
     }
-    await Promise.all([1, 2].map(() => once(new Worker(source, { eval: true, workerData }), 'exit')))
+    await Promise.all([1, 2].map(() => nextEvent(new Worker(source, { eval: true, workerData }), 'exit')))
     expect(new SharedDictionary(buffer, systemClock).get('n')?.value).to.equal('40000')
   })
 })

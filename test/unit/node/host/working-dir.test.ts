@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +6,7 @@ import { expect } from 'chai'
 import { lockHolderPid } from '../../../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { acquirePidFile, loadOrCreateName, prepareWorkingDir } from '../../../../src/node/host/working-dir.ts'
+import { nextEvent } from '../../../support/wait.ts'
 
 describe('a working directory', () => {
   let dir: string
@@ -52,7 +52,7 @@ describe('a working directory', () => {
 
     it('ignores a process that has ended', async () => {
       const child = spawn(process.execPath, ['-e', ''])
-      await once(child, 'exit')
+      await nextEvent(child, 'exit')
       await writeFile(pidFile, `${child.pid}\n`)
       expect(await lockHolderPid(pidFile)).to.equal(undefined)
       const claimed = await acquirePidFile(pidFile, systemRandom)

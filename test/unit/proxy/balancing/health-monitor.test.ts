@@ -1,5 +1,4 @@
 import type { LookupAddress } from 'node:dns'
-import { once } from 'node:events'
 import net, { type AddressInfo, type Server } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
@@ -16,7 +15,7 @@ import { seededRandom } from '../../../simulation/chance.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { passiveChecks, targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
-import { until } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 describe('HealthMonitor', () => {
   let clock: ManualClock
@@ -272,11 +271,11 @@ describe('HealthMonitor', () => {
       socket.on('error', () => {})
       socket.once('data', () => socket.write(`HTTP/1.1 ${left.shift()} x\r\n\r\n`))
     })
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
     const probe = async () => {
       clock.advance(1000)
-      const [socket] = await once(server, 'connection')
-      await once(socket, 'close')
+      const [socket] = await nextEvent(server, 'connection')
+      await nextEvent(socket, 'close')
     }
     return { server, probe, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
   }
@@ -350,7 +349,7 @@ describe('HealthMonitor', () => {
       probes++
       socket.destroy()
     })
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
     const { port } = server.address() as AddressInfo
     const active = { healthy: { interval: 10, successes: 1 }, unhealthy: { interval: 10 } }
     update('a', { [`127.0.0.1:${port}`]: 1 }, { healthchecks: { active, passive: passiveChecks(1) } })
@@ -363,7 +362,7 @@ describe('HealthMonitor', () => {
     for (let i = 0; i < 20; i++) await nextTurn()
     expect(probes).to.equal(0)
     clock.advance(1000)
-    await once(server, 'connection')
+    await nextEvent(server, 'connection')
     expect(probes).to.equal(1)
     server.close()
   })
