@@ -17,6 +17,7 @@ import { Upstream } from '../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
 import { openDatabase } from '../support/event-log/log.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
+import { untilWhole } from '../support/node/recovery.ts'
 import { PgBouncer } from '../support/programs/pgbouncer.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { Traffic } from '../support/proxy/traffic.ts'
@@ -343,8 +344,8 @@ describe('nodes behind PgBouncer in transaction mode', () => {
     const refused = await first.askGateway('POST', '/consumers', { username: 'paused' })
     await pooler.command('resume')
     expect(refused.status).to.equal(503)
-    const write = () => first.askGateway('PUT', '/consumers/resumed', {})
-    await eventually(async () => expect(appliedBy(await write())).to.equal('2/2'))
+    await untilWhole([first, second])
+    expect(appliedBy(await first.askGateway('PUT', '/consumers/resumed', {}))).to.equal('2/2')
     const counts = (await Promise.all(traffic.map((one) => one.stop()))).flatMap((one) => [...one.values()])
     expect(counts.flatMap(Object.keys)).to.deep.equal(Array(4).fill('200'))
     expect(await test.query(`select from consumers where username = 'paused'`)).to.deep.equal([])

@@ -4,6 +4,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
+import { untilWhole } from '../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
 
@@ -40,14 +41,12 @@ describe('nodes on a primary and a standby', () => {
   let writes = 0
   /** Waits until each node can write, both apply its change, and both listen on `primary`. */
   async function recovered(primary: DebianPostgres): Promise<void> {
+    await untilWhole(nodes)
     for (const node of nodes) {
-      await until(async () => {
-        const { status, headers } = await node.askGateway('POST', '/consumers', {
-          username: `user-${++writes}`,
-        })
-        expect(status).to.be.oneOf([201, 503])
-        return headers.get('x-troop-applied') === '2/2'
+      const { status, headers, text } = await node.askGateway('POST', '/consumers', {
+        username: `user-${++writes}`,
       })
+      expect([status, headers.get('x-troop-applied')], text).to.deep.equal([201, '2/2'])
     }
     const listeners = `select from pg_stat_activity where application_name = 'troop listener'`
     await eventually(async () => expect((await primary.query(listeners)).length).to.equal(nodes.length))

@@ -48,7 +48,7 @@ describe('the set-up for production in the manual @slow', () => {
     await run(production('openssl req'))
     await startPostgres(postgresDir)
     for (const host of hosts) await startNode(host)
-    await until(() => run('troop cluster reachability').then(Boolean, () => false))
+    await run('troop cluster reachability')
     haproxy = await ServerProcess.start(program, (port) => {
       ports[443] = port
       const config = mapped(production('# haproxy.cfg')).replace(/^ +(user|group) .*\n/gm, '')

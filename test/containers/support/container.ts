@@ -1,7 +1,7 @@
 // A running container. Its health check and its stop signal are the image's.
 import { EventEmitter, once } from 'node:events'
 import { basename, join } from 'node:path'
-import { lastLines, until } from '../../support/wait.ts'
+import { inTime, lastLines, until } from '../../support/wait.ts'
 import type { ImageConfig } from './image-store.ts'
 import type { Sandbox } from './sandbox.ts'
 
@@ -67,15 +67,26 @@ export class Container {
   /** Sends the image's stop signal, and resolves with the exit code. */
   async stop(): Promise<number> {
     await this.#sandbox.run('containers', ...this.#runc('kill', this.#id, this.#image.StopSignal))
-    return this.exited
+    return this.#waitForExit()
   }
 
   /** Kills the container if it runs. runc then removes its control group, which would outlast the sandbox. */
   async kill(): Promise<void> {
-    while (!this.#hasExited) {
-      // The command fails while runc still creates the container, and once it has removed it.
-      await this.#sandbox.run('containers', ...this.#runc('kill', this.#id, 'KILL')).catch(() => undefined)
-    }
+    // runc cannot kill a container that it is still creating.
+    const runs = () =>
+      this.#sandbox.run('containers', ...this.#runc('state', this.#id)).then(
+        (state) => JSON.parse(state).status === 'running',
+        () => false,
+      )
+    await until(() => this.#hasExited || runs(), { seen: () => lastLines(this.#output) })
+    if (this.#hasExited) return
+    // The command fails if the container has exited by itself meanwhile.
+    await this.#sandbox.run('containers', ...this.#runc('kill', this.#id, 'KILL')).catch(() => undefined)
+    await this.#waitForExit()
+  }
+
+  #waitForExit(): Promise<number> {
+    return inTime(this.exited, `the exit of the container ${this.#id}`, () => lastLines(this.#output))
   }
 
   #runc(...words: readonly string[]): string[] {

@@ -140,7 +140,8 @@ describe('log follower during a datastore failure', () => {
       await server.start()
       // The test server commits asynchronously, and so would lose this one in the crash that comes next.
       const write = `begin; set local synchronous_commit = on; insert into consumers (username) values ('${end}'); commit`
-      await until(() => succeeds(test.query(write)))
+      await until(() => succeeds(test.query('select 1')))
+      await test.query(write)
       await atHead(node, test)
       expect(node.follower.applied().position).to.equal(applied.position + 1)
       expect(node.subscriber.transactions).to.have.length(i + 1)

@@ -1,5 +1,4 @@
 // Counting for all nodes in a real datastore.
-import { once } from 'node:events'
 import { MessageChannel } from 'node:worker_threads'
 import { expect } from 'chai'
 import { sql } from 'kysely'
@@ -21,7 +20,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
   let test: TestDatabase
@@ -137,7 +136,7 @@ describe('cluster counters on Postgres', () => {
     const error = await count([askOf({})]).catch((error) => error)
     expect(error).include({ code: 'counters-away' })
     expect(error.message).match(/the datastore does not answer/)
-    const closed = once(port1, 'close')
+    const closed = nextEvent(port1, 'close')
     port2.close()
     await closed
   })
@@ -205,10 +204,11 @@ describe('cluster counters on Postgres', () => {
         askOf({ identifier: 'second', limits: [5, null, null, null, null, null] }),
         askOf({ identifier: 'year', limits: [5, null, null, null, null, 9] }),
       ])
-      await until(async () => {
-        await sweeper().sweep()
-        return (await left()).length === 1
-      })
+      await until(
+        async () =>
+          (await test.query('select from ratelimiting_metrics where expires_at < now()')).length > 0,
+      )
+      await sweeper().sweep()
       expect(await left()).deep.equal(['year'])
     })
 

@@ -1,5 +1,4 @@
 // The plugins for routes that send records and metrics, each to a receiver on a real socket.
-import { once } from 'node:events'
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { get, type ServerResponse } from 'node:http'
 import { type AddressInfo, createServer, type Server } from 'node:net'
@@ -8,6 +7,7 @@ import { join } from 'node:path'
 import { createServer as createTlsServer } from 'node:tls'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { isRunning } from '../../../src/base/os/process.ts'
 import { workspace } from '../../../src/model/logged-row.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -16,7 +16,7 @@ import { UdpSink } from '../../support/network/udp-sink.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { askUntil, eventually, nextEvent, until } from '../../support/wait.ts'
 
 describe('log plugins for routes', () => {
   let upstream: Upstream
@@ -54,7 +54,7 @@ describe('log plugins for routes', () => {
     await restart({ clock })
     upstream.answer = (_, response) => void response.write('begun')
     const download = get({ port: gateway.port, host: '127.0.0.1', headers: { host: 'test' } })
-    const [response] = await once(download, 'response')
+    const [response] = await nextEvent(download, 'response')
     clock.advance(500)
     response.destroy()
     await eventually(() => expect(gateway.records.length).equal(1))
@@ -81,7 +81,7 @@ describe('log plugins for routes', () => {
             })
           })
           server.on('tlsClientError', () => isReceived.resolve(false))
-          await once(server.listen(0, '127.0.0.1'), 'listening')
+          await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
           await setup.add(plugin, configOf((server.address() as AddressInfo).port))
           await call()
           expect(await isReceived.promise.finally(() => server.close())).equal(isTrusted)
@@ -206,7 +206,7 @@ describe('log plugins for routes', () => {
           text += chunk
         })
       })
-      await once(server, 'listening')
+      await nextEvent(server, 'listening')
       return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
     }
     afterEach(() => server.close())
@@ -362,7 +362,7 @@ describe('log plugins for routes', () => {
           text += chunk
         })
       })
-      await once(server, 'listening')
+      await nextEvent(server, 'listening')
       const { port } = server.address() as AddressInfo
       const metrics = [{ name: 'request_count', stat_type: 'counter', sample_rate: 1 }]
       await setup.add('statsd', { host: '127.0.0.1', port, use_tcp: true, metrics })
@@ -443,12 +443,15 @@ describe('log plugins for routes', () => {
     })
 
     it('logs why the program failed', async () => {
-      await installLogger('echo "logger: socket /dev/log: No such file or directory" >&2; exit 1')
+      const fail = 'echo "logger: socket /dev/log: No such file or directory" >&2; exit 1'
+      await installLogger(`read -r line; echo $$ > '${directory}/messages'; ${fail}`)
       await setup.add('syslog')
-      await until(async () => {
-        await call()
-        return gateway.lines.some(({ fields }) => /No such file/.test(String(fields.error)))
-      })
+      await call()
+      const pid = Number(await askUntil(written, (text) => text.endsWith('\n')))
+      await until(async () => !(await isRunning(pid)))
+      // The sender reports the end of the program with the next record.
+      await call()
+      await until(() => gateway.lines.some(({ fields }) => /No such file/.test(String(fields.error))))
     })
   })
 })

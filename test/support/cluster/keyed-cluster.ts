@@ -6,16 +6,14 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
-import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
-import { readCopyId } from '../../../src/node/control/token.ts'
-import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { troopProgram } from '../node/bundle.ts'
 import { NodeProcess, patientCluster } from '../node/node-process.ts'
+import { untilDatastoreAnswers, untilWhole } from '../node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../programs/debian-postgres.ts'
 import { PgBouncer } from '../programs/pgbouncer.ts'
 import { requireProgram } from '../programs/program.ts'
-import { until } from '../wait.ts'
+import { inTime, until } from '../wait.ts'
 
 /** Callers with odd numbers are banned by a plugin of their own. */
 const callers = 1000
@@ -152,12 +150,13 @@ export class KeyedCluster {
   }
 
   troop(node: NodeProcess, ...words: string[]): Promise<{ code: number | null; stdout: string }> {
-    return new Promise((resolve) => {
+    const ran = new Promise<{ code: number | null; stdout: string }>((resolve) => {
       const args = [troopProgram, ...words, '-c', node.configPath]
       const child = execFile(process.execPath, args, { maxBuffer: 2 ** 24 }, (_, stdout) =>
         resolve({ code: child.exitCode, stdout }),
       )
     })
+    return inTime(ran, `the end of troop ${words.join(' ')}`)
   }
 
   async kill(node: NodeProcess): Promise<void> {
@@ -205,15 +204,14 @@ export class KeyedCluster {
     return `${status} ${headers.get('x-troop-applied') ?? 'nowhere'}`
   }
 
-  /** Waits until a write through each node counts all of them, and each could start from its copy. */
+  /** Waits until each node could start from its copy, and expects that a write through each counts all. */
   async settled(): Promise<void> {
     const { length } = this.nodes
-    for (const node of this.nodes)
-      await until(async () => (await this.write(node)) === `201 ${length}/${length}`)
-    for (const node of this.nodes) {
-      const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
-      await until(async () => !!(await readReceipt(receiptFile, await readCopyId(controlFile)))?.leaseEndsAt)
-    }
+    for (const node of this.nodes) await untilDatastoreAnswers(node)
+    // A restore may leave the head of the log as it was. A node that has a later change has loaded again.
+    expect(await this.write(this.nodes[0] as NodeProcess)).to.match(/^201 /)
+    await untilWhole(this.nodes)
+    for (const node of this.nodes) expect(await this.write(node)).to.equal(`201 ${length}/${length}`)
   }
 
   async remove(): Promise<void> {

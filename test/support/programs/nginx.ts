@@ -1,10 +1,10 @@
 // Runs nginx as a single process with its own directory and port.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../network/free-port.ts'
+import { inTime, lastLines, nextEvent } from '../wait.ts'
 
 export interface NginxPlace {
   readonly port: number
@@ -25,9 +25,6 @@ export interface NginxOptions {
 /** Debian's package libnginx-mod-stream has this file. */
 export const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
 
-/** Another program may take a free port before nginx listens on it. */
-const attemptsMax = 5
-
 export class Nginx {
   readonly place: NginxPlace
   readonly #dir: string
@@ -45,19 +42,16 @@ export class Nginx {
     const dir = await mkdtemp(join(tmpdir(), 'troop-nginx-'))
     const files = join(dir, 'files')
     await mkdir(files)
-    for (let attempt = 1; ; attempt++) {
-      const place = { port: await freePort(), files }
-      const path = join(dir, 'nginx.conf')
-      await writeFile(path, configuration(dir, connections, { [block]: config(place) }))
-      const child = spawn(program, ['-p', dir, '-c', path, '-e', 'stderr'], {
-        stdio: ['ignore', 'ignore', 'pipe'],
-      })
-      const failure = await listening(child)
-      if (failure === undefined) return new Nginx(dir, place, child)
-      if (attempt < attemptsMax && failure.includes('Address already in use')) continue
-      await rm(dir, { recursive: true })
-      throw new Error(`nginx did not start:\n${failure}`)
-    }
+    const place = { port: await freePort(), files }
+    const path = join(dir, 'nginx.conf')
+    await writeFile(path, configuration(dir, connections, { [block]: config(place) }))
+    const child = spawn(program, ['-p', dir, '-c', path, '-e', 'stderr'], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+    const failure = await listening(child)
+    if (failure === undefined) return new Nginx(dir, place, child)
+    await rm(dir, { recursive: true })
+    throw new Error(`nginx did not start:\n${failure}`)
   }
 
   get pid(): number {
@@ -74,7 +68,7 @@ export class Nginx {
 
   async stop(): Promise<void> {
     this.#child.kill('SIGTERM')
-    if (this.#child.exitCode === null) await once(this.#child, 'exit')
+    if (this.#child.exitCode === null) await nextEvent(this.#child, 'exit')
     await rm(this.#dir, { recursive: true })
   }
 }
@@ -104,7 +98,7 @@ function configuration(
 /** Resolves when nginx listens, or with its output if it has ended. */
 function listening(child: ChildProcess): Promise<string | undefined> {
   let printed = ''
-  return new Promise((resolve, reject) => {
+  const outcome = new Promise<string | undefined>((resolve, reject) => {
     child.stderr?.setEncoding('utf8').on('data', (text) => {
       printed += text
       // nginx prints its event method after it has opened all ports.
@@ -112,4 +106,5 @@ function listening(child: ChildProcess): Promise<string | undefined> {
     })
     child.once('error', reject).once('close', () => resolve(printed))
   })
+  return inTime(outcome, 'the start of nginx', () => lastLines(printed))
 }

@@ -1,12 +1,8 @@
 // Runs a third-party server on a free port.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { connect } from 'node:net'
 import { freePort } from '../network/free-port.ts'
-import { lastLines, until } from '../wait.ts'
-
-/** Another program may take the free port before the server listens on it. */
-const attemptsMax = 5
+import { lastLines, nextEvent, until } from '../wait.ts'
 
 export class ServerProcess {
   readonly port: number
@@ -24,19 +20,17 @@ export class ServerProcess {
    * @param args  its arguments, made for the port on which it is to listen on 127.0.0.1
    */
   static async start(program: string, args: (port: number) => readonly string[]): Promise<ServerProcess> {
-    for (let attempt = 1; ; attempt++) {
-      const port = await freePort()
-      const child = spawn(program, args(port), { stdio: ['ignore', 'pipe', 'pipe'] })
-      let output = ''
-      for (const stream of [child.stdout, child.stderr]) {
-        stream.setEncoding('utf8').on('data', (text) => {
-          output += text
-        })
-      }
-      await until(() => child.exitCode !== null || accepts(port), { seen: () => lastLines(output) })
-      if (child.exitCode === null) return new ServerProcess(port, child, () => output)
-      if (attempt === attemptsMax) throw new Error(`${program} did not start:\n${output}`)
+    const port = await freePort()
+    const child = spawn(program, args(port), { stdio: ['ignore', 'pipe', 'pipe'] })
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.setEncoding('utf8').on('data', (text) => {
+        output += text
+      })
     }
+    await until(() => child.exitCode !== null || accepts(port), { seen: () => lastLines(output) })
+    if (child.exitCode !== null) throw new Error(`${program} did not start:\n${output}`)
+    return new ServerProcess(port, child, () => output)
   }
 
   /** Output so far. */
@@ -46,7 +40,7 @@ export class ServerProcess {
 
   async stop(): Promise<void> {
     this.#child.kill('SIGKILL')
-    if (this.#child.exitCode === null && this.#child.signalCode === null) await once(this.#child, 'exit')
+    if (this.#child.exitCode === null && this.#child.signalCode === null) await nextEvent(this.#child, 'exit')
   }
 }
 

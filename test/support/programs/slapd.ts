@@ -10,10 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { certificate, certificateKey } from '../network/certificate.ts'
 import { freePort } from '../network/free-port.ts'
-import { until } from '../wait.ts'
-
-/** Another program may take a free port before slapd listens on it. */
-const attemptsMax = 5
+import { lastLines, nextEvent, until } from '../wait.ts'
 
 /** Connections of this class itself, which are not counted. */
 const probes = 1
@@ -50,18 +47,16 @@ export class Slapd {
       stdio: 'pipe',
     })
     const failed = listen(loaded)
-    if ((await once(loaded, 'close'))[0] !== 0) throw new Error(`slapd did not load:\n${failed()}`)
-    for (let attempt = 1; ; attempt++) {
-      const port = await freePort()
-      const child = spawn(program, ['-d', 'stats', '-f', config, '-h', `ldap://127.0.0.1:${port}/`], {
-        stdio: ['ignore', 'ignore', 'pipe'],
-      })
-      const said = listen(child)
-      if (await isStarted(child, said, port)) return new Slapd(program, dir, port, child, said)
-      if (attempt < attemptsMax && said().includes('in use')) continue
-      await rm(dir, { recursive: true })
-      throw new Error(`slapd did not start:\n${said()}`)
-    }
+    if ((await nextEvent(loaded, 'close'))[0] !== 0) throw new Error(`slapd did not load:\n${failed()}`)
+    const port = await freePort()
+    const child = spawn(program, ['-d', 'stats', '-f', config, '-h', `ldap://127.0.0.1:${port}/`], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+    const said = listen(child)
+    await until(() => child.exitCode !== null || probe(port), { seen: () => lastLines(said()) })
+    if (child.exitCode === null) return new Slapd(program, dir, port, child, said)
+    await rm(dir, { recursive: true })
+    throw new Error(`slapd did not start:\n${said()}`)
   }
 
   /** Distinguished names of all binds, in order. */
@@ -105,7 +100,7 @@ export class Slapd {
   async stop(): Promise<void> {
     this.resume()
     this.#child.kill('SIGTERM')
-    if (this.#child.exitCode === null) await once(this.#child, 'exit')
+    if (this.#child.exitCode === null) await nextEvent(this.#child, 'exit')
     await rm(this.#dir, { recursive: true, force: true })
   }
 }
@@ -163,21 +158,10 @@ function listen(child: ChildProcess): () => string {
   return () => said
 }
 
-async function isStarted(child: ChildProcess, said: () => string, port: number): Promise<boolean> {
-  const ended = once(child, 'close').then(() => 'ended')
-  while (!said().includes('slapd starting')) {
-    const next = await Promise.race([ended, once(child.stderr as NodeJS.ReadableStream, 'data')])
-    if (next === 'ended') return false
-  }
-  // slapd prints this shortly before it listens.
-  await until(() => probe(port))
-  return true
-}
-
 async function probe(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1')
   try {
-    await once(socket, 'connect')
+    await nextEvent(socket, 'connect')
     return true
   } catch {
     return false

@@ -8,6 +8,7 @@ import { isRunning } from '../../../src/base/os/process.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Answer, type NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
+import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
 /** Only the message of a commit begins with the guard. pg_stat_activity cuts off the statements after it. */
@@ -170,7 +171,8 @@ ${consumersOf(name, consumers)}`
     })
     await noApplyRuns()
     expect(await count('lost')).to.be.oneOf([0, 50])
-    await until(async () => (await apply(remote, consumersOf('lost', 50))).status === 200)
+    await untilDatastoreAnswers(remote)
+    expect((await apply(remote, consumersOf('lost', 50))).status).to.equal(200)
     expect(await count('lost')).to.equal(50)
   })
 

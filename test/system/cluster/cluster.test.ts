@@ -1,7 +1,6 @@
 // Real nodes, real sockets: they find each other, agree on who is there, and a change is everywhere when the
 // write returns, or it says where not.
 import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -10,7 +9,8 @@ import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { eventually, until } from '../../support/wait.ts'
+import { untilWhole } from '../../support/node/recovery.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 /** Runs the command line to its end. */
 function troop(...words: string[]): Promise<{ code: number; stdout: string; stderr: string }> {
@@ -117,11 +117,9 @@ describe('cluster', () => {
       }
       three.signal('SIGCONT')
       expect(await version(three), 'what it had acknowledged').to.be.at.least(1)
-      await eventually(async () =>
-        expect((await change(++last)).headers.get('x-troop-applied')).to.equal('3/3'),
-      )
+      await untilWhole(nodes)
+      expect((await change(++last)).headers.get('x-troop-applied')).to.equal('3/3')
       expect(await version(three)).to.equal(last)
-      await agree(nodes, ...alive(3))
       // That it was away is known to all, as one event of its life.
       await eventually(async () => expect(await rejoins()).to.equal(before + 1))
     })
@@ -226,7 +224,7 @@ describe('cluster', () => {
       await until(() => seen.includes(' failed '))
       expect(seen.split('\n').find((line) => line.includes(' failed '))).to.include(dead)
       watching.kill('SIGINT')
-      expect(await once(watching, 'exit')).to.deep.equal([0, null])
+      expect(await nextEvent(watching, 'exit')).to.deep.equal([0, null])
 
       const unreached = await ofOne('reachability')
       expect(unreached).to.include({ code: 1 })

@@ -19,6 +19,7 @@ import { addMarkedRows, markedFile, marker, showsSecret } from '../../support/mo
 import { certificate, certificateKey, rootCertificate } from '../../support/network/certificate.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { type DatastoreAddress, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { untilWhole } from '../../support/node/recovery.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
 import { eventually, until } from '../../support/wait.ts'
@@ -177,10 +178,8 @@ describe('a lost database', () => {
     expect(await readRows(lost)).to.eql(rowsBefore)
     const identity = await lost.query('select from cluster, datastore_identity')
     expect(identity, 'the next node to start must find the key that the others use').to.have.length(1)
-    await eventually(async () =>
-      expect((await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied')).to.equal('1/1'),
-    )
-    await until(async () => !(await gateway('GET /routes/shop')).headers.has(copyHeader))
+    await untilWhole([node], writer)
+    expect((await gateway('PATCH /routes/shop', {})).headers.get('x-troop-applied')).to.equal('1/1')
     expect((await traffic.stop()).get('/key-auth?apikey=brief')).to.have.all.keys('200')
 
     const login = { Authorization: `Basic ${btoa(`mira:${marker}`)}` }

@@ -7,6 +7,7 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { copyData, startStandby } from '../../support/datastore/standby.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { untilDatastoreAnswers, untilWhole } from '../../support/node/recovery.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -42,11 +43,11 @@ describe('cluster during datastore failures', () => {
     node.ask('POST', '/apis', { name, request_path: `/${name}`, upstream_url: upstream.url })
   const statusOf = async (node: NodeProcess, path: string) => (await node.call(path)).status
   let changes = 0
-  /** Makes changes until one of them is complete on both nodes. */
-  const joined = (node: NodeProcess) =>
-    eventually(async () =>
-      expect((await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied')).to.equal('2/2'),
-    )
+  /** Waits for both nodes, and expects that a change through `node` is complete. */
+  const joined = async (node: NodeProcess) => {
+    await untilWhole(nodes)
+    expect((await addApi(node, `joined-${++changes}`)).headers.get('x-troop-applied')).to.equal('2/2')
+  }
 
   it('serves nothing stale from a replica that lags by half a second', async () => {
     const port = await startStandby(server, 500)
@@ -78,7 +79,8 @@ describe('cluster during datastore failures', () => {
     await server.stop()
     expect((await addApi(two, 'meanwhile')).status).to.equal(503)
     await server.start()
-    await eventually(async () => expect((await addApi(two, 'after')).status).to.equal(201))
+    await untilDatastoreAnswers(two)
+    expect((await addApi(two, 'after')).status).to.equal(201)
     await eventually(async () => expect(await statusOf(one, '/after')).to.equal(200))
     for (const traffic of served) expect((await traffic.stop()).get('/b')).to.have.all.keys('200')
     expect(nodes.map(({ pid }) => pid)).to.deep.equal(pids)

@@ -15,9 +15,11 @@ import { curlSettings, expectShownOutput } from '../../support/manual/shown-outp
 import { freePort } from '../../support/network/free-port.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { untilDatastoreAnswers, untilWhole } from '../../support/node/recovery.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { DebianPostgres, requirePostgres } from '../../support/programs/debian-postgres.ts'
 import { root } from '../../support/sources.ts'
+import { eventually } from '../../support/wait.ts'
 
 const host = '127.0.0.1'
 /** The guides' password and token. */
@@ -167,6 +169,7 @@ describe('guides of the manual', function () {
 
   describe('on three nodes', () => {
     const peers: NodeProcess[] = []
+    let writes = 0
 
     before(async () => {
       while (peers.length < 2) {
@@ -177,14 +180,18 @@ describe('guides of the manual', function () {
     })
 
     // The guides begin with a healthy cluster, and the previous one may have disturbed it.
-    beforeEach(() =>
-      run(
-        localize(`
-          until curl -i -d username=$RANDOM ${host}:8002/consumers | grep 'Applied: 3/3'; do sleep 0.2; done
-          until troop cluster reachability; do :; done
-          until curl ${host}:8002/metrics | grep 'copy_state{state="complete"} 1'; do sleep 0.2; done`),
-      ),
-    )
+    beforeEach(async () => {
+      const nodes = [node, ...peers]
+      for (const one of nodes) await untilDatastoreAnswers(one)
+      // A node that has a change from after a restore has loaded all rows again.
+      expect(
+        (await node.askGateway('POST', '/consumers', { username: `reader-${++writes}` })).status,
+      ).to.equal(201)
+      await untilWhole(nodes)
+      await eventually(async () =>
+        expect((await node.askGateway('GET', '/health')).body.copy).to.equal('complete'),
+      )
+    })
 
     for (const guide of forThreeNodes) {
       it(`gives the output of ${guide}, and still serves`, async () => {

@@ -6,6 +6,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
+import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -334,7 +335,8 @@ describe('without its datastore', () => {
     const refused = await token()
     expect([refused.status, refused.headers.get('retry-after')]).deep.equal([503, '1'])
     await server.start()
-    await eventually(async () => expect((await token()).status).equal(200))
+    await untilDatastoreAnswers(node)
+    expect((await token()).status).equal(200)
     expect(await statuses()).deep.equal([200])
   })
 })

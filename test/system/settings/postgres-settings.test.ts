@@ -6,14 +6,18 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { makeKey } from '../../../src/cluster/transport/keys.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
 describe('nodes in schemas of their own, with secrets that rotate', () => {
   const user = `user_${systemRandom.hex(4)}`
   let group: NodeGroup
   let dir: string
+  /** Carries the nodes' connections to Postgres. */
+  let wire: TcpProxy
   /** Reads its secrets from files. */
   let blue: NodeProcess
   let green: NodeProcess
@@ -27,10 +31,8 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
     await rename(join(dir, '..new'), join(dir, '..data'))
   }
 
-  const url = (password = '') => {
-    const { host, port, database } = group.database
-    return `postgres://${user}:${password}@${host}:${port}/${database}`
-  }
+  const url = (password = '') =>
+    `postgres://${user}:${password}@127.0.0.1:${wire.port}/${group.database.database}`
   const greenSettings = (password: string): JsonObject => ({
     postgres: { url: url(password), schema: 'Green-1' },
   })
@@ -44,7 +46,8 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
 
   before(async () => {
     group = await NodeGroup.make()
-    const { query, database } = group.database
+    const { query, host, port, database } = group.database
+    wire = await TcpProxy.to(host, port)
     await query(`create user ${user} password 'one'; grant create on database ${database} to ${user};
       grant all on all tables in schema public to ${user}`)
     dir = await mkdtemp(join(tmpdir(), 'troop-secrets-'))
@@ -59,6 +62,7 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
   })
   after(async () => {
     await group.remove()
+    await wire.stop()
     await rm(dir, { recursive: true })
   })
 
@@ -75,20 +79,19 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
 
   it('take a new password from the file by themselves, and from the settings at a reload', async () => {
     await group.database.query(`alter user ${user} password 'two'`)
-    // A login with the old password may be under way, and shows in pg_stat_activity only later.
-    await until(async () => {
-      await group.database.query(
-        `select pg_terminate_backend(pid) from pg_stat_activity where usename = '${user}'`,
-      )
-      return /refuses the login/.test((await write(green)).text)
-    })
+    // Unlike pg_terminate_backend, this also ends a login with the old password that is under way.
+    wire.cut()
+    await green.logged(/LoginRefused/)
+    expect((await write(green)).text).to.include('refuses the login')
     await green.configure(greenSettings('two'))
     green.signal('SIGHUP')
-    await until(async () => (await write(green)).status === 201)
+    await untilDatastoreAnswers(green)
+    expect((await write(green)).status).to.equal(201)
 
     const key = makeKey(systemRandom)
     await mount({ password: 'two', token: 'second', keys: key })
-    await until(async () => (await write(blue, 'second')).status === 201)
+    await untilDatastoreAnswers(blue, { authorization: 'Bearer second' })
+    expect((await write(blue, 'second')).status).to.equal(201)
     expect((await write(blue, 'first')).status).to.equal(401)
     expect(blue.output + green.output).not.to.match(/:two@|second/)
 

@@ -1,5 +1,4 @@
 // tcp-log against receivers that are good, slow, away, hanging and rude, on real sockets.
-import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { isObject, type JsonObject, type Row } from '../../../../src/base/json.ts'
@@ -10,7 +9,7 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const times = { timeout: 10_000, keepalive: 60_000 }
 
@@ -25,7 +24,7 @@ class Receiver {
 
   async start(port = 0): Promise<this> {
     this.#server = createServer((socket) => this.#take(socket)).listen(port, '127.0.0.1')
-    await once(this.#server, 'listening')
+    await nextEvent(this.#server, 'listening')
     return this
   }
 
@@ -44,7 +43,7 @@ class Receiver {
     if (!server.listening) return
     server.close()
     for (const socket of this.sockets) socket.destroy()
-    await once(server, 'close')
+    await nextEvent(server, 'close')
   }
 
   #take(socket: Socket): void {
@@ -129,12 +128,13 @@ describe('tcp-log', () => {
   it('continues with the next record after a connection reset', async () => {
     add()
     receiver.onConnection = (socket) => socket.once('data', () => socket.resetAndDestroy())
-    for (let i = 0; i < 10; i++) await call(`/lost-${i}`)
+    for (let i = 0; i < 3; i++) {
+      await call(`/lost-${i}`)
+      await until(() => receiver.sockets[i]?.closed === true)
+    }
     receiver.onConnection = () => {}
-    await until(async () => {
-      await call('/kept')
-      return paths().includes('/kept')
-    })
+    await call('/kept')
+    await eventually(() => expect(paths()).include('/kept'))
   })
 
   it('closes a connection that is idle for the keepalive time', async () => {
