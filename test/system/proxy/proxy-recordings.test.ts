@@ -1,10 +1,12 @@
 // Puts requests to nodes whose responses by a real Kong were recorded. The program that recorded them sends
 // them.
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { isSame, playRecordings } from '../../support/admin/admin-recordings.ts'
 import { requireContract } from '../../support/contract-folder.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
@@ -53,6 +55,16 @@ const lists: Readonly<Record<string, readonly [file: string, settings: JsonObjec
   trusted: ['proxy-trusted.jsonl', { trusted_ips: ['127.0.0.1'] }],
 }
 
+/**
+ * The program's upstreams answer 150 ms before or after a read timeout, and a busy machine delays them by
+ * more. With these times, the answers in time have more than a second to spare, and the late ones never come.
+ */
+const patientTimes = [
+  ['read_timeout: 300', 'read_timeout: 1500'],
+  ['wait=450', 'wait=600000'],
+  ['pause=600', 'pause=600000'],
+] as const
+
 describe("requests to a node, compared with Kong's recorded responses", () => {
   let group: NodeGroup
 
@@ -62,13 +74,12 @@ describe("requests to a node, compared with Kong's recorded responses", () => {
   after(() => group?.remove())
 
   it('give the same responses, except for the listed differences', async function () {
-    // Some services have a read time-out of 300 ms, which a busy machine can exceed.
-    this.retries(1)
     const folder = requireContract(this, 'v3/recordings')
     const different: string[] = []
     for (const [list, [file, settings]] of Object.entries(lists)) {
       const node = await group.start(settings)
-      const files = [join(folder, file), await recordOurs(node, folder, list)]
+      await copyForTest(folder, ['record.mjs', 'proxy-requests.mjs', file], node.dir)
+      const files = [join(node.dir, file), await recordOurs(node, list)]
       const names = await runProgram(process.execPath, join(folder, 'diff.mjs'), ...files, 'short')
       // The last line has the counts.
       different.push(...names.trim().split('\n').slice(0, -1))
@@ -86,8 +97,24 @@ describe("requests to a node, compared with Kong's recorded responses", () => {
   })
 })
 
+/** Copies the program and Kong's responses, with `patientTimes`, and with free ports for its fixed ones. */
+async function copyForTest(folder: string, names: readonly string[], to: string): Promise<void> {
+  const ports = await Promise.all(Array.from({ length: 10 }, freePort))
+  for (const name of names) {
+    let text = await readFile(join(folder, name), 'utf8')
+    for (const [recorded, patient] of name === 'proxy-requests.mjs' ? patientTimes : []) {
+      expect(text.includes(recorded), `${name} has ${recorded}`).to.equal(true)
+      text = text.replaceAll(recorded, patient)
+    }
+    await writeFile(
+      join(to, name),
+      text.replace(/\b2192(\d)\b/g, (_, i) => String(ports[i])),
+    )
+  }
+}
+
 /** Returns the path of the file with the node's responses. */
-async function recordOurs(node: NodeProcess, folder: string, list: string): Promise<string> {
+async function recordOurs(node: NodeProcess, list: string): Promise<string> {
   const [admin, proxy] = [node.gatewayAdmin, node.proxy].map((origin) => new URL(origin).port) as [
     string,
     string,
@@ -95,7 +122,7 @@ async function recordOurs(node: NodeProcess, folder: string, list: string): Prom
   const ours = join(node.dir, 'ours.jsonl')
   await runProgram(
     process.execPath,
-    join(folder, 'record.mjs'),
+    join(node.dir, 'record.mjs'),
     admin,
     proxy,
     ours,
