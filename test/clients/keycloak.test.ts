@@ -13,8 +13,8 @@ describe('Keycloak', () => {
   let stage: Stage
 
   before(async function () {
-    // Keycloak needs minutes for its start on a busy machine.
-    this.timeout(900_000)
+    // Keycloak needs minutes for its start on a busy machine, and a wait gets a third of this time.
+    this.timeout(1_800_000)
     const programs = {
       keycloak: requireProgram(this, 'kc.sh'),
       chromium: requireProgram(this, 'chromium-headless-shell'),
