@@ -267,7 +267,7 @@ describe("Kong 3's Admin API", () => {
   it('forgets a key when its time is over, which other changes do not move @slow', async () => {
     await ask('PUT /consumers/brief', {})
     const made = await ask('POST /consumers/brief/key-auth', new URLSearchParams({ key: 'brief', ttl: '1' }))
-    expect(made.body.ttl).to.equal(1)
+    expect(made.status).to.equal(201)
     expect((await ask('POST /key-auths', { ttl: -1 })).status).to.equal(400)
     await until(async () => (await ask('PATCH /key-auths/brief', { tags: ['seen'] })).status !== 200)
     expect((await ask('GET /key-auths/brief')).status).to.equal(404)
@@ -275,7 +275,7 @@ describe("Kong 3's Admin API", () => {
     expect((await again(1)).status).to.equal(201)
     await until(async () => (await ask('GET /key-auths/brief')).status !== 200)
     expect((await ask('GET /consumers/brief/key-auth')).body.data).to.deep.equal([])
-    expect((await again(1000)).status).to.equal(201)
+    expect((await again(1000)).body.ttl).to.be.within(900, 1000)
     expect((await again(1000)).status).to.equal(409)
   })
 

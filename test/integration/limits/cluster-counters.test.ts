@@ -20,6 +20,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
+import { freezeCountingTime } from '../../support/limits/counting-time.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
@@ -57,7 +58,15 @@ describe('cluster counters on Postgres', () => {
     clock.advance(1000)
   }
 
-  describe('counting', () => countingSuite(async () => ({ counting: workerOf(agentOf()), pass })))
+  describe('counting', () => {
+    let thaw: () => Promise<unknown>
+    before(async () => {
+      thaw = await freezeCountingTime(test, 'ratelimiting_metrics')
+    })
+    after(() => thaw())
+
+    countingSuite(async () => ({ counting: workerOf(agentOf()), pass }))
+  })
 
   it('grants exactly the limit to concurrent requests on several nodes', async () => {
     const others = [openDatabase(test, patientDatabase), openDatabase(test, patientDatabase)]

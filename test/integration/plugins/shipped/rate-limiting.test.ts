@@ -13,6 +13,7 @@ import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../../support/event-log/log.ts'
+import { freezeCountingTime } from '../../../support/limits/counting-time.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../../../support/proxy/models.ts'
@@ -32,6 +33,7 @@ describe('rate-limiting', () => {
 
   before(async () => {
     test = await testDatabase()
+    await freezeCountingTime(test, 'ratelimiting_metrics')
     database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
   })

@@ -86,7 +86,7 @@ describe('request-termination', () => {
   it('lets authentication and limits go first', async () => {
     await add({ status_code: 200 })
     await setup.add('key-auth')
-    await setup.add('rate-limiting', { hour: 1 })
+    await setup.add('rate-limiting', { year: 1 })
     setup.addKey(setup.addConsumer('bob'), 'bob')
     const answers = [await get(), await get('/', 'apikey', 'bob'), await get('/', 'apikey', 'bob')]
     expect(answers.map(({ status }) => status)).deep.equal([401, 200, 429])

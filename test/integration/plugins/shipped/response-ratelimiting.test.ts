@@ -13,6 +13,7 @@ import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../../support/event-log/log.ts'
+import { freezeCountingTime } from '../../../support/limits/counting-time.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../../../support/proxy/models.ts'
 import { ask, type RawResponse } from '../../../support/proxy/raw-http.ts'
@@ -28,6 +29,7 @@ describe('response-ratelimiting', () => {
 
   before(async () => {
     test = await testDatabase()
+    await freezeCountingTime(test, 'response_ratelimiting_metrics')
     database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
     // What the request says is used, and what the gateway told the upstream is left.
