@@ -8,6 +8,7 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { answerOf, connectHttp2 } from '../../support/proxy/http2-client.ts'
 import { ask, exchange, type RawResponse } from '../../support/proxy/raw-http.ts'
+import { askUntil } from '../../support/wait.ts'
 
 const markup = `<b a="1" c='2'>\\ & %s $& ü`
 
@@ -124,8 +125,10 @@ describe('a node with error templates @slow', () => {
   })
 
   it('gives a body to the refusal of response-ratelimiting', async () => {
-    let response = await overHttp1('/quota')
-    while (response.status === 200) response = await overHttp1('/quota')
+    const response = await askUntil(
+      () => overHttp1('/quota'),
+      ({ status }) => status !== 200,
+    )
     expect(JSON.parse(response.body).détail).to.equal('API rate limit exceeded')
   })
 

@@ -9,6 +9,7 @@ import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../../support/proxy/models.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
 
 describe('rate-limiting-advanced', () => {
   let upstream: Upstream
@@ -94,7 +95,7 @@ describe('rate-limiting-advanced', () => {
     const row = await limit({ retry_after_jitter_max: 1, window_type: 'fixed' })
     await passedOf(4)
     const waits = new Set()
-    while (waits.size < 2) waits.add((await get()).headers['retry-after'])
+    await until(async () => waits.add((await get()).headers['retry-after']).size === 2)
     expect([...waits]).members(['1', '2'])
     change(row, { hide_client_headers: true, error_code: 503, error_message: 'later' })
     const { status, body, rawHeaders } = await get()

@@ -26,7 +26,7 @@ import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
-import { nextEvent, until } from '../../../support/wait.ts'
+import { askUntil, nextEvent, until } from '../../../support/wait.ts'
 
 /** A server that names itself. */
 class Target {
@@ -151,7 +151,7 @@ describe('balancing', () => {
     configure([100, 100], { healthchecks: { passive: passiveChecks(1) } })
     const [first, second] = targets as [Target, Target]
     first.status = 503
-    while (first.requests.length === 0) await send()
+    await askUntil(send, () => first.requests.length > 0)
     const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
     await until(() => memory.isOnTrial)
     const makeDue = () => memory.trials.start(fairClock.monotonic() - 60_000)
@@ -542,7 +542,7 @@ describe('balancing', () => {
     targets.push(moved)
     await first.stop()
     dns.names.set('a.test', { addresses: ['127.0.0.2'], ttlSeconds: 0 })
-    while (moved.requests.length < 4) await sendBoth()
+    await askUntil(sendBoth, () => moved.requests.length >= 4)
   })
 
   it('asks targets for the certificate of their own name, or of the host that the upstream names', async () => {

@@ -18,7 +18,7 @@ import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-c
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
-import { eventually, until } from '../../../support/wait.ts'
+import { askUntil, eventually, until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
 
@@ -182,7 +182,7 @@ describe('names of services', () => {
         name([three, one, two])
         clock.advance(2000)
         const seen = new Set<string>()
-        while (seen.size < 3) seen.add(await send())
+        await until(async () => seen.add(await send()).size === 3)
         expect(await tally(9)).deep.equal({ [one]: 3, [two]: 3, [three]: 3 })
       })
 
@@ -193,7 +193,7 @@ describe('names of services', () => {
         expect(counters.get('upstreamNotOpened')).most(1)
         await serve(two)
         clock.advance(11_000)
-        while ((await send()) !== two) clock.advance(100)
+        await askUntil(send, (address) => address === two, { pause: async () => clock.advance(100) })
       })
 
       it('leaves an address that drops packets once the name has another, without using up a retry @slow', async () => {
@@ -250,7 +250,10 @@ describe('names of services', () => {
       two,
     )
     name([one, two], 600)
-    while (dropped === 0) expect(await send()).equal(one)
+    await until(async () => {
+      expect(await send()).equal(one)
+      return dropped > 0
+    })
     expect([await tally(10), dropped]).deep.equal([{ [one]: 10 }, 1])
   })
 

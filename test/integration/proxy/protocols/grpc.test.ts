@@ -322,7 +322,10 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       const call = client.both()
       call.write(Buffer.from('one'))
       await nextEvent(call, 'data')
-      while (other.calls.length === 0) expect(await client.one('one', 'x')).include({ code: status.OK })
+      await until(async () => {
+        expect(await client.one('one', 'x')).include({ code: status.OK })
+        return other.calls.length > 0
+      })
       call.write(Buffer.from('two'))
       expect(String((await nextEvent(call, 'data'))[0])).equal('told two')
       call.end()
