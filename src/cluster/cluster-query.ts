@@ -207,7 +207,10 @@ export class ClusterQuery {
     throw new Error(members().some((member) => member.name === name) ? 'no connection to it' : unknownNode)
   }
 
-  /** Pings all other nodes at the same time. One that has just registered gets time to become a member. */
+  /**
+   * Pings all other nodes at the same time. Shortly after its own start, this node waits for registered nodes
+   * to become members (`Roster.mayAnswer`). Later it does not, so a starting node counts as unknown.
+   */
   async #measureLinks(): Promise<PeerRoundTrip[]> {
     const { roster, members, self, limits, clock } = this.#deps
     const endMs = clock.monotonic() + limits().reportMs
