@@ -1,7 +1,6 @@
 // Runs the phases `rewrite` and `access` of the plugins that apply to a request.
 
 import type { View } from '../../catalog/catalog.ts'
-import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
 import { type AccessTools, andThen } from '../../plugins/api/plugin.ts'
 import type { ShippedPhases } from '../../plugins/api/shipped.ts'
 import type { GatewayResponse } from '../http/request.ts'
@@ -95,11 +94,9 @@ export class AccessPhase {
     if (!phases.access) return undefined
     const before = this.#request.consumer
     const answer = phases.access(this.#request, config, this.#toolsFor(step))
-    return andThen(answer, (answer) => {
-      const { consumer } = this.#request
-      if (answer || !consumer || consumer === before) return answer
-      return this.#applyConsumerPlugins(consumer)
-    })
+    return andThen(answer, (answer) =>
+      answer || this.#request.consumer === before ? answer : this.#followCaller(),
+    )
   }
 
   #toolsFor({ plugin, row, vaults }: PluginStep): AccessTools {
@@ -107,9 +104,12 @@ export class AccessPhase {
     return { catalog: this.#view, plugin: row, vaults, groups: this.#match.groups, once }
   }
 
-  /** Applies a consumer's configurations to the plugins that have not run yet. */
-  #applyConsumerPlugins(consumer: Unchecked<ConsumerRow>): undefined | Promise<undefined> {
-    return andThen(this.#match.consumerPlugins(this.#view, consumer, this.#generalChain), (chain) => {
+  /** Chooses the plugins that have not run yet for the present caller, who may have no consumer. */
+  #followCaller(): undefined | Promise<undefined> {
+    const { consumer } = this.#request
+    const general = this.#generalChain
+    const chosen = consumer ? this.#match.consumerPlugins(this.#view, consumer, general) : general
+    return andThen(chosen, (chain) => {
       if (chain.unusable) throw chain.unusable
       // Usually the consumer has no configurations and no other was identified before, so nothing changes.
       if (chain.steps !== this.#steps) {

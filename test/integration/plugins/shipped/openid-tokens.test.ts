@@ -124,6 +124,21 @@ describe('bearer tokens of an OpenID issuer', () => {
     expect(JSON.parse((await send('named')).body).headers['x-credential-identifier']).equal('app')
   })
 
+  it('free their caller from the plugins of anonymous, to which key-auth has fallen back', async () => {
+    await start('openid-connect', { anonymous: 'guest' })
+    const { setup } = plugin
+    const guest = setup.addConsumer('guest')
+    await setup.add('key-auth', { anonymous: 'guest' })
+    await setup.add('request-termination', { status_code: 401 }, guest)
+    await setup.add('rate-limiting', { year: 2 }, guest)
+    await setup.add('rate-limiting', { year: 1000 })
+    const responses = [await send(sign([{}])), await send('wrong')]
+    expect(responses.map(({ status, headers }) => [status, headers['ratelimit-limit']])).deep.equal([
+      [200, '1000'],
+      [401, '2'],
+    ])
+  })
+
   it('leave the reason for their refusal in the log, with one line for many', async () => {
     await start('openid-connect', {})
     for (const token of ['unknown', sign([nobody]), sign([nobody]), sign([{ nbf: 3e9 }])]) await send(token)
