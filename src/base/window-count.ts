@@ -16,11 +16,12 @@ export interface WindowCount {
 }
 
 /**
- * Estimates the requests of the last `seconds`. It rounds up, so that a burst across the edge of a window
- * gains nothing.
+ * Estimates the requests of the last `seconds`, which end with the present millisecond. It rounds down, so
+ * that a client that sends evenly at its limit is never refused.
  */
 export function usedOf({ seconds, current, previous, leftMs }: WindowCount): number {
-  return current + Math.ceil((previous * leftMs) / (seconds * 1000))
+  const overlapMs = Math.max(0, leftMs - 1)
+  return current + Math.floor((previous * overlapMs) / (seconds * 1000))
 }
 
 /**
@@ -40,7 +41,8 @@ export function waitMsOf(count: WindowCount, limit: number, slides: boolean): nu
   const { seconds, current, previous, leftMs } = count
   if (usedOf(count) < limit) return 0
   if (!slides) return leftMs
-  if (current < limit) return leftMs - ((limit - 1 - current) * seconds * 1000) / previous
+  const sizeMs = seconds * 1000
+  if (current < limit) return leftMs - Math.ceil(((limit - current) * sizeMs) / previous)
   // The current window must first become the previous one, and then fade.
-  return leftMs + ((current - limit + 1) * seconds * 1000) / current
+  return leftMs + sizeMs - Math.ceil((limit * sizeMs) / current)
 }

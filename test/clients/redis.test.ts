@@ -9,8 +9,12 @@ import { expect } from 'chai'
 import { Redis } from 'ioredis'
 import { describeError } from '../../src/base/errors.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
+import { RedisConnection } from '../../src/plugins/kit/limits/redis-connection.ts'
+import { countWindowsInRedis } from '../../src/plugins/shipped/rate-limiting-advanced/redis-windows.ts'
+import type { WindowConfig } from '../../src/plugins/shipped/rate-limiting-advanced/window-fields.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
+import { expectWindowAgreement } from '../support/limits/window-agreement.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
@@ -132,6 +136,14 @@ describe('policy redis', () => {
       clock.advance(10_000)
       expect(told(await get(1))).deep.equal([429, '0'])
     })
+  })
+
+  it('grants in a sliding window what the counters in memory would', async () => {
+    const { config } = await addTo(0, 'rate-limiting', { hour: 1 })
+    const connection = new RedisConnection((config as WindowConfig).redis, { clock })
+    await expectWindowAgreement(countWindowsInRedis(connection), async () =>
+      Promise.all((await redis.keys('*')).map((key) => redis.hincrby(key, 'number', -1))),
+    ).finally(() => connection.stop())
   })
 
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {

@@ -15,12 +15,14 @@ import { createAgentClient } from '../../../src/node/workers/agent-client.ts'
 import type { Tally } from '../../../src/plugins/api/host.ts'
 import type { CountRequest } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
+import { windowCounterOf } from '../../../src/plugins/kit/limits/window-batch.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
 import { freezeCountingTime } from '../../support/limits/counting-time.ts'
+import { expectWindowAgreement } from '../../support/limits/window-agreement.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
@@ -80,6 +82,21 @@ describe('cluster counters on Postgres', () => {
     const places = tallies.filter(({ counted }) => counted).map(({ used }) => used.year)
     expect(places.sort((a, b) => a - b)).deep.equal(Array.from({ length: 100 }, (_, i) => i + 1))
     await Promise.all(others.map((one) => one.stop()))
+  })
+
+  it('grants in a sliding window what the counters in memory would', () =>
+    expectWindowAgreement(
+      (requests) => agentOf().count(requests),
+      () => test.query('update ratelimiting_metrics set used[1] = used[1] - 1'),
+    ))
+
+  it('shares the count of a window with the function that nodes of 0.4.0 call', async () => {
+    const windows = [{ seconds: 315_360_000, limit: 5 }]
+    const counter = windowCounterOf({ key: 'ann', windows, slides: true, ahead: false })
+    const granted = []
+    for (const table of [counter.table, 'ratelimiting_windows', counter.table])
+      granted.push((await agentOf().count([{ ...counter, table, wanted: 2, forced: 0 }]))[0]?.granted)
+    expect(granted).deep.equal([2, 2, 1])
   })
 
   it('does not deadlock on batches with the same callers in different orders', async () => {

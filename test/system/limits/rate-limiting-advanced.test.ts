@@ -89,7 +89,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       )
       for (const expected of [
         [10, 10, 10],
-        [0, 3, 10],
+        [1, 4, 10],
         [10, 8, 10],
       ]) {
         expect(await Promise.all(paths.map((path) => passedOf(12, path)))).deep.equal(expected)

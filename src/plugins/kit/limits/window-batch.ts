@@ -3,8 +3,8 @@ import type { WindowCount } from '../../../base/window-count.ts'
 import type { WindowAsk } from '../../api/shipped.ts'
 import type { Counter, CountResult } from './batch.ts'
 
-/** Selects the SQL function of migrations/gateway/0020_window_limits.ts. */
-const table = 'ratelimiting_windows'
+/** Selects the SQL function of migrations/gateway/0023_window_counts.ts. */
+const table = 'windows'
 
 /** The key alone identifies a counter, so all rows have the same `api_id`. */
 const api = '00000000-0000-0000-0000-000000000000'

@@ -3,7 +3,7 @@ import type { CountBatch, CountRequest, CountResult } from '../../kit/limits/bat
 import type { RedisConnection } from '../../kit/limits/redis-connection.ts'
 
 /**
- * Does the same as the SQL function of migrations/gateway/0020_window_limits.ts, with a hash for each size.
+ * Does the same as the SQL function of migrations/gateway/0023_window_counts.ts, with a hash for each size.
  * The server's clock decides, so that all nodes agree on the window. Returns the granted calls, then the
  * counts, the previous counts and the times left.
  */
@@ -20,7 +20,8 @@ for i, key in ipairs(KEYS) do
   local current = forced + (age == 0 and held[2] or 0)
   local previous = age == 0 and held[3] or age == 1 and held[2] or 0
   local left = (number + 1) * size - now
-  granted = math.min(granted, math.max(0, ARGV[3 + n + i] - current - math.ceil(slides * previous * left / size)))
+  local used = current + math.floor(slides * previous * (left - 1) / size)
+  granted = math.min(granted, math.max(0, ARGV[3 + n + i] - used))
   windows[i] = {size, number, current, previous, left}
 end
 for i, key in ipairs(KEYS) do

@@ -57,12 +57,20 @@ describe('rate-limiting-advanced', () => {
     await limit({ disable_penalty: true })
     for (const [stepMs, passed] of [
       [0, 4],
-      [2000, 0],
+      [2000, 1],
       [14_000, 2],
       [45_000, 4],
     ] as const) {
       clock.advance(stepMs)
       expect(await passedOf(5)).equal(passed)
+    }
+  })
+
+  it('passes a client that sends evenly at its limit', async () => {
+    await limit({ limit: [2], window_size: [1] })
+    for (let i = 0; i < 8; i++) {
+      expect((await get()).status).equal(200)
+      clock.advance(500)
     }
   })
 

@@ -42,7 +42,7 @@ describe('used-up limits while Postgres does not count', () => {
   ] as const) {
     it(`refuses until a ${slides ? 'sliding' : 'fixed'} window has room`, async () => {
       const request = { ...ann, limits: [2], sizes: [10], slides }
-      const { clock, count } = await afterCounting(request, { granted: 1, used: [2, 0], leftMs: [1000] })
+      const { clock, count } = await afterCounting(request, { granted: 1, used: [4, 0], leftMs: [1000] })
       clock.advance(lastMs)
       expect(await count(request)).to.have.nested.property('0.granted', 0)
       clock.advance(1)

@@ -1,0 +1,100 @@
+// What the estimate of a sliding window promises. test/support/limits/window-agreement.ts extends it to the
+// shared stores.
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { usedOf, waitMsOf } from '../../../../src/base/window-count.ts'
+import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+
+describe('a sliding window', () => {
+  const upTo = (max: number, min = 0) => fc.integer({ min, max })
+  const rules = fc.record({ limit: upTo(60, 1), seconds: fc.constantFrom(1, 5, 7, 60) })
+  const requests = { minLength: 200, maxLength: 200 }
+  const runs = { numRuns: 60 }
+
+  /** Returns the times of the requests that pass. */
+  function passing(timesMs: readonly number[], window: { limit: number; seconds: number }): number[] {
+    const clock = new ManualClock()
+    const buffer = localCountersBuffer(8)
+    const counters = new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger })
+    return timesMs.filter((atMs) => {
+      clock.advance(Math.floor(atMs) - clock.now())
+      return counters.takeWindows({ key: 'ann', windows: [window], slides: true, ahead: false }).counted
+    })
+  }
+
+  /** Returns times with these pauses, delayed so that no `spanMs` has more than `most` of them. */
+  function paced(pausesMs: readonly number[], most: number, spanMs: number): number[] {
+    const timesMs: number[] = []
+    for (const [i, pauseMs] of pausesMs.entries())
+      timesMs.push(Math.max((timesMs[i - 1] ?? 0) + pauseMs, (timesMs[i - most] ?? -spanMs) + spanMs))
+    return timesMs
+  }
+
+  /** Most requests follow at once, and the others after a pause of up to one and a half windows. */
+  const pausesIn = (seconds: number) =>
+    fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 20 }, upTo(50), upTo(seconds * 1500)), requests)
+  const traffic = rules.chain((window) => fc.tuple(fc.constant(window), pausesIn(window.seconds)))
+
+  it('passes a client that sends evenly at its limit, in any phase', () => {
+    const windows = fc.oneof(rules, fc.record({ limit: upTo(3000, 1000), seconds: fc.constant(1) }))
+    fc.assert(
+      fc.property(windows, fc.oneof(fc.constant(0), upTo(60_000)), (window, startMs) => {
+        const { limit, seconds } = window
+        const timesMs = Array.from({ length: 3 * limit }, (_, i) => startMs + (i * seconds * 1000) / limit)
+        expect(passing(timesMs, window).length).equal(timesMs.length)
+      }),
+      { numRuns: 30 },
+    )
+  })
+
+  it('passes a client whose pauses are uneven, but never shorter than those at its limit', () => {
+    fc.assert(
+      fc.property(traffic, ([window, pausesMs]) => {
+        const timesMs = paced(pausesMs, 1, Math.ceil((window.seconds * 1000) / window.limit))
+        expect(passing(timesMs, window)).deep.equal(timesMs)
+      }),
+      runs,
+    )
+  })
+
+  it('passes any bursts that stay within half of the limit', () => {
+    fc.assert(
+      fc.property(traffic, ([window, pausesMs]) => {
+        const timesMs = paced(pausesMs, Math.ceil(window.limit / 2), window.seconds * 1000)
+        expect(passing(timesMs, window)).deep.equal(timesMs)
+      }),
+      runs,
+    )
+  })
+
+  it('passes at most the limit in one window, and of a burst across the edge one more', () => {
+    fc.assert(
+      fc.property(rules, (window) => {
+        const edgeMs = window.seconds * 1000
+        const burstAt = (atMs: number) => Array(2 * window.limit).fill(atMs)
+        expect(passing([...burstAt(edgeMs - 1), ...burstAt(edgeMs)], window)).deep.equal([
+          ...Array(window.limit).fill(edgeMs - 1),
+          edgeMs,
+        ])
+      }),
+      runs,
+    )
+  })
+
+  it('names the first millisecond at which a request fits again', () => {
+    fc.assert(
+      fc.property(rules, upTo(90), upTo(90), upTo(1000, 1), ({ limit, seconds }, current, previous, left) => {
+        const leftMs = left * seconds
+        const usedAfter = (ms: number) =>
+          ms < leftMs
+            ? usedOf({ seconds, current, previous, leftMs: leftMs - ms })
+            : usedOf({ seconds, current: 0, previous: current, leftMs: leftMs + seconds * 1000 - ms })
+        const waitMs = waitMsOf({ seconds, current, previous, leftMs }, limit, true)
+        expect(usedAfter(waitMs)).below(limit)
+        if (waitMs > 0) expect(usedAfter(waitMs - 1)).least(limit)
+      }),
+    )
+  })
+})
