@@ -67,11 +67,13 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
   function storeSuite(store: () => JsonObject, age: () => Promise<unknown>, stop: () => Promise<void>): void {
     const limit = (config: JsonObject) => addRoute({ ...store(), ...config })
 
-    it('grants exactly 100 of 600 requests, and counts the refused ones', async () => {
-      const path = await limit({ limit: [100] })
+    it('grants exactly 100 of 600 requests, and counts the refused ones in the full window alone', async () => {
+      const path = await limit({ limit: [100, 500], window_size: [size, size - 1] })
       expect(await passedOf(600, path)).equal(100)
       for (let i = 0; i < 2; i++)
-        expect(await post('/explain', { url: `http://localhost${path}` })).include('600 of 100 used')
+        expect(await post('/explain', { url: `http://localhost${path}` }))
+          .include('600 of 100 used')
+          .include('100 of 500 used')
     })
 
     it('counts in all windows or in none, for all plugins of a namespace', async () => {

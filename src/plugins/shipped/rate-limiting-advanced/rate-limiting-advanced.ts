@@ -74,10 +74,15 @@ function takeOnce(
   config: WindowConfig,
   { once }: AccessTools,
 ): WindowTally | Promise<WindowTally> {
-  const taken = once(`${strategyOf(config)} ${ask.key}`, (): WindowCount[] => [])
+  const earlier = once(`${strategyOf(config)} ${ask.key}`, () => ({
+    taken: [] as WindowCount[],
+    wasRefused: false,
+  }))
+  const { taken } = earlier
   const complete = ({ counted, counts }: WindowTally): WindowTally => {
     const known = [...taken, ...counts]
     if (counted) taken.push(...counts)
+    else earlier.wasRefused = true
     return {
       counted,
       counts: ask.windows.map(
@@ -87,7 +92,8 @@ function takeOnce(
   }
   const windows = ask.windows.filter(({ seconds }) => !taken.some((count) => count.seconds === seconds))
   if (windows.length === 0) return complete({ counted: true, counts: [] })
-  return andThen(stores.take({ ...ask, windows }, config), complete)
+  const penalizes = ask.slides && !config.disable_penalty && !earlier.wasRefused
+  return andThen(stores.take({ ...ask, windows }, config, penalizes), complete)
 }
 
 function describeUse({ windows }: WindowAsk, counts: readonly WindowCount[]): string {

@@ -1,5 +1,5 @@
 // Counts in the store that a configuration names, and by the node's own count while that store is away.
-import { roomOf, type WindowCount } from '../../../base/window-count.ts'
+import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { RedisCounters } from '../../kit/limits/redis-counters.ts'
 import { countWindowsInRedis } from './redis-windows.ts'
@@ -14,15 +14,14 @@ export class WindowStores {
     this.#redis = new RedisCounters(host, countWindowsInRedis)
   }
 
-  /** With the penalty, a request is counted even above its limit. `hasPassed` tells the outcome. */
-  take(ask: WindowAsk, config: WindowConfig): WindowTally | Promise<WindowTally> {
+  /** @param penalizes  counts a refused request too, in the windows that have refused it */
+  take(ask: WindowAsk, config: WindowConfig, penalizes: boolean): WindowTally | Promise<WindowTally> {
     const { local } = this.#counters
     const store = this.#storeOf(config)
-    const counted = ask.slides && !config.disable_penalty ? withoutLimits(ask) : ask
     // A worker that counts ahead learns late of the node's other workers, but the node's own count has their
     // requests.
     const decidesAlone = store === local || (ask.ahead && roomOf(local.readWindows(ask), ask.windows) < 1)
-    return decidesAlone ? local.takeWindows(counted) : this.#takeShared(store, ask, counted)
+    return decidesAlone ? this.#takeLocal(ask, penalizes) : this.#takeShared(store, ask, penalizes)
   }
 
   async read(ask: WindowAsk, config: WindowConfig): Promise<readonly WindowCount[]> {
@@ -37,19 +36,36 @@ export class WindowStores {
     return this.#redis.stop()
   }
 
-  /** @param counted  `ask` with the limits at which counting stops */
-  async #takeShared(store: WindowCounting, ask: WindowAsk, counted: WindowAsk): Promise<WindowTally> {
+  #takeLocal(ask: WindowAsk, penalizes: boolean): WindowTally {
     const { local } = this.#counters
+    const tally = local.takeWindows(ask)
+    if (tally.counted || !penalizes) return tally
+    return withPenalty(tally, local.takeWindows(penaltyOf(ask, tally)))
+  }
+
+  async #takeShared(store: WindowCounting, ask: WindowAsk, penalizes: boolean): Promise<WindowTally> {
     try {
-      const tally = await store.takeWindows(counted)
+      const tally = await store.takeWindows(ask)
+      if (!tally.counted) return penalizes ? await this.#penalizeShared(store, ask, tally) : tally
       // The node counts along, so that an outage does not begin with a new allowance.
-      if (tally.counted) local.takeWindows(withoutLimits(ask))
+      this.#counters.local.takeWindows(withoutLimits(ask))
       return tally
     } catch {
       // The store's counters have logged the cause.
-      const tally = local.takeWindows(counted)
-      if (hasPassed(tally, ask)) this.#host.pluginCounters?.add('uncountedRequests')
+      const tally = this.#takeLocal(ask, penalizes)
+      if (tally.counted) this.#host.pluginCounters?.add('uncountedRequests')
       return tally
+    }
+  }
+
+  async #penalizeShared(store: WindowCounting, ask: WindowAsk, refusal: WindowTally): Promise<WindowTally> {
+    const penalty = penaltyOf(ask, refusal)
+    try {
+      this.#counters.local.takeWindows(penalty)
+      return withPenalty(refusal, await store.takeWindows(penalty))
+    } catch {
+      // The refusal holds even if its penalty is lost.
+      return refusal
     }
   }
 
@@ -66,6 +82,20 @@ export class WindowStores {
 
 export function hasPassed({ counted, counts }: WindowTally, { windows }: WindowAsk): boolean {
   return counted && roomOf(counts, windows) >= 0
+}
+
+/** Returns the ask that counts a refused request in the windows without room. */
+function penaltyOf(ask: WindowAsk, { counts }: WindowTally): WindowAsk {
+  const windows = ask.windows.filter(({ limit }, i) => usedOf(counts[i] as WindowCount) >= limit)
+  return withoutLimits({ ...ask, windows })
+}
+
+/** `Retry-After` must allow for the penalty. */
+function withPenalty(refusal: WindowTally, penalty: WindowTally): WindowTally {
+  const counts = refusal.counts.map(
+    (count) => penalty.counts.find(({ seconds }) => seconds === count.seconds) ?? count,
+  )
+  return { counted: false, counts }
 }
 
 function withoutLimits(ask: WindowAsk): WindowAsk {

@@ -74,6 +74,17 @@ describe('rate-limiting-advanced', () => {
     }
   })
 
+  it('counts a refused request only in the sliding windows that have refused it', async () => {
+    await limit({ limit: [2, 5], window_size: [1, 86_400] })
+    expect(await passedOf(8)).equal(2)
+    clock.advance(1500)
+    expect(await passedOf(1)).equal(0)
+    clock.advance(2000)
+    expect((await get()).headers)
+      .include({ 'x-ratelimit-remaining-day': '2' })
+      .not.have.property('retry-after')
+  })
+
   it('tells all windows, and counts a refused request in none of the fixed ones', async () => {
     await limit({ limit: [9, 2, 3], window_size: [60, 30, 30], window_type: 'fixed' })
     expect(await passedOf(3)).equal(2)
