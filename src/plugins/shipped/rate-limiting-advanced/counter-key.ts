@@ -14,15 +14,22 @@ export function counterKey(request: TypedRequest, config: WindowConfig, plugin: 
   const subjects = identifiersOf(config).map(
     (identifier) => subjectOf(identifier, request, config, plugin) ?? request.clientAddress,
   )
-  return hash('sha256', JSON.stringify([config.namespace ?? namespaceOf(plugin), subjects]), 'base64url')
+  const namespace = config.namespace ?? namespaceOf(plugin, request, subjects)
+  return hash('sha256', JSON.stringify([namespace, subjects]), 'base64url')
 }
 
 /**
  * The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another
- * group.
+ * group. A count that members of several groups could reach, such as that of an address, is not shared.
  */
-function namespaceOf({ id, route, service, consumer_group }: PluginRow): unknown {
-  return consumer_group ? [route, service] : [id]
+function namespaceOf(
+  { id, route, service, consumer_group }: PluginRow,
+  { consumer, credential }: TypedRequest,
+  subjects: readonly unknown[],
+): unknown {
+  if (!consumer_group) return [id]
+  const isOwn = [consumer?.id, credential?.id, consumer_group].some((owner) => subjects.includes(owner))
+  return isOwn ? [route, service] : [id]
 }
 
 function subjectOf(

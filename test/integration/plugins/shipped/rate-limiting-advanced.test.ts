@@ -135,6 +135,21 @@ describe('rate-limiting-advanced', () => {
     expect(await passedOf(1, '/c')).equal(0)
   })
 
+  for (const identifier of ['service', 'route', 'ip', 'path', 'header'])
+    it(`keeps the counts of two groups apart with the identifier ${identifier}`, async () => {
+      await setup.add('key-auth')
+      for (const [name, most] of Object.entries({ free: 1, gold: 3 })) {
+        const consumer = setup.addConsumer(name)
+        setup.addKey(consumer, name)
+        const consumer_group = gateway.add('consumer_groups', { name }).id as string
+        gateway.add('consumer_group_consumers', { consumer_group, consumer: consumer.id as string })
+        const row = await limit({ limit: [most], identifier, path: '/', header_name: 'host' })
+        setup.put('plugins', { ...row, consumer_group })
+      }
+      expect(await passedOf(4, '/', 'apikey', 'free')).equal(1)
+      expect(await passedOf(4, '/', 'apikey', 'gold')).equal(3)
+    })
+
   it('counts a request once if the limits change while it waits', async () => {
     const row = await limit({})
     setup.configure('pause', {})
