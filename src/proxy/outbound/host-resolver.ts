@@ -1,7 +1,6 @@
 // Resolves upstream hosts by the hosts file, then by DNS, with a cache that respects time to live. Node's own
 // lookup asks the system for every connection, on a few threads that a slow name server blocks for all.
 import type { LookupAddress, SrvRecord } from 'node:dns'
-import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import type { LookupFunction } from 'node:net'
 import QuickLRU from 'quick-lru'
@@ -9,6 +8,7 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isOutOfFiles } from '../../base/os/open-files.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
+import { isAbsence, NameServers } from './name-servers.ts'
 import { type Hosts, parseHosts, parseSearch, type Search, searchCandidates } from './resolver-files.ts'
 
 export interface HostResolverOptions {
@@ -119,12 +119,12 @@ export class HostResolver {
   /** When failed connections last caused a lookup, by name. */
   readonly #askedAgainAt = new QuickLRU<string, number>({ maxSize: namesMax })
   #files: Files | undefined
-  #resolver: Resolver
+  #servers: NameServers
 
   constructor(options: HostResolverOptions) {
     this.#options = options
     this.counters = options.counters ?? new ProxyCounters()
-    this.#resolver = this.#newResolver()
+    this.#servers = this.#newServers()
   }
 
   /** For `net.connect`, which tries the addresses in turn. */
@@ -217,10 +217,12 @@ export class HostResolver {
     const { clock, validMs, notFoundMs = notFoundMsDefault } = this.#options
     let exists = false
     for (const name of names) {
-      const all = await this.#resolver.resolveSrv(name).catch((error) => {
-        exists ||= codeOf(error) === 'ENODATA'
-        return noneIfAbsent(error)
-      })
+      const all = await this.#servers
+        .ask((resolver) => resolver.resolveSrv(name))
+        .catch((error) => {
+          exists ||= codeOf(error) === 'ENODATA'
+          return noneIfAbsent(error)
+        })
       const records = usableServices(all)
       if (records.length > 0) return { records, until: clock.monotonic() + (validMs ?? servicesMs) }
     }
@@ -362,7 +364,9 @@ export class HostResolver {
   }
 
   async #recordsOf(name: string, family: 4 | 6): Promise<DnsRecord[]> {
-    const records = await this.#resolver[`resolve${family}`](name, { ttl: true }).catch(noneIfAbsent)
+    const records = await this.#servers
+      .ask((resolver) => resolver[`resolve${family}`](name, { ttl: true }))
+      .catch(noneIfAbsent)
     return records.map((record) => ({ ...record, family }))
   }
 
@@ -374,7 +378,7 @@ export class HostResolver {
     if (!texts && before) return before
     const [hosts, resolv] = texts ?? ['', '']
     // A resolver reads resolv.conf only when it is created.
-    if (before && before.resolv !== resolv) this.#resolver = this.#newResolver()
+    if (before && before.resolv !== resolv) this.#servers = this.#newServers()
     this.#files = {
       hosts: parseHosts(hosts),
       search: parseSearch(resolv),
@@ -384,11 +388,9 @@ export class HostResolver {
     return this.#files
   }
 
-  #newResolver(): Resolver {
+  #newServers(): NameServers {
     const { servers, timeoutMs = 2000 } = this.#options
-    const resolver = new Resolver({ timeout: timeoutMs, tries: 2 })
-    if (servers) resolver.setServers(servers)
-    return resolver
+    return new NameServers(servers, timeoutMs)
   }
 }
 
@@ -418,9 +420,8 @@ function usableServices(records: readonly SrvRecord[]): readonly SrvRecord[] {
   return named.filter(({ priority }) => priority === lowest)
 }
 
-/** @throws {Error} unless the name has other records only, does not exist, or is invalid */
 function noneIfAbsent(error: unknown): [] {
-  if (['ENODATA', 'ENOTFOUND', 'EBADNAME'].includes(codeOf(error) ?? '')) return []
+  if (isAbsence(error)) return []
   throw error
 }
 

@@ -274,6 +274,24 @@ describe('host resolver', () => {
     expect(await addresses('a.test')).deep.equal(['10.0.0.1'])
   })
 
+  for (const [failure, code] of [
+    ['server failure', 'ESERVFAIL'],
+    ['refused', 'EREFUSED'],
+  ] as const)
+    it(`asks the next name server only after an error of the first (${failure})`, async () => {
+      await using releases = new AsyncDisposableStack()
+      const second = releases.adopt(await new DnsServer().start(), (server) => server.stop())
+      names = namesOn(clock, 5000, { servers: [dns.address, second.address] })
+      for (const name of ['web.test', 'gone.test', 'broken.test']) dns.names.set(name, failure)
+      for (const name of ['web.test', 'other.test'])
+        second.names.set(name, { addresses: ['10.0.0.2'], ttlSeconds: 60, services: [record] })
+      second.names.set('broken.test', failure)
+      expect(await addresses('web.test')).to.deep.equal(['10.0.0.2'])
+      expect(await names.resolveServices('web.test')).to.have.nested.property('0.port', 8001)
+      const codes = await Promise.all(['gone.test', 'other.test', 'broken.test'].map(codeFor))
+      expect(codes).to.deep.equal(['ENOTFOUND', 'ENOTFOUND', code])
+    })
+
   it('drops known addresses when the DNS server says that the name does not exist', async () => {
     dns.names.set('a.test', { addresses: ['10.0.0.1'], ttlSeconds: 1 })
     await addresses('a.test')
