@@ -1,5 +1,5 @@
-// Decides by `Cache-Control`, `Expires` and `Age` whether a response is stored and used (RFC 9111, 3, 4.2 and
-// 5).
+// Decides by `Cache-Control`, `Expires`, `Date` and `Age` whether a response is stored and used (RFC 9111, 3,
+// 4.2 and 5).
 import type { PluginHeaders } from '../../api/request.ts'
 
 type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
@@ -42,7 +42,9 @@ export function freshnessOf(headers: Fields, nowMs: number): Freshness {
   const initialAgeSeconds = parseSeconds(headers.get('age')?.split(',')[0]) ?? 0
   const lifetime = parseSeconds(directives.get('s-maxage')) ?? parseSeconds(directives.get('max-age'))
   const left =
-    lifetime === undefined ? secondsUntil(headers.get('expires'), nowMs) : lifetime - initialAgeSeconds
+    lifetime === undefined
+      ? secondsUntilExpiry(headers, initialAgeSeconds, nowMs)
+      : lifetime - initialAgeSeconds
   return {
     ttlSeconds: directives.has('no-cache') ? 0 : left,
     initialAgeSeconds,
@@ -77,8 +79,19 @@ function parseSeconds(value: string | true | undefined): number | undefined {
   return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), secondsMax) : undefined
 }
 
-/** An invalid date is in the past (RFC 9111, 5.3). `Date.parse` alone would take `3600` for a year. */
-function secondsUntil(date: string | undefined, nowMs: number): number {
-  const atMs = date?.includes(':') ? Date.parse(date) : Number.NaN
-  return Number.isNaN(atMs) ? 0 : Math.floor((atMs - nowMs) / 1000)
+/**
+ * The lifetime runs from `Date` to `Expires`. The time since `Date` is used up, or `Age` if that is more (RFC
+ * 9111, 4.2.1 and 4.2.3). An invalid `Expires` is in the past (5.3).
+ */
+function secondsUntilExpiry(headers: Fields, ageSeconds: number, nowMs: number): number {
+  const expiresMs = parseDate(headers.get('expires'))
+  if (expiresMs === undefined) return 0
+  const dateMs = parseDate(headers.get('date')) ?? nowMs
+  return Math.floor((expiresMs - Math.max(nowMs, dateMs + ageSeconds * 1000)) / 1000)
+}
+
+/** Returns undefined for anything but a date. `Date.parse` alone would take `3600` for a year. */
+export function parseDate(value: string | undefined): number | undefined {
+  const atMs = value?.includes(':') ? Date.parse(value) : Number.NaN
+  return Number.isNaN(atMs) ? undefined : atMs
 }

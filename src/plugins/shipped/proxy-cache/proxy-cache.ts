@@ -24,6 +24,7 @@ import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
 import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
 import { type CachedResponse, readResponse } from './cached-response.ts'
+import { notModified } from './not-modified.ts'
 import { answers } from './purges.ts'
 import { configuredFreshness, ResponseRecorder, usualTtl } from './response-recorder.ts'
 
@@ -137,10 +138,11 @@ export const proxyCache = defineShippedPlugin({
           isKept(storedSeconds, config.storage_ttl) &&
           isSameVariant(found, request)
         if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+          const unchanged = notModified(request, found)
           // The response of the service needs no memory, since it passes in chunks.
-          if (!directives.has('only-if-cached') && !hasRoomFor(found, request)) return undefined
+          if (!unchanged && !directives.has('only-if-cached') && !hasRoomFor(found, request)) return undefined
           Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
-          return { status: found.status, headers: found.headers, body: found.body }
+          return unchanged ?? { status: found.status, headers: found.headers, body: found.body }
         }
         if (directives.has('only-if-cached')) {
           outcomes.set(request, undefined)

@@ -47,6 +47,7 @@ describe('proxy-cache', () => {
     const response = await plugin.send(target, headers, request)
     return response.headers['x-cache-status']
   }
+  const dateIn = (seconds: number) => new Date(clock.now() + seconds * 1000).toUTCString()
   const post = (body: string): RawRequest => ({ method: 'POST', body })
 
   it('stores text without a charset, and gives it one each time', async () => {
@@ -245,6 +246,37 @@ describe('proxy-cache', () => {
       answer(headers)
       expect([await statusOf(), await statusOf()]).deep.equal(['Bypass', 'Bypass'])
     })
+
+  it('answers 304 if the client has the stored response', async () => {
+    await configure()
+    answer({ ETag: 'W/"a,b"', 'Last-Modified': dateIn(-60), 'Cache-Control': 'max-age=5', Vary: 'Origin' })
+    await plugin.send('/')
+    const cases: [number, ...string[]][] = [
+      [304, 'If-None-Match', '"a,b"'],
+      [304, 'If-None-Match', '"x", W/"a,b"', 'If-Modified-Since', dateIn(-61)],
+      [304, 'If-None-Match', '*'],
+      [304, 'If-Modified-Since', dateIn(-60)],
+      [200, 'If-None-Match', '"a"', 'If-Modified-Since', dateIn(0)],
+      [200, 'If-Modified-Since', dateIn(-61)],
+      [200, 'If-Modified-Since', '3600'],
+    ]
+    for (const [expected, ...conditions] of cases) {
+      const { status, headers } = await plugin.send('/', conditions)
+      expect([status, 'content-type' in headers], conditions.join()).deep.equal([expected, expected === 200])
+      expect(headers).include({ etag: 'W/"a,b"', 'cache-control': 'max-age=5', vary: 'Origin' })
+    }
+    expect(plugin.upstream.requests).equal(1)
+  })
+
+  it('answers no 304 for a stored error, or to a POST', async () => {
+    await configure({ request_method: ['GET', 'POST'] })
+    for (const [status, request] of [[404, {}] as const, [200, post('a')] as const]) {
+      answer({ ETag: '"a"' }, status)
+      await plugin.send('/', [], request)
+      const response = await plugin.send('/', ['If-None-Match', '"a"'], request)
+      expect([response.status, response.headers['x-cache-status']]).deep.equal([status, 'Hit'])
+    }
+  })
 
   it('does not repeat a 304 to a request without a condition', async () => {
     await configure({ response_code: [200, 304] })
@@ -452,10 +484,30 @@ describe('proxy-cache', () => {
     await configure({ cache_control: true })
     answer({ Expires: '3600' })
     expect(await statusOf()).equal('Bypass')
-    answer({ Expires: new Date(clock.now() + 5000).toUTCString() })
+    answer({ Date: dateIn(0), Expires: dateIn(5) })
     expect([await statusOf(), await statusOf()]).deep.equal(['Miss', 'Hit'])
     clock.advance(5000)
     expect(await statusOf()).equal('Bypass')
+  })
+
+  it('takes the lifetime from Date to Expires, less the age', async () => {
+    await configure({ cache_control: true })
+    const cases = [
+      { date: 400, expires: 300, age: 0, fresh: 0 },
+      { date: -10, expires: 10, age: 25, fresh: 0 },
+      { date: 10, expires: 20, age: 15, fresh: 0 },
+      { date: -10, expires: 10, age: 5, fresh: 10 },
+      { date: 100, expires: 110, age: 4, fresh: 6 },
+    ]
+    for (const [i, { date, expires, age, fresh }] of cases.entries()) {
+      answer({ Date: dateIn(date), Expires: dateIn(expires), Age: String(age) })
+      expect(await statusOf(`/${i}`), `case ${i}`).equal(fresh > 0 ? 'Miss' : 'Bypass')
+      if (fresh === 0) continue
+      clock.advance(fresh * 1000 - 1)
+      expect(await statusOf(`/${i}`)).equal('Hit')
+      clock.advance(1)
+      expect(await statusOf(`/${i}`)).not.equal('Hit')
+    }
   })
 
   it('serves nothing after storage_ttl', async () => {
