@@ -90,10 +90,11 @@ describe('compression with real clients @slow', () => {
     }
   })
 
-  it('gets 304 for the weak ETag', async () => {
+  it('meets the conditions of nginx with the ETag of a compressed body', async () => {
     const etag = (await node.call('/gzip/small')).headers.get('etag') as string
-    expect(etag).match(/^W\//)
+    expect(etag).match(/~gzip"$/)
     expect((await node.call('/gzip/small', { headers: { 'If-None-Match': etag } })).status).equal(304)
+    expect((await node.call('/gzip/small', { headers: { 'If-Match': etag } })).status).equal(200)
   })
 
   it("follows Kong's variables on a route without the plugin", async () => {

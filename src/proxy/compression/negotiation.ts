@@ -1,5 +1,6 @@
 // Decides from the two heads whether a response is compressed, and in which coding.
 import type { Coding, CompressionRule } from '../../plugins/api/shipped.ts'
+import { codedTag } from '../http/coded-tags.ts'
 import type { Headers } from '../http/headers.ts'
 import type { IncomingRequest } from '../http/request.ts'
 
@@ -23,7 +24,7 @@ export function negotiate(
   // A 304 seldom names its type, and its Vary replaces the one that a cache has stored.
   const replacesVary = status === 304 && type === '' && headers.has('vary')
   if (rule.addsVary && (isListed || replacesVary)) addVary(headers)
-  if (status === 304) keepTagWeak(request, headers)
+  if (status === 304) repeatHeldTag(rule, request, headers)
   if (!isListed || !hasWholeBody(request, status, headers) || mustStay(request, type, headers))
     return undefined
   const length = Number(headers.get('content-length') ?? Number.POSITIVE_INFINITY)
@@ -52,13 +53,17 @@ function addVary(headers: Headers): void {
 }
 
 /**
- * A cache that holds the weak ETag of a compressed body must ignore a 304 with the strong one (RFC 9111,
- * 4.3.4).
+ * A cache ignores a 304 with another ETag than that of its body (RFC 9111, 4.3.4). It may hold several
+ * codings, and gives its client the one that the 304 names. It may also hold a weak tag from version 0.4.0.
  */
-function keepTagWeak(request: IncomingRequest, headers: Headers): void {
+function repeatHeldTag({ codings }: CompressionRule, request: IncomingRequest, headers: Headers): void {
   const etag = headers.get('etag')
-  if (etag?.startsWith('"') && request.headers.all('if-none-match').join().includes(`W/${etag}`))
-    headers.set('ETag', `W/${etag}`)
+  if (!etag?.startsWith('"')) return
+  const held = request.headers.all('if-none-match').join()
+  const heldCodings = codings.filter((coding) => held.includes(codedTag(etag, coding)))
+  const coding = preferredCoding(request.headers.all('accept-encoding').join(), heldCodings)
+  if (coding) headers.set('ETag', codedTag(etag, coding))
+  else if (held.includes(`W/${etag}`)) headers.set('ETag', `W/${etag}`)
 }
 
 function hasWholeBody({ method }: IncomingRequest, status: number, headers: Headers): boolean {

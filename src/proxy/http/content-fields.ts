@@ -1,4 +1,5 @@
 // Header fields that are wrong once the body is changed or compressed.
+import { codedTag } from './coded-tags.ts'
 import { Headers } from './headers.ts'
 
 const digests = ['content-md5', 'digest', 'content-digest', 'repr-digest']
@@ -22,13 +23,12 @@ export function removeContentFields(headers: Headers, original = readContentFiel
   }
 }
 
-/** Compression changes the bytes but not their meaning, so a weak ETag still holds (RFC 9110, 8.8.1). */
 export function describeCompressed(headers: Headers, coding: string): void {
   for (const name of digests) headers.remove(name)
   headers.remove('content-length')
   headers.remove('accept-ranges')
   const etag = headers.get('etag')
-  if (etag?.startsWith('"')) headers.set('ETag', `W/${etag}`)
+  if (etag) headers.set('ETag', codedTag(etag, coding))
   headers.append('Content-Encoding', coding)
 }
 

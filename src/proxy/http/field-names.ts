@@ -54,6 +54,8 @@ export const headerFlags = {
    * services.
    */
   oddName: 536_870_912,
+  /** Compares entity tags, which compression may have changed. */
+  tagCondition: 1_073_741_824,
 } as const
 
 /**
@@ -210,6 +212,7 @@ const lists: readonly (readonly [names: readonly string[], kind: number])[] = [
   [['keep-alive'], headerFlags.keepAlive],
   [['transfer-encoding'], headerFlags.transferEncoding],
   [['upgrade'], headerFlags.upgrade],
+  [['if-match', 'if-none-match'], headerFlags.tagCondition],
   [['date'], headerFlags.date],
   [['host'], headerFlags.host],
   [['x-host-override'], headerFlags.hostOverride],

@@ -1,5 +1,6 @@
 // Headers on their way through the gateway (docs/reference/proxying.md).
 import type { PeerTrust } from './client-address.ts'
+import { removeTagSuffixes } from './coded-tags.ts'
 import { headerFlags } from './field-names.ts'
 import { type HeaderField, parsedFields, rawOf } from './header-field.ts'
 import { Headers } from './headers.ts'
@@ -7,7 +8,7 @@ import type { IncomingRequest } from './request.ts'
 
 /**
  * Returns the client's headers without hop-by-hop fields, those that only the gateway sets, and those that
- * only trusted proxies may set.
+ * only trusted proxies may set. Entity tags are those of the service again.
  * @param claimFlags  of the latter
  * @param dropped     of the former
  */
@@ -20,8 +21,10 @@ export function clientHeaders(
   const fields = without(incoming.headers.fields, dropped)
   let seen = 0
   for (const field of fields) seen |= field.flags
-  if ((seen & claimFlags) === 0 || peerTrust?.(incoming)) return new Headers(fields)
-  return new Headers(fields.filter((field) => (field.flags & claimFlags) === 0))
+  const keepsAll = (seen & claimFlags) === 0 || peerTrust?.(incoming)
+  const headers = new Headers(keepsAll ? fields : fields.filter((field) => (field.flags & claimFlags) === 0))
+  if ((seen & headerFlags.tagCondition) !== 0) removeTagSuffixes(headers)
+  return headers
 }
 
 export const notForUpstream =

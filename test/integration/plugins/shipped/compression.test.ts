@@ -98,7 +98,7 @@ describe('compression', () => {
       'Last-Modified': 'y',
     })
     const { headers } = await get('gzip')
-    expect(headers).include({ etag: 'W/"a"', vary: 'Origin, Accept-Encoding', 'last-modified': 'y' })
+    expect(headers).include({ etag: '"a~gzip"', vary: 'Origin, Accept-Encoding', 'last-modified': 'y' })
     expect(headers).not.have.any.keys('content-length', 'accept-ranges', 'content-digest')
     expect((await get('')).headers).include({ etag: '"a"', 'accept-ranges': 'bytes' })
   })
@@ -184,8 +184,36 @@ describe('compression', () => {
 
   it('gives a 304 the ETag that the client holds', async () => {
     serve('', { ETag: '"a"' }, 304)
-    for (const etag of ['W/"a"', '"a"'])
-      expect((await get('gzip', ['If-None-Match', `W/"b", ${etag}`])).headers).include({ etag })
+    for (const etag of ['"a~gzip"', 'W/"a"', '"a"'])
+      expect((await get('gzip', ['If-None-Match', `W/"b", "a~br", ${etag}`])).headers).include({ etag })
+  })
+
+  it("gives the service its own ETag in a client's conditions, unless they ask for a range", async () => {
+    serve(json, { ETag: '"a"' })
+    const etag = (await get('br')).headers.etag as string
+    plugin.upstream.answer = ({ headers }, response) => void response.end(JSON.stringify(headers))
+    const seen = async (method: string, ...headers: string[]) =>
+      JSON.parse((await get('', headers, method)).text)
+    expect(await seen('PUT', 'If-Match', etag)).include({ 'if-match': '"a"' })
+    expect(await seen('PUT', 'If-Match', 'W/"3", "b-gzip"')).include({ 'if-match': 'W/"3", "b-gzip"' })
+    expect(await seen('GET', 'If-None-Match', `"b~zstd", ${etag}`)).include({ 'if-none-match': '"b", "a"' })
+    expect(await seen('GET', 'Range', 'bytes=9-', 'If-Match', etag, 'If-Range', etag)).include({
+      'if-match': etag,
+      'if-range': etag,
+    })
+  })
+
+  it('keeps a weak ETag as it is', async () => {
+    serve(json, { ETag: 'W/"a"' })
+    expect((await get('gzip')).headers).include({ etag: 'W/"a"', 'content-encoding': 'gzip' })
+  })
+
+  it('gets a 304 from proxy-cache for the ETag of a compressed body', async () => {
+    await plugin.setup.add('proxy-cache', { strategy: 'memory' })
+    serve(json, { 'Content-Type': 'application/json', ETag: '"a"' })
+    const etag = (await get('gzip')).headers.etag as string
+    const { status, headers } = await get('gzip', ['If-None-Match', etag])
+    expect([status, headers.etag, headers['x-cache-status']]).deep.equal([304, etag, 'Hit'])
   })
 
   it('compresses the result of other plugins, whatever their priority', async () => {
