@@ -3,12 +3,12 @@ import type { Coding, CompressionRule } from '../../plugins/api/shipped.ts'
 import { codedTag } from '../http/coded-tags.ts'
 import type { Headers } from '../http/headers.ts'
 import type { IncomingRequest } from '../http/request.ts'
+import { addVary } from '../http/vary.ts'
 
 /** These responses have no body, or a part of a body. */
 const plainStatuses = [204, 205, 206, 304]
 
 const noTransform = /(?:^|,)\s*no-transform\s*(?:,|$)/i
-const variesByCoding = /(?:^|,)\s*(?:accept-encoding|\*)\s*(?:,|$)/i
 
 /**
  * Returns undefined if the response stays as it is. Adds `Vary` if another request could get it compressed.
@@ -21,9 +21,9 @@ export function negotiate(
 ): Coding | undefined {
   const type = mediaTypeOf(headers)
   const isListed = rule.types.some((pattern) => matchesType(pattern, type))
-  // A 304 seldom names its type, and its Vary replaces the one that a cache has stored.
-  const replacesVary = status === 304 && type === '' && headers.has('vary')
-  if (rule.addsVary && (isListed || replacesVary)) addVary(headers)
+  // A 304 needs the Vary of its 200 (RFC 9110, 15.4.5), but seldom names the type.
+  const mayBeListed = isListed || (status === 304 && type === '')
+  if (rule.addsVary && mayBeListed) addVary(headers, 'Accept-Encoding')
   if (status === 304) repeatHeldTag(rule, request, headers)
   if (!isListed || !hasWholeBody(request, status, headers) || mustStay(request, type, headers))
     return undefined
@@ -44,12 +44,6 @@ function matchesType(pattern: string, type: string): boolean {
   return (
     pattern === '*/*' || (type.startsWith(pattern.slice(0, star)) && type.endsWith(pattern.slice(star + 1)))
   )
-}
-
-function addVary(headers: Headers): void {
-  const names = headers.all('vary').join(', ')
-  if (!variesByCoding.test(names))
-    headers.set('Vary', names ? `${names}, Accept-Encoding` : 'Accept-Encoding')
 }
 
 /**

@@ -2,6 +2,7 @@
 import type { ErrorTemplates } from '../../base/http/error-templates.ts'
 import type { Headers } from './headers.ts'
 import type { GatewayResponse, IncomingRequest } from './request.ts'
+import { addVary } from './vary.ts'
 
 /**
  * Returns the template's body and sets its type, or returns undefined if the response keeps its body.
@@ -15,6 +16,8 @@ export function templatedBody(
 ): Buffer | undefined {
   const message = messageOf(response)
   if (message === undefined || headers.has('grpc-status')) return undefined
+  // Even if this client gets the usual body, another one may get a template.
+  addVary(headers, 'Accept')
   const usualType = headers.get('content-type')
   // As in Kong, the type of the request comes before the default type.
   const sentType = usualType?.startsWith('application/json')
@@ -33,11 +36,12 @@ export function templatedRefusal(
   response: GatewayResponse,
   accept: string | undefined,
 ): GatewayResponse {
-  const { status, headers = {} } = response
+  const headers: Record<string, string> = { ...response.headers, Vary: 'Accept' }
   const { 'X-Kong-Request-Id': id, 'Content-Type': usualType } = headers
   const message = messageOf(response) ?? ''
   const page = templates.render({ message, id, accept, usualType })
-  if (!page) return response
+  if (!page) return { ...response, headers }
+  const { status } = response
   return { status, body: page.body, headers: { ...headers, 'Content-Type': page.type }, errorText: message }
 }
 

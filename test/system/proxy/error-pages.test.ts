@@ -115,6 +115,7 @@ describe('a node with error templates @slow', () => {
         const html = await call(path, { accept: 'text/html', ...headers }, method)
         expect(html.headers['content-type']).to.equal('text/html; charset=utf-8')
         expect(html.body).to.include(`100%">${message}`)
+        for (const { headers } of [json, html]) expect(headers.vary).to.match(/\bAccept$/)
       })
 
   it('answers a head or a body that cannot be parsed', async () => {

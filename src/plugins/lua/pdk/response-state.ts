@@ -139,6 +139,7 @@ export class ResponseState implements Fields {
     const page =
       templates?.render({ message, id, accept, usualType: accept }) ?? formatError(accept, message, id)
     this.put('Content-Type', [page.type])
+    if (templates && type === undefined) this.put('Vary', [...this.all('vary'), 'Accept'])
     this.exit(status, toBytes(page.body), '')
   }
 

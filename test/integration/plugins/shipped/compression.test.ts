@@ -203,6 +203,11 @@ describe('compression', () => {
     })
   })
 
+  it('gives a 304 without a type the Vary of its 200', async () => {
+    plugin.upstream.answer = (_request, response) => void response.writeHead(304).end()
+    expect((await get('gzip')).headers).include({ vary: 'Accept-Encoding' })
+  })
+
   it('keeps a weak ETag as it is', async () => {
     serve(json, { ETag: 'W/"a"' })
     expect((await get('gzip')).headers).include({ etag: 'W/"a"', 'content-encoding': 'gzip' })
