@@ -10,6 +10,7 @@ import { type ConnectionSlot, type Occupant, SocketOccupant } from './connection
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { Reply } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
+import { UploadMonitor } from './upload-monitor.ts'
 
 export interface ClientReply extends Reply {
   /**
@@ -50,7 +51,7 @@ export class ClientConnection extends SocketOccupant {
   refusedAccept: string | undefined
   /** True while the fast lane reads the connection. */
   isFast = false
-  readonly #upload = new DataRateMonitor()
+  readonly #upload = new UploadMonitor()
   readonly #download = new DataRateMonitor()
   /** When the current head began; undefined between heads. */
   #headSince: number | undefined
@@ -142,12 +143,16 @@ export class ClientConnection extends SocketOccupant {
   }
 
   #slowBody(now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
-    const { bytesRead } = this.socket
     // Rates are measured from the first sweep on. Most requests end before it, and cost nothing.
     const isNew = this.#isNew
     this.#isNew = false
-    if (isNew || !this.reply?.isUploading) this.#upload.restart(bytesRead, now)
-    else if (this.#upload.isTooSlow(bytesRead, now, limits.upload)) return 'slow-upload'
+    const progress = {
+      isAwaited: !isNew && this.reply?.isUploading === true,
+      receivedBytes: this.socket.bytesRead,
+      sentBytes: this.#bytesTaken,
+      conversationIdleMs: this.reply?.conversationIdleMs,
+    }
+    if (this.#upload.isTooSlow(progress, now, limits.upload)) return 'slow-upload'
     if (isNew || !this.#isDownloading) this.#download.restart(this.#bytesTaken, now)
     else if (this.#download.isTooSlow(this.#bytesTaken, now, limits.download)) return 'slow-download'
     return undefined

@@ -17,6 +17,7 @@ import { canHaveTrailers } from './head.ts'
 import { Http2Body } from './http2-body.ts'
 import { noObserver, type Reply, type ReplyObserver } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
+import { UploadMonitor } from './upload-monitor.ts'
 
 /** Shared by the replies of a connection. */
 export interface Http2ReplyContext {
@@ -41,6 +42,7 @@ const statusFields = new Map<number, HeaderField>()
 
 export class Http2Reply implements Reply, StreamObserver {
   observer: ReplyObserver = noObserver
+  conversationIdleMs: number | undefined = undefined
   readonly requestBody: Http2Body | null
   readonly #context: Http2ReplyContext
   readonly #stream: Stream
@@ -58,7 +60,7 @@ export class Http2Reply implements Reply, StreamObserver {
   #bytesSent = 0
   #isRetained = false
   /** Most requests end before the first sweep, and need no monitors. */
-  #upload: DataRateMonitor | undefined
+  #upload: UploadMonitor | undefined
   #download: DataRateMonitor | undefined
 
   constructor(context: Http2ReplyContext, { stream, section, hasBody }: Http2Request) {
@@ -152,10 +154,11 @@ export class Http2Reply implements Reply, StreamObserver {
   /** Returns the timeout that the client has exceeded. Called by every sweep. */
   expiredTimeout(now: number, limits: ClientLimits): RefusalReason | undefined {
     const { receivedBytes, sentBytes, lacksWindow } = this.#stream
-    this.#upload ??= new DataRateMonitor()
+    this.#upload ??= new UploadMonitor()
     this.#download ??= new DataRateMonitor()
-    if (!this.requestBody?.isAwaited) this.#upload.restart(receivedBytes, now)
-    else if (this.#upload.isTooSlow(receivedBytes, now, limits.upload)) return 'slow-upload'
+    const isAwaited = this.requestBody?.isAwaited === true
+    const progress = { isAwaited, receivedBytes, sentBytes, conversationIdleMs: this.conversationIdleMs }
+    if (this.#upload.isTooSlow(progress, now, limits.upload)) return 'slow-upload'
     // The connection has a monitor of its own for a socket that is not read.
     if (!lacksWindow) this.#download.restart(sentBytes, now)
     else if (this.#download.isTooSlow(sentBytes, now, limits.download)) return 'slow-download'

@@ -17,6 +17,11 @@ export interface Reply {
   readonly isOpen: boolean
   /** Bytes of head and body sent so far. */
   readonly bytesSent: number
+  /**
+   * Set if the route makes the request a conversation, in which both sides send when they like. Its body has
+   * no minimum rate, and nothing needs to move in either direction for this long, or for an upload's grace.
+   */
+  conversationIdleMs?: number | undefined
   /** Sends an informational head (1xx), unless the client can't take one at the moment. */
   writeInformational(status: number, headers: Headers): void
   /**

@@ -23,6 +23,7 @@ export interface ReplyContext {
 
 export abstract class SocketReply implements Flushable {
   observer: ReplyObserver = noObserver
+  conversationIdleMs: number | undefined = undefined
   /**
    * When the response was complete while the client still sent its body, on the monotonic clock; else
    * Infinity.

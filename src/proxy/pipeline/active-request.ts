@@ -236,6 +236,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
       return
     }
     this.#upstream = upstream
+    if (this.#incoming.body) this.#reply.conversationIdleMs = conversationIdleMs(match, upstream)
     this.#sentAt = this.#deps.clock.monotonic()
     this.#deps.counters.observeLatency('proxy', this.#sentAt - this.#startedAt)
     try {
@@ -653,6 +654,13 @@ function runCleanups({ cleanups }: MatchedRequest): void {
 
 function hasLogPhase({ phases, config }: PluginStep, request: ProxyRequest): boolean {
   return phases.log !== undefined && phases.logs?.(config, request) !== false
+}
+
+/** Returns undefined if the route takes a body for an upload. No header of the client has a say in that. */
+function conversationIdleMs({ buffersRequest }: Match, { isGrpc, service }: Upstream): number | undefined {
+  // The exchange with a gRPC service watches both directions itself.
+  if (isGrpc) return Number.POSITIVE_INFINITY
+  return buffersRequest === false ? service?.readMs : undefined
 }
 
 /** @throws {TypeError} if a plugin has set a host that cannot stand in a header */
