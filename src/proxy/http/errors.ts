@@ -213,6 +213,8 @@ export const overShare = new Refusal(503, 'Too many requests are in progress', {
   Connection: 'close',
 })
 
+export const headersTooLargeForService = new Refusal(431, 'The headers are larger than the service accepts')
+
 /** The connection closes, since the rest of the body is of no use. */
 export const bodyTooLarge: GatewayResponse = {
   status: 413,

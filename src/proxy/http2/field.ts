@@ -63,6 +63,13 @@ export function makeTrailerFields(raw: readonly string[]): HeaderField[] {
   return fields
 }
 
+/** Returns the size that counts against SETTINGS_MAX_HEADER_LIST_SIZE (RFC 9113, 6.5.2). */
+export function sectionBytes(fields: readonly HeaderField[]): number {
+  let bytes = 0
+  for (const { name, value } of fields) bytes += fieldBytes(name, value)
+  return bytes
+}
+
 /** True for the fields of an HTTP/1.1 connection, which HTTP/2 forbids (RFC 9113, 8.2.2). */
 export function isOfConnection({ flags }: HeaderName, value: string): boolean {
   if ((flags & headerFlags.te) !== 0) return value.toLowerCase() !== 'trailers'

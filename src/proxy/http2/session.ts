@@ -85,6 +85,7 @@ export class Session implements FrameHandler {
   /** The highest id that this side has reset or ignored. Frames up to it may have crossed that decision. */
   #lastResetId = 0
   #peerStreamsMax = Number.POSITIVE_INFINITY
+  #peerHeaderBytesMax: number | undefined
   #hasPeerLeft = false
   #unsentAcks = 0
 
@@ -180,6 +181,11 @@ export class Session implements FrameHandler {
   /** The caller has to keep its open streams within this. */
   get peerStreamsMax(): number {
     return this.#peerStreamsMax
+  }
+
+  /** The caller has to keep each header section within this. Undefined if the peer has announced no limit. */
+  get peerHeaderBytesMax(): number | undefined {
+    return this.#peerHeaderBytesMax
   }
 
   /** @param fields  `:method` first */
@@ -421,10 +427,7 @@ export class Session implements FrameHandler {
     if (this.#closedStreams.push(stream) === 1) this.#onPending()
   }
 
-  /**
-   * Unknown settings are ignored, and so is the limit for header lists, which is only advice (RFC 9113,
-   * 6.5.2).
-   */
+  /** Unknown settings are ignored (RFC 9113, 6.5.2). */
   #applySetting(id: number, value: number): void {
     const isInvalid =
       (id === settingIds.enablePush && value > (this.#isServer ? 1 : 0)) ||
@@ -432,6 +435,7 @@ export class Session implements FrameHandler {
     if (isInvalid) throw new ConnectionError('protocol', `setting ${id} cannot be ${value}`)
     if (id === settingIds.headerTableSize) this.#writer.encoder.limitTable(value)
     else if (id === settingIds.maxConcurrentStreams) this.#peerStreamsMax = value
+    else if (id === settingIds.maxHeaderListSize) this.#peerHeaderBytesMax = value
     else if (id === settingIds.initialWindowSize) this.#changeSendWindows(value)
   }
 

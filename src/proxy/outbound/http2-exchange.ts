@@ -1,14 +1,14 @@
 // An attempt to send a request to a gRPC server, and the response. Both can stream for any time.
 import { describeError } from '../../base/errors.ts'
-import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import { headersTooLargeForService, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { type HeaderField, makeHeaderField, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import { StreamError } from '../http2/errors.ts'
-import { isOfConnection, makePseudoField, makeTrailerFields } from '../http2/field.ts'
+import { isOfConnection, makePseudoField, makeTrailerFields, sectionBytes } from '../http2/field.ts'
 import type { Stream, StreamObserver, StreamReader } from '../http2/stream.ts'
 import { failureReason } from './failure-reason.ts'
-import type { Http2UpstreamConnection } from './http2-upstream-connection.ts'
+import { type Http2UpstreamConnection, safeHeaderBytes } from './http2-upstream-connection.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { BodySink, RequestBody } from './request-body.ts'
 import {
@@ -61,6 +61,9 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   readonly #body: RequestBody | undefined
   readonly #entry: OpenEntry = { exchange: this }
   address: string | undefined
+  /** The size of the request's head, as HTTP/2 counts it. */
+  headBytes = 0
+  #head: readonly HeaderField[] = []
   /** Undefined while the request waits for a connection. */
   #connection: Http2UpstreamConnection | undefined
   #stream: Stream | undefined
@@ -90,6 +93,14 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   start(): void {
     this.#context.open.add(this.#entry)
+    try {
+      this.#head = headOf(this.#request)
+    } catch (error) {
+      // The receiver must not be called before `send` has returned.
+      queueMicrotask(() => this.#fail('protocol', `the request cannot be sent: ${describeError(error)}`))
+      return
+    }
+    this.headBytes = sectionBytes(this.#head)
     this.#connections.acquire(this)
   }
 
@@ -99,7 +110,7 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     this.#bytesBefore = connection.bytesRead
     this.#writtenBefore = connection.bytesWritten
     if (this.#owner.isTargetOut) {
-      // As below.
+      // As above.
       queueMicrotask(() => this.#fail('refused', 'the target was removed or found unhealthy', 'all'))
       return
     }
@@ -107,13 +118,11 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
       queueMicrotask(() => this.#fail('no-target', targetsUnknown))
       return
     }
-    try {
-      this.#stream = connection.request(headOf(this.#request), body !== undefined)
-    } catch (error) {
-      // The receiver must not be called before `send` has returned.
-      queueMicrotask(() => this.#fail('protocol', `the request cannot be sent: ${describeError(error)}`))
+    if (this.headBytes > (connection.headerBytesMax ?? Number.POSITIVE_INFINITY)) {
+      this.#refuseHeaders()
       return
     }
+    this.#stream = connection.request(this.#head, this.headBytes, body !== undefined)
     this.#connection = connection
     this.address = connection.address
     this.#stream.observer = this
@@ -173,7 +182,11 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   }
 
   onBodyEnd(): void {
-    if (this.#recordProgress()) this.#stream?.end(makeTrailerFields(this.#request.trailers()))
+    if (!this.#recordProgress()) return
+    const trailers = makeTrailerFields(this.#request.trailers())
+    // For trailers, it is too late to choose a connection of their own.
+    if (sectionBytes(trailers) > (this.#connection?.headerBytesMax ?? safeHeaderBytes)) this.#refuseHeaders()
+    else this.#stream?.end(trailers)
   }
 
   onDrain(): void {
@@ -236,6 +249,12 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     )
   }
 
+  #refuseHeaders(): void {
+    queueMicrotask(() => {
+      if (this.#settle()) this.#receiver.onRefusal?.(headersTooLargeForService)
+    })
+  }
+
   /** @param repeatable  default: no request may be sent again */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
     const isHarmless = this.#isRefused
@@ -262,7 +281,7 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     this.#stream?.reset(cancelled)
     const connection = this.#connection
     this.#connection = undefined
-    if (connection) connection.onRelease()
+    if (connection) connection.onRelease(this.#stream as Stream)
     else this.#connections.cancel(this)
     return true
   }

@@ -3,6 +3,8 @@
 // The server's SETTINGS, its first frame, limit the calls on a connection. Calls wait for them, as in gRPC's
 // own libraries: a server resets calls beyond the limit, and need not say that it did not process them.
 //
+// A call with a large head has a connection to itself, unless the server has announced how much it accepts.
+//
 // The addresses of a name take turns, with spare connections as in pool.ts.
 import type { AddressRotation } from './address-rotation.ts'
 import { atAddress } from './endpoint.ts'
@@ -11,6 +13,7 @@ import {
   Http2UpstreamConnection,
   type Http2UpstreamDeps,
   type Http2UpstreamOwner,
+  safeHeaderBytes,
 } from './http2-upstream-connection.ts'
 
 export interface Http2PoolDeps extends Http2UpstreamDeps {
@@ -132,11 +135,15 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
 
   #serveNow(): void {
     this.#retireMoved()
+    let takesLarge = true
     for (const call of this.#waiters) {
-      const connection = this.#chooseConnection()
-      if (!connection) break
-      this.#waiters.delete(call)
-      call.onConnection(connection)
+      if (isLarge(call) && !takesLarge) continue
+      const connection = this.#chooseConnection(call)
+      if (connection) {
+        this.#waiters.delete(call)
+        call.onConnection(connection)
+      } else if (isLarge(call)) takesLarge = false
+      else break
     }
     if (this.#waiters.size > 0) this.#connectForWaiting()
   }
@@ -150,11 +157,11 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
       if (connection.isOpen && !rotation.has(connection.dialled as string)) connection.retire()
   }
 
-  #chooseConnection(): Http2UpstreamConnection | undefined {
-    const any = this.#connections.values().find(({ hasRoom }) => hasRoom)
+  #chooseConnection({ headBytes }: Http2Exchange): Http2UpstreamConnection | undefined {
+    const any = this.#connections.values().find((one) => one.hasRoomFor(headBytes))
     const address = any && this.#deps.rotation?.next()
     if (address === undefined) return any
-    for (const one of this.#connections) if (one.dialled === address && one.hasRoom) return one
+    for (const one of this.#connections) if (one.dialled === address && one.hasRoomFor(headBytes)) return one
     this.#openSpare(address)
     return any
   }
@@ -187,7 +194,9 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
       if (connection.since > soon) room += this.#callsMax
       else this.#reportUnreachable(connection)
     }
-    for (; room < this.#waiters.size && this.#mayConnect; room += this.#callsMax) this.#connect()
+    let needed = 0
+    for (const call of this.#waiters) needed += isLarge(call) ? this.#callsMax : 1
+    for (; room < needed && this.#mayConnect; room += this.#callsMax) this.#connect()
   }
 
   /**
@@ -205,4 +214,8 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
     this.#connections.add(connection)
     return connection
   }
+}
+
+function isLarge({ headBytes }: Http2Exchange): boolean {
+  return headBytes > safeHeaderBytes
 }

@@ -33,6 +33,12 @@ export interface Http2UpstreamOwner {
 /** 64 KiB for a response's head, as over HTTP/1.1, and the 32 bytes that HTTP/2 adds for each field. */
 const headerLimits: SectionLimits = { fieldsMax: 1024, bytesMax: 64 * 1024 + 32 * 1024 }
 
+/**
+ * Size of the headers that any server is taken to accept: gRPC suggests this limit, and nginx has it for one
+ * field. Beyond their limit, many servers close the whole connection.
+ */
+export const safeHeaderBytes = 8 * 1024
+
 export class Http2UpstreamConnection implements SessionOwner {
   readonly #owner: Http2UpstreamOwner
   readonly #deps: Http2UpstreamDeps
@@ -45,6 +51,8 @@ export class Http2UpstreamConnection implements SessionOwner {
   /** True while the connection gets no requests until the upstream responds. */
   #isUnconfirmed = false
   #isRetired = false
+  /** True while the connection belongs to one request, whose head may make the upstream close it. */
+  #isExclusive = false
   /**
    * The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a
    * name.
@@ -131,16 +139,27 @@ export class Http2UpstreamConnection implements SessionOwner {
     return isUsable && !this.#isUnconfirmed && !this.#isRetired
   }
 
-  get hasRoom(): boolean {
-    return this.takesRequests && this.#requests < this.requestsMax
+  /** Undefined if the upstream has announced no limit. */
+  get headerBytesMax(): number | undefined {
+    return this.#session.peerHeaderBytesMax
+  }
+
+  hasRoomFor(headBytes: number): boolean {
+    if (!this.takesRequests || this.#isExclusive) return false
+    return this.#requests < this.requestsMax && (this.#requests === 0 || !this.#isRisky(headBytes))
+  }
+
+  #isRisky(headBytes: number): boolean {
+    return headBytes > safeHeaderBytes && this.headerBytesMax === undefined
   }
 
   /**
-   * Needs `hasRoom`.
+   * Needs `hasRoomFor`.
    * @param fields  as for `Session.request`
    */
-  request(fields: readonly HeaderField[], hasBody: boolean): Stream {
+  request(fields: readonly HeaderField[], headBytes: number, hasBody: boolean): Stream {
     const stream = this.#session.request(fields, hasBody)
+    this.#isExclusive = this.#isRisky(headBytes)
     const { counters } = this.#deps
     if (this.#requests++ === 0) counters.add('upstreamInUse', 1)
     if (this.requestCount++ > 0) counters.add('upstreamReused', 1)
@@ -163,8 +182,11 @@ export class Http2UpstreamConnection implements SessionOwner {
     return stream.isRefused || (this.#socket.destroyed && this.bytesWritten === writtenBefore)
   }
 
-  /** Ends a request. */
-  onRelease(): void {
+  /** Ends a request, whose stream is closed. */
+  onRelease(stream: Stream): void {
+    // Without a response, the upstream may still be about to close the connection.
+    if (this.#isExclusive && !stream.isReceived) this.#isRetired = true
+    this.#isExclusive = false
     this.#requests--
     this.idleSince = this.#deps.exactNow()
     if (this.#requests === 0 && this.isOpen) this.#deps.counters.add('upstreamInUse', -1)

@@ -2,6 +2,7 @@
 // Connections and their reuse are its own business.
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { Refusal } from '../../plugins/api/plugin.ts'
 import type { HashedRequest } from '../balancing/hash-value.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
@@ -68,6 +69,8 @@ export interface ResponseReceiver extends FailureReceiver {
    * The body cannot go upstream, through no fault of the upstream. The receiver has to abort the exchange.
    */
   onBodyError?(error: unknown): void
+  /** The request exceeds a limit of the upstream, and was held back. Nothing else is called afterwards. */
+  onRefusal?(refusal: Refusal): void
   /**
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.
    * @returns  the client's connection, which is joined with the upstream's; undefined closes the latter

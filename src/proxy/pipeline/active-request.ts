@@ -16,6 +16,7 @@ import type { ErrorTemplates } from '../../base/http/error-templates.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
+import type { Refusal } from '../../plugins/api/plugin.ts'
 import type { BodyLimit, ResponseObserver } from '../../plugins/api/request.ts'
 import { InvalidResponse } from '../../plugins/api/response.ts'
 import { serviceError } from '../../reports/cluster-activity.ts'
@@ -351,6 +352,13 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
 
   onBodyError(error: unknown): void {
     this.fail(error)
+  }
+
+  onRefusal(refusal: Refusal): void {
+    this.#guard(() => {
+      this.#log('warn', 'requests refused: they exceed a limit of their service', { reason: refusal.message })
+      this.onRequestAborted(this.#dialect.refusal(refusal, this.#request as ProxyRequest))
+    })
   }
 
   onRetry(error: UpstreamFailed, upstream: Upstream): void {

@@ -1,0 +1,111 @@
+// No caller can make a gRPC service close a connection that carries the calls of others.
+import {
+  type ClientHttp2Session,
+  constants,
+  createServer,
+  type Http2Server,
+  type Http2Session,
+  type Settings,
+} from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { status } from '@grpc/grpc-js'
+import { expect } from 'chai'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { GrpcClient } from '../../../support/proxy/grpc-server.ts'
+import { answerOf, connectHttp2 } from '../../../support/proxy/http2-client.ts'
+import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
+import { nextEvent } from '../../../support/wait.ts'
+
+forRoutesAndApis('a shared connection to a gRPC service', (model) => {
+  let gateway: TestGateway
+  let client: GrpcClient
+  let session: ClientHttp2Session
+
+  beforeEach(async () => {
+    gateway = await new TestGateway().start()
+    client = new GrpcClient(gateway.tlsPort)
+    session = await connectHttp2(gateway.port, null)
+  })
+  afterEach(async () => {
+    client.close()
+    session.destroy()
+    await gateway.stop()
+  })
+
+  const callHead = { ':method': 'POST', ':authority': 'test', 'content-type': 'application/grpc' }
+
+  /** Opens a stream of another client. The result ends it, and resolves with its status. */
+  async function openStream(): Promise<() => Promise<status>> {
+    const call = client.both().on('error', () => {})
+    const ended = nextEvent(call, 'status')
+    call.write(Buffer.from('x'))
+    await nextEvent(call, 'data')
+    return async () => {
+      call.end().resume()
+      return (await ended)[0].code
+    }
+  }
+
+  describe('with large metadata', () => {
+    let server: Http2Server
+    let connections: Http2Session[]
+
+    /** Like grpc-java and nginx, this echo server closes the connection that brings too large a field. */
+    async function startServer(fieldBytesMax: number, settings: Settings = {}): Promise<Subject> {
+      connections = []
+      server = createServer({ settings }).on('session', (one) => connections.push(one))
+      server.on('stream', (stream, headers) => {
+        const check = (fields: object) => {
+          if (Object.values(fields).some((value) => String(value).length > fieldBytesMax))
+            stream.session?.destroy(new Error('too large'), constants.NGHTTP2_ENHANCE_YOUR_CALM)
+        }
+        stream.on('error', () => {}).on('trailers', check)
+        check(headers)
+        if (stream.destroyed) return
+        stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
+        stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).pipe(stream)
+      })
+      await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+      const { port } = server.address() as AddressInfo
+      return model.forward(gateway, { host: 'test', url: `grpc://127.0.0.1:${port}` })
+    }
+
+    afterEach(() => {
+      for (const connection of connections) connection.destroy()
+      server.close()
+    })
+
+    const callWith = async (bytes: number) => (await client.one('one', 'x', { a: 'a'.repeat(bytes) })).code
+
+    it('refuses only the call that exceeds the announced limit, and blames no upstream', async () => {
+      await startServer(12_000, { maxHeaderListSize: 12_000 })
+      const end = await openStream()
+      expect(await callWith(14_000)).equal(status.RESOURCE_EXHAUSTED)
+      expect(await callWith(10_000)).equal(status.OK)
+      expect([await end(), connections.length]).deep.equal([status.OK, 1])
+      expect(gateway.lines.map(({ sentence }) => sentence)).deep.equal([
+        'requests refused: they exceed a limit of their service',
+      ])
+    })
+
+    it('sends a large head on a connection of its own if no limit is announced', async () => {
+      await startServer(12_000)
+      const end = await openStream()
+      expect([await callWith(10_000), await callWith(10_000)]).deep.equal([status.OK, status.OK])
+      expect(connections).length(2)
+      const codes = await Promise.all([14_000, 10_000, 10, 14_000, 10].map(callWith))
+      expect(codes.map((code) => code === status.OK)).deep.equal([false, true, true, false, true])
+      expect(await end()).equal(status.OK)
+    })
+
+    for (const settings of [{ maxHeaderListSize: 9000 }, {}])
+      it(`holds back large trailers, with the settings ${JSON.stringify(settings)}`, async () => {
+        await startServer(9000, settings)
+        const end = await openStream()
+        const call = session.request(callHead, { waitForTrailers: true })
+        call.on('wantTrailers', () => call.sendTrailers({ a: 'a'.repeat(10_000) }))
+        expect((await answerOf(call.end())).trailers?.['grpc-status']).not.equal('0')
+        expect(await end()).equal(status.OK)
+      })
+  })
+})
