@@ -40,7 +40,7 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   readonly #spares = new Set<Http2UpstreamConnection>()
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
-  /** Calls per connection, as the server's last SETTINGS say; 100 is usual. */
+  /** Calls per connection, as the server's last SETTINGS allow. */
   #callsMax = 100
 
   constructor(deps: Http2PoolDeps) {

@@ -39,6 +39,15 @@ const headerLimits: SectionLimits = { fieldsMax: 1024, bytesMax: 64 * 1024 + 32 
  */
 export const safeHeaderBytes = 8 * 1024
 
+/** Concurrent requests of a connection, even if the upstream allows more. All can be cancelled at once. */
+const streamsMax = 100
+
+/**
+ * After this many resets, a connection takes no more requests. With those still open, it sees fewer than 200.
+ * Servers take more for a flood: Netty 200 within 30 s, node:http2 1,000 at once.
+ */
+const resetsMax = 100
+
 export class Http2UpstreamConnection implements SessionOwner {
   readonly #owner: Http2UpstreamOwner
   readonly #deps: Http2UpstreamDeps
@@ -48,6 +57,7 @@ export class Http2UpstreamConnection implements SessionOwner {
   #state: 'connecting' | 'connected' | 'open' | 'not opened' | 'closed' = 'connecting'
   #error: Error | undefined
   #requests = 0
+  #resets = 0
   /** True while the connection gets no requests until the upstream responds. */
   #isUnconfirmed = false
   #isRetired = false
@@ -131,7 +141,7 @@ export class Http2UpstreamConnection implements SessionOwner {
 
   /** Concurrent requests, once the connection is open. */
   get requestsMax(): number {
-    return this.#session.peerStreamsMax
+    return Math.min(this.#session.peerStreamsMax, streamsMax)
   }
 
   get takesRequests(): boolean {
@@ -186,6 +196,7 @@ export class Http2UpstreamConnection implements SessionOwner {
   onRelease(stream: Stream): void {
     // Without a response, the upstream may still be about to close the connection.
     if (this.#isExclusive && !stream.isReceived) this.#isRetired = true
+    if (stream.error && ++this.#resets >= resetsMax) this.#isRetired = true
     this.#isExclusive = false
     this.#requests--
     this.idleSince = this.#deps.exactNow()

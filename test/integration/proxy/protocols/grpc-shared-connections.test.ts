@@ -10,11 +10,12 @@ import {
 import type { AddressInfo } from 'node:net'
 import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { GrpcClient } from '../../../support/proxy/grpc-server.ts'
+import { GrpcClient, GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { answerOf, connectHttp2 } from '../../../support/proxy/http2-client.ts'
 import { forRoutesAndApis, type Subject } from '../../../support/proxy/models.ts'
-import { nextEvent } from '../../../support/wait.ts'
+import { eventually, nextEvent } from '../../../support/wait.ts'
 
 forRoutesAndApis('a shared connection to a gRPC service', (model) => {
   let gateway: TestGateway
@@ -45,6 +46,40 @@ forRoutesAndApis('a shared connection to a gRPC service', (model) => {
       return (await ended)[0].code
     }
   }
+
+  describe('with cancelled calls', () => {
+    let server: GrpcServer
+
+    beforeEach(async () => {
+      server = await new GrpcServer().start()
+      model.forward(gateway, { host: 'test', url: `grpc://127.0.0.1:${server.port}` })
+    })
+    afterEach(() => server.stop())
+
+    /** Opens 100 streams for each client, and disconnects all clients at once. */
+    async function openAndDisconnect(clients: number): Promise<void> {
+      const expected = server.calls.length + 100 * clients
+      const all = await Promise.all(Array.from({ length: clients }, () => connectHttp2(gateway.port, null)))
+      for (const one of all)
+        for (let i = 0; i < 100; i++)
+          one.request({ ...callHead, ':path': '/test.Echo/both' }).on('error', () => {})
+      await eventually(() => expect(server.calls.length).equal(expected))
+      for (const one of all) one.destroy()
+      await eventually(() => expect(new ProxyCounters(gateway.counters).get('open')).most(1))
+    }
+
+    for (const [rounds, clients] of [
+      [1, 13],
+      [13, 1],
+    ] as const)
+      it(`keeps other streams when ${100 * clients} are cancelled ${rounds} times @slow`, async () => {
+        const end = await openStream()
+        for (let i = 0; i < rounds; i++) await openAndDisconnect(clients)
+        expect(await end()).equal(status.OK)
+        // The service's own guard depends on the speed of the machine.
+        expect(new ProxyCounters(gateway.counters).get('upstreamOpened')).least(1300 / 200)
+      })
+  })
 
   describe('with large metadata', () => {
     let server: Http2Server
