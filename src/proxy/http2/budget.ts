@@ -1,6 +1,6 @@
 // One budget for all floods, in place of a rule for each. A peer pays for every frame that moves no request
-// forward, and for every stream that ends by a reset. Useful work and time refill the budget. When it is
-// spent, the connection ends.
+// forward, and for every young stream that ends by a reset before its response. Useful work and time refill
+// the budget. When it is spent, the connection ends.
 
 export const costs = {
   /**
@@ -15,6 +15,12 @@ export const costs = {
   /** Empty frames and stream errors, which a sound peer hardly ever sends (CVE-2019-9518, CVE-2025-8671). */
   fault: 40,
 } as const
+
+/**
+ * A stream is young for this long. Older ones are reset by the deadlines of sound clients, and the limit of
+ * streams bounds their rate.
+ */
+export const youngStreamMs = 50
 
 /** A browser can cancel 1,000 requests at once, even if it has sent a further frame for each. */
 const cancellationsMin = 1000

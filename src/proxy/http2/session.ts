@@ -9,7 +9,7 @@
 // DESIGN.md has the invariants.
 import assert from 'node:assert/strict'
 import type { HeaderField } from '../http/header-field.ts'
-import { Budget, costs } from './budget.ts'
+import { Budget, costs, youngStreamMs } from './budget.ts'
 import { ConnectionError, StreamError } from './errors.ts'
 import { type FrameHandler, FrameReader } from './frame-reader.ts'
 import { FrameWriter } from './frame-writer.ts'
@@ -88,6 +88,8 @@ export class Session implements FrameHandler {
   #peerHeaderBytesMax: number | undefined
   #hasPeerLeft = false
   #unsentAcks = 0
+  /** The time of the last input. */
+  #now = 0
 
   /**
    * @param onPending  called when there is new output or a closed stream; it must not call the session at
@@ -126,6 +128,7 @@ export class Session implements FrameHandler {
    */
   receive(bytes: Buffer, now: number): void {
     if (this.#state === 'ended') return
+    this.#now = now
     this.#budget.refill(now)
     try {
       this.#reader.read(bytes)
@@ -297,7 +300,8 @@ export class Session implements FrameHandler {
     const stream = this.#findStream(id)
     this.#droppedUploads.delete(id)
     stream?.close(new StreamError(errorCode, `the request was reset with code ${errorCode}`))
-    this.#chargeClient(stream ? costs.cancellation : costs.frame)
+    if (!stream) this.#chargeClient(costs.frame)
+    else if (this.#isPremature(stream)) this.#budget.spend(costs.cancellation)
   }
 
   onWindowUpdate(id: number, bytes: number): void {
@@ -368,7 +372,7 @@ export class Session implements FrameHandler {
   }
 
   #openStream(id: number, method: string | undefined): Stream {
-    const stream = new Stream(this.#context, id, method)
+    const stream = new Stream(this.#context, id, method, this.#now)
     this.#lastId = id
     this.#streams.set(id, stream)
     return stream
@@ -420,10 +424,15 @@ export class Session implements FrameHandler {
     if (this.#isServer) this.#budget.spend(points)
   }
 
+  /** True if a client's stream that ends now is young and has no response, as the streams of a flood are. */
+  #isPremature({ hasResponded, openedAt }: Stream): boolean {
+    return this.#isServer && !hasResponded && this.#now - openedAt < youngStreamMs
+  }
+
   #onStreamClosed(stream: Stream): void {
     this.#streams.delete(stream.id)
-    if (stream.isSent || !this.#isServer) this.#budget.onRequestFinished()
-    if (stream.error) this.#chargeClient(costs.reset)
+    if (this.#isPremature(stream)) this.#budget.spend(costs.reset)
+    else this.#budget.onRequestFinished()
     if (this.#closedStreams.push(stream) === 1) this.#onPending()
   }
 

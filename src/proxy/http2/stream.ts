@@ -48,6 +48,8 @@ const noFields: readonly HeaderField[] = []
 
 export class Stream implements WaitingStream {
   readonly id: number
+  /** In ms on the session's clock. */
+  readonly openedAt: number
   observer: StreamObserver | undefined = undefined
   /** Data waits while there is no reader. Call `resume` after setting one for a stream that may have data. */
   reader: StreamReader | undefined = undefined
@@ -72,6 +74,7 @@ export class Stream implements WaitingStream {
   #isPaused = false
 
   #sending: 'open' | 'ending' | 'done' = 'open'
+  #hasResponded = false
   /** Chunks that wait for a window. */
   #unsent: Uint8Array[] = []
   #unsentTrailers = noFields
@@ -79,9 +82,10 @@ export class Stream implements WaitingStream {
   /** The sum of the peer's window updates. */
   #grantedBytes = 0
 
-  constructor(context: StreamContext, id: number, method: string | undefined) {
+  constructor(context: StreamContext, id: number, method: string | undefined, now: number) {
     this.#context = context
     this.id = id
+    this.openedAt = now
     this.#method = method
   }
 
@@ -98,6 +102,11 @@ export class Stream implements WaitingStream {
   /** True once the whole message is in the connection's output. */
   get isSent(): boolean {
     return this.#sending === 'done'
+  }
+
+  /** True once a server has written the final head of its response. */
+  get hasResponded(): boolean {
+    return this.#hasResponded
   }
 
   get sentBytes(): number {
@@ -123,6 +132,7 @@ export class Stream implements WaitingStream {
   writeHead(fields: readonly HeaderField[], isLast = false): void {
     if (!this.isWritable) return
     this.#context.writer.headers(this.id, fields, isLast)
+    this.#hasResponded = this.#context.isServer && Number(fields[0]?.value) >= 200
     if (isLast) this.#onSent()
   }
 

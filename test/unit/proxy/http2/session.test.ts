@@ -398,6 +398,27 @@ describe('Session as a server', () => {
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
     })
 
+    it('lasts while 90 calls at a time meet a deadline of 100 ms', () => {
+      for (let first = 1; first < 10_000; first += 180) {
+        peer.send(forStreams(90, upload, first))
+        peer.now += 100
+        peer.send(forStreams(90, (id) => reset(id), first))
+      }
+      expect(peer.errorCode).equal(undefined)
+    })
+
+    for (const [status, errorCode] of [
+      ['200', undefined],
+      ['100', errorCodes.enhanceYourCalm],
+    ] as const)
+      it(`${errorCode ? 'is spent by' : 'lasts for'} streams that are cancelled right after status ${status}`, () => {
+        for (let id = 1; id < 4000; id += 2) {
+          peer.open(upload(id)).writeHead([makePseudoField(':status', status)])
+          peer.send(reset(id))
+        }
+        expect(peer.errorCode).equal(errorCode)
+      })
+
     it('is refilled by time', () => {
       peer.send(times(3999, priority))
       peer.now = 500
