@@ -31,11 +31,13 @@ const pseudoRules = new Map<string, readonly [PseudoName, RegExp]>([
   [':status', ['status', /^(?!101)[1-9]\d\d$/]],
 ])
 
-export function checkField(name: HeaderName, value: string, isSensitive = false): CheckedField {
+/** Removes blanks around the value, as HTTP/1.1 does. The size stays that in the peer's HPACK table. */
+export function checkField(name: HeaderName, received: string, isSensitive = false): CheckedField {
+  const value = trimBlanks(received)
   // `join` makes one piece, which is quick to write for each request. A template would keep four.
   const line = [name.text, ': ', value, '\r\n'].join('')
   const field = isSensitive ? new SensitiveField(name, line, value) : new HeaderField(name, line, value)
-  return { field, kind: kindOf(name, value), bytes: fieldBytes(name.text, value) }
+  return { field, kind: kindOf(name, received), bytes: fieldBytes(name.text, received) }
 }
 
 /**
@@ -94,9 +96,10 @@ function kindOf(name: HeaderName, value: string): FieldKind {
   if (name.text !== name.lower || isOfConnection(name, value)) return 'malformed'
   if ((name.flags & headerFlags.host) !== 0 && pseudoKindOf(':authority', value) === 'malformed')
     return 'malformed'
-  if (name.isToken && !notInValue.test(value) && trimBlanks(value) === value) return 'regular'
-  // Without its length, the message would be framed in another way than its sender meant.
-  return (name.flags & headerFlags.contentLength) !== 0 ? 'malformed' : 'dropped'
+  const isValid = name.isToken && !notInValue.test(value)
+  if ((name.flags & headerFlags.contentLength) === 0) return isValid ? 'regular' : 'dropped'
+  // With another length or none, the message would be framed in another way than its sender meant.
+  return isValid && trimBlanks(value) === value ? 'regular' : 'malformed'
 }
 
 function pseudoKindOf(name: string, value: string): FieldKind {

@@ -27,7 +27,11 @@ export class NodePeer {
     const [near, far] = this.#sockets
     near.on('data', (chunk: Buffer) => this.#output.push(chunk))
     near.on('error', () => {})
-    const options = { maxHeaderListPairs: 512, settings: { enablePush: false, ...settings } }
+    const options = {
+      maxHeaderListPairs: 512,
+      strictFieldWhitespaceValidation: false,
+      settings: { enablePush: false, ...settings },
+    }
     this.session =
       role === 'server'
         ? http2.performServerHandshake(far, options)
@@ -36,7 +40,7 @@ export class NodePeer {
       this.error = message
     })
     this.session.on('stream', (stream: ServerHttp2Stream, _: unknown, _flags: number, raw: string[]) => {
-      this.#read(stream).heads.push(inOrder(pairsOf(raw)))
+      this.#read(stream).heads.push(inOrder(trimmed(raw)))
       this.onRequest?.(stream)
     })
   }
@@ -75,8 +79,8 @@ export class NodePeer {
     this.streams.set(stream.id as number, stream)
     for (const event of ['headers', 'response', 'trailers'])
       stream.on(event, (_: unknown, _flags: number, raw: string[]) => {
-        if (raw[0] === ':status') message.heads.push(pairsOf(raw))
-        else message.trailers = pairsOf(raw)
+        if (raw[0] === ':status') message.heads.push(trimmed(raw))
+        else message.trailers = trimmed(raw)
       })
     stream.on('data', (chunk: Buffer) => {
       message.body += chunk.toString('latin1')
@@ -87,4 +91,9 @@ export class NodePeer {
     stream.on('error', () => {})
     return message
   }
+}
+
+/** Troop removes the blanks around a value. node:http2 can only keep them, or drop the field. */
+function trimmed(raw: readonly string[]): Field[] {
+  return pairsOf(raw).map(([name, value]) => [name, value.replace(/^[ \t]+|[ \t]+$/g, '')])
 }

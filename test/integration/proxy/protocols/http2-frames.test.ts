@@ -149,6 +149,12 @@ function suite(isEncrypted: boolean): void {
     expect(upstream.requests).equal(1)
   })
 
+  it('removes blanks around a value, and keeps the field', async () => {
+    client.send(request(1, ['if-match', '"a" ', 'authorization', '\t Bearer x', 'x-a', ' ']))
+    expect(await client.fate(1)).equal('answered')
+    expect(upstream.seen[0]?.headers).include({ 'if-match': '"a"', authorization: 'Bearer x', 'x-a': '' })
+  })
+
   it('drops malformed header fields', async () => {
     const wrong = ['x a', '1', 'x:b', '1', '', '1', 'x-c', 'a\r\nx-d: e', 'x-f', 'a\0b', 'x-g', '1']
     client.send(request(1, wrong))
