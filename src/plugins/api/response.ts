@@ -31,9 +31,9 @@ export interface PluginResponse {
    * aborts the response. If another plugin calls `changeBody`, the body is buffered all the same.
    *
    * With `holdsHead`, the head waits for the first chunk or the end of `pipe`, which can change `status` and
-   * `headers` until then.
+   * `headers` until then. Trailers follow a changed body, unless `dropsTrailers` is set.
    */
-  pipeBody(pipe: BodyPipe, options?: { readonly holdsHead?: boolean }): void
+  pipeBody(pipe: BodyPipe, options?: { readonly holdsHead?: boolean; readonly dropsTrailers?: boolean }): void
   /**
    * Delays the head of a service's response that has no body (204, 304, or to HEAD) until `act` has ended,
    * which can change the response until then. For a response with a body, `changeBody` does this.

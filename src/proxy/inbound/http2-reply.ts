@@ -101,10 +101,10 @@ export class Http2Reply implements Reply, StreamObserver {
     if (!headers.has('Date')) this.#head.push(this.#context.date.field)
     this.#state = 'headed'
     if (status >= 300 && !this.#stream.isReceived) this.#bufferError()
-    // The head may end the stream, which is how gRPC sends a status without messages.
-    else if (this.#isGrpc || this.#isBodiless)
+    else if (!this.#isGrpc && !this.#isBodiless) this.#sendHead(undefined, false)
+    // gRPC sends a status without messages in a head that ends the stream, so such a head waits for the end.
+    else if (!this.#isGrpc || !headers.has('grpc-status'))
       queueMicrotask(() => this.#sendHead(undefined, this.#isBodiless))
-    else this.#sendHead(undefined, false)
   }
 
   write(chunk: Uint8Array): boolean {

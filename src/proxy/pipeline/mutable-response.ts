@@ -6,7 +6,7 @@ import type { CompressionRule, NodeResponse } from '../../plugins/api/shipped.ts
 import { decodeWhole, hasMagicOf, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
 import { readContentFields, removeContentFields } from '../http/content-fields.ts'
 import type { HeaderField } from '../http/header-field.ts'
-import type { Headers } from '../http/headers.ts'
+import { Headers } from '../http/headers.ts'
 import { concatChunks, PipedResponse, type PipeSink, pipeThrough, singleChunk } from './piped-body.ts'
 
 /** A change of the body as a whole, or chunk by chunk. */
@@ -22,6 +22,7 @@ export class MutableResponse implements NodeResponse {
   compression: CompressionRule | undefined = undefined
   #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
+  #dropsTrailers = false
   #keepsCoding = false
   /**
    * `Content-Encoding` as it was before the first plugin that changes the body. A later value describes the
@@ -53,7 +54,8 @@ export class MutableResponse implements NodeResponse {
     this.#addTransform({ change })
   }
 
-  pipeBody(pipe: BodyPipe, { holdsHead = false } = {}): void {
+  pipeBody(pipe: BodyPipe, { holdsHead = false, dropsTrailers = false } = {}): void {
+    this.#dropsTrailers ||= dropsTrailers
     this.#isHeadHeld ||= holdsHead
     this.#addTransform({ pipe })
   }
@@ -137,6 +139,18 @@ export class MutableResponse implements NodeResponse {
     removeContentFields(this.headers, this.#originalFields)
     this.#removeOriginalCoding(changed)
     return changed
+  }
+
+  /**
+   * Returns the upstream's trailers that still hold after the change.
+   * @param trailers  names and values in turn
+   */
+  changeTrailers(trailers: readonly string[]): readonly string[] {
+    // A status of gRPC in the head is that of a plugin, and the service's must not override it.
+    if (trailers.length === 0 || this.#dropsTrailers || this.headers.has('grpc-status')) return []
+    const fields = Headers.read(trailers)
+    removeContentFields(fields)
+    return fields.raw()
   }
 
   /** Removes headers that the change will invalidate, for a body of unknown length. */

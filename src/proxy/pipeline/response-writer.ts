@@ -38,6 +38,8 @@ export interface ResponseOwner {
   failWithoutPlugins(error: unknown): void
 }
 
+const noTrailers: readonly string[] = []
+
 export class ResponseWriter {
   readonly #deps: ResponseWriterDeps
   readonly #incoming: IncomingRequest
@@ -46,6 +48,8 @@ export class ResponseWriter {
   readonly #owner: ResponseOwner
   /** The transform is set while plugins change the upstream's body. */
   #bodyTransform: BufferedResponse | PipedResponse | undefined
+  /** The upstream's trailers wait here for the end of the transform. */
+  #trailers: readonly string[] = noTrailers
   #compressed: CompressedResponse | undefined
   #status: number | undefined
   #headers: Headers | undefined
@@ -127,8 +131,9 @@ export class ResponseWriter {
   }
 
   end(upstreamTrailers: readonly string[]): void {
+    this.#trailers = passableTrailers(upstreamTrailers)
     if (this.#bodyTransform) this.#bodyTransform.end()
-    else this.#sendEnd(passableTrailers(upstreamTrailers))
+    else this.#sendEnd(this.#trailers)
   }
 
   onDrain(): void {
@@ -144,14 +149,14 @@ export class ResponseWriter {
     return client
   }
 
-  sendWhole(response: MutableResponse, body: Uint8Array, reason?: string): void {
+  sendWhole(response: MutableResponse, body: Uint8Array, reason?: string, trailers = noTrailers): void {
     // A response to HEAD may have the length that GET would get.
     const hasLength = this.#incoming.method === 'HEAD' && response.headers.has('content-length')
     if (!isBodilessStatus(response.status) && !hasLength)
       response.headers.set('Content-Length', String(body.length))
     this.#sendHead(response, reason)
     if (body.length > 0) this.#sendChunk(body)
-    this.#sendEnd()
+    this.#sendEnd(trailers)
   }
 
   /**
@@ -165,7 +170,7 @@ export class ResponseWriter {
       hold.count(changed.length)
       decoded.release()
       this.#bodyTransform = undefined
-      this.sendWhole(response, changed, reason)
+      this.sendWhole(response, changed, reason, response.changeTrailers(this.#trailers))
     } catch (error) {
       // Without a transform, the body was the gateway's own. Another error page would make the same plugin
       // fail again, so it bypasses the plugins.
@@ -199,6 +204,7 @@ export class ResponseWriter {
   /** Removes the transform of the upstream's body, so that an error page can replace that body. */
   detachTransform(): void {
     this.#bodyTransform = undefined
+    this.#trailers = noTrailers
   }
 
   releaseCompressor(): void {
@@ -236,7 +242,7 @@ export class ResponseWriter {
         this.#guard(() => {
           if (!isWhole) this.#owner.abortExchange()
           sendHeadOnce()
-          this.#sendEnd()
+          this.#sendEnd(response.changeTrailers(this.#trailers))
         }),
       onError: (error) => this.#owner.fail(error),
       resume: () => this.#guard(() => this.#owner.resumeExchange()),
@@ -296,7 +302,7 @@ export class ResponseWriter {
     return this.#compressed ? this.#compressed.write(chunk) : this.#writeChunk(chunk)
   }
 
-  #sendEnd(trailers: readonly string[] = []): void {
+  #sendEnd(trailers = noTrailers): void {
     if (this.#compressed) this.#compressed.end(trailers)
     else this.#reply.end(trailers)
   }

@@ -109,7 +109,7 @@ function translate(response: PluginResponse, { method, outcome }: Call): void {
     const failure = yield* outcome.asJson(body, method, response.headers)
     if (failure !== undefined) response.status = httpStatuses.get(Number(failure)) ?? 500
   }
-  response.pipeBody(translated, { holdsHead: true })
+  response.pipeBody(translated, { holdsHead: true, dropsTrailers: true })
 }
 
 /** The reason may quote a large value. */

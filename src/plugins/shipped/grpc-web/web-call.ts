@@ -48,9 +48,10 @@ export class WebCall {
     const { headers } = response
     const method = this.#method
     translateHead(headers, this.#type, this.#format.isJson)
+    const options = { dropsTrailers: true }
     if (method && !this.#format.hasFrames)
-      response.pipeBody((body) => this.outcome.asJson(body, method, headers), { holdsHead: true })
-    else response.pipeBody((body) => this.#withFrames(body))
+      response.pipeBody((body) => this.outcome.asJson(body, method, headers), { ...options, holdsHead: true })
+    else response.pipeBody((body) => this.#withFrames(body), options)
   }
 
   async *#withFrames(body: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {

@@ -76,6 +76,20 @@ describe('Lua over other protocols than HTTP/1.1', () => {
       expect((await nextEvent(call.end().resume(), 'status'))[0].code).to.equal(status.OK)
     })
 
+    const buffering = { access: ['kong.service.request.enable_buffering()'] }
+    for (const [what, phases] of Object.entries({ body_filter: { body_filter: ['local a'] }, buffering }))
+      it(`gets the status and the trailers of its service in spite of ${what}`, async () => {
+        await rewrite(sendTo('grpc'), phases)
+        const { code, message, trailers } = await grpc.one('one', 'hello')
+        expect([code, message, trailers.get('x-trailer')]).to.deep.equal([status.OK, 'hello', ['after']])
+        expect(await grpc.one('fail', '')).to.include({ code: status.FAILED_PRECONDITION })
+      })
+
+    it('gets the status with which Lua replaces a buffered response', async () => {
+      await rewrite(sendTo('grpc'), { ...buffering, header_filter: ['kong.response.exit(403)'] })
+      expect(await grpc.one('one', 'hello')).to.include({ code: status.PERMISSION_DENIED })
+    })
+
     const answers: [source: string, code: status, details: string][] = [
       ['kong.response.exit(403, { message = "no" })', status.PERMISSION_DENIED, 'no'],
       ['kong.response.exit(401)', status.UNAUTHENTICATED, 'Unauthenticated'],
