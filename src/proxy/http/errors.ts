@@ -58,6 +58,21 @@ export class UpstreamFailed extends TroopError {
   }
 }
 
+/** A gRPC service has reset one call, on a connection that goes on. */
+export class CallReset extends UpstreamFailed {
+  /** That of RST_STREAM, from which gRPC clients derive the status. */
+  readonly errorCode: number
+  /** Services cancel calls whose deadlines expire, which is no failure of theirs. */
+  readonly isCancellation: boolean
+
+  constructor(errorCode: number, isCancellation: boolean) {
+    const cause = new Error(`the request was reset with code ${errorCode}`)
+    super('broken', `the upstream failed: ${cause.message}`, cause)
+    this.errorCode = errorCode
+    this.isCancellation = isCancellation
+  }
+}
+
 /** Codes of OpenSSL for a certificate without a trusted authority. */
 const untrusted: ReadonlySet<string> = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',

@@ -30,6 +30,13 @@ export class StreamError {
   }
 }
 
+/** The peer has ended the stream with RST_STREAM. */
+export class PeerReset extends StreamError {
+  constructor(errorCode: number) {
+    super(errorCode, `the request was reset with code ${errorCode}`)
+  }
+}
+
 function numberOf(code: ErrorCode): number {
   return typeof code === 'number' ? code : errorCodes[code]
 }

@@ -10,7 +10,7 @@
 import assert from 'node:assert/strict'
 import type { HeaderField } from '../http/header-field.ts'
 import { Budget, costs, youngStreamMs } from './budget.ts'
-import { ConnectionError, StreamError } from './errors.ts'
+import { ConnectionError, PeerReset, StreamError } from './errors.ts'
 import { type FrameHandler, FrameReader } from './frame-reader.ts'
 import { FrameWriter } from './frame-writer.ts'
 import {
@@ -299,7 +299,7 @@ export class Session implements FrameHandler {
   onReset(id: number, errorCode: number): void {
     const stream = this.#findStream(id)
     this.#droppedUploads.delete(id)
-    stream?.close(new StreamError(errorCode, `the request was reset with code ${errorCode}`))
+    stream?.close(new PeerReset(errorCode))
     if (!stream) this.#chargeClient(costs.frame)
     else if (this.#isPremature(stream)) this.#budget.spend(costs.cancellation)
   }

@@ -34,8 +34,12 @@ export function trailersOnlyHeaders(
     if (!isAboutBody && !['content-type', 'content-encoding', ':status'].includes(name))
       head.push(name, raw[i + 1] as string)
   }
-  const message = messageOf(body) ?? http.STATUS_CODES[status] ?? ''
-  return [...head, 'grpc-status', String(grpcCodes[status] ?? unknown), 'grpc-message', escaped(message)]
+  return [...head, ...grpcStatusFields(status, messageOf(body))]
+}
+
+/** Returns gRPC's fields for an HTTP status, as names and values in turn. */
+export function grpcStatusFields(status: number, message = http.STATUS_CODES[status] ?? ''): string[] {
+  return ['grpc-status', String(grpcCodes[status] ?? unknown), 'grpc-message', escaped(message)]
 }
 
 /** The gateway and its plugins send JSON with a message, or text. */

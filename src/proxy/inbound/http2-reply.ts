@@ -1,6 +1,6 @@
 // The reply to an HTTP/2 request.
 import type { Clock } from '../../base/clock.ts'
-import type { RefusalReason } from '../http/errors.ts'
+import { failureTexts, type RefusalReason } from '../http/errors.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { type HeaderField, parsedFields, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
@@ -12,7 +12,7 @@ import type { HeaderSection } from '../http2/header-section.ts'
 import type { Stream, StreamObserver } from '../http2/stream.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { DateLine } from './date-line.ts'
-import { isGrpc, isGrpcResponse, trailersOnlyHeaders } from './grpc-status.ts'
+import { grpcStatusFields, isGrpc, isGrpcResponse, trailersOnlyHeaders } from './grpc-status.ts'
 import { canHaveTrailers } from './head.ts'
 import { Http2Body } from './http2-body.ts'
 import { noObserver, type Reply, type ReplyObserver } from './inbound.ts'
@@ -137,8 +137,15 @@ export class Http2Reply implements Reply, StreamObserver {
     else this.abort()
   }
 
-  abort(): void {
-    this.#stream.reset(new StreamError('internal', 'the response is incomplete'))
+  abort(status?: number): void {
+    if (status !== undefined && this.#isGrpc && this.#state === 'headed')
+      this.end(grpcStatusFields(status, failureTexts[status]))
+    else this.#stream.reset(new StreamError('internal', 'the response is incomplete'))
+  }
+
+  resetCall(errorCode: number): boolean {
+    if (this.#isGrpc) this.#stream.reset(new StreamError(errorCode, 'the service has reset the call'))
+    return this.#isGrpc
   }
 
   reset(): void {

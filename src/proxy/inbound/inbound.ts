@@ -49,8 +49,13 @@ export interface Reply {
    * does.
    */
   endOnHalfClose?(): void
-  /** Closes the connection or stream, so that the client sees that the response is incomplete. */
-  abort(): void
+  /**
+   * Closes the connection or stream, so that the client sees that the response is incomplete.
+   * @param status  the HTTP status of the failure, which a gRPC client gets as its own in the trailers
+   */
+  abort(status?: number): void
+  /** Passes on the reset of a service. Returns false, and does nothing, unless the client speaks gRPC. */
+  resetCall?(errorCode: number): boolean
   /** As `abort`, but discards unsent data and does not wait for the client. */
   reset(): void
   /**

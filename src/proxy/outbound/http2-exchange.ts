@@ -1,11 +1,17 @@
 // An attempt to send a request to a gRPC server, and the response. Both can stream for any time.
 import { describeError } from '../../base/errors.ts'
-import { headersTooLargeForService, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import {
+  CallReset,
+  headersTooLargeForService,
+  UpstreamFailed,
+  type UpstreamFailureReason,
+} from '../http/errors.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { type HeaderField, makeHeaderField, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
-import { StreamError } from '../http2/errors.ts'
+import { PeerReset, StreamError } from '../http2/errors.ts'
 import { isOfConnection, makePseudoField, makeTrailerFields, sectionBytes } from '../http2/field.ts'
+import { errorCodes } from '../http2/frames.ts'
 import type { Stream, StreamObserver, StreamReader } from '../http2/stream.ts'
 import { failureReason } from './failure-reason.ts'
 import { type Http2UpstreamConnection, safeHeaderBytes } from './http2-upstream-connection.ts'
@@ -226,6 +232,11 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
       this.#body?.discard()
       return
     }
+    if (stream.error instanceof PeerReset && !stream.isRefused) {
+      const { errorCode } = stream.error
+      this.#failWith(new CallReset(errorCode, errorCode === errorCodes.cancel), this.#repeatable)
+      return
+    }
     const error = this.#connection?.error ?? new Error(stream.error?.message)
     const reason = failureReason(error, false, this.#request.upstream.encrypted)
     this.#fail(reason, `the upstream failed: ${describeError(error)}`, this.#repeatable, error)
@@ -257,10 +268,12 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   /** @param repeatable  default: no request may be sent again */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
-    const isHarmless = this.#isRefused
-    if (!this.#stop()) return
-    const error = new UpstreamFailed(reason, message, cause)
-    this.#owner.onFailure({ error, repeatable, isHarmless })
+    this.#failWith(new UpstreamFailed(reason, message, cause), repeatable)
+  }
+
+  #failWith(error: UpstreamFailed, repeatable: Repeatable): void {
+    const isHarmless = this.#isRefused || (error instanceof CallReset && error.isCancellation)
+    if (this.#stop()) this.#owner.onFailure({ error, repeatable, isHarmless })
   }
 
   /** Ends the request. Returns true for the first call only. */

@@ -51,8 +51,8 @@ export interface AttemptFailure {
    */
   readonly repeatable: Repeatable
   /**
-   * True if the upstream need not be at fault: it closed an idle connection, or took no more requests on this
-   * one.
+   * True if the upstream need not be at fault: it closed an idle connection, took no more requests on this
+   * one, or cancelled a gRPC call.
    */
   readonly isHarmless: boolean
 }

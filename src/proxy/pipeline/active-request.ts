@@ -29,6 +29,7 @@ import type { ClientAddress } from '../http/client-address.ts'
 import {
   BodyRefused,
   bodyBudgetSpent,
+  CallReset,
   endedByAdmin,
   http2Needed,
   loopDetected,
@@ -286,7 +287,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
       if (!this.#reply.isOpen) return
       this.abortExchange()
       if (!this.#writer.isHeadSent) this.#respond(response)
-      else this.#writer.abort()
+      else this.#writer.abort(response.status)
     })
   }
 
@@ -373,12 +374,15 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     this.#guard(() => {
       this.#writer.destroyTransform()
       this.#writer.detachTransform()
+      const isPassedOn = error instanceof CallReset && this.#reply.resetCall?.(error.errorCode)
+      // The request then ends as if its client had cancelled it.
+      if (isPassedOn && error.isCancellation) return
       this.#deps.counters.countFailure(error.reason)
       this.#logUpstreamFailure(error, this.#outgoing?.upstream)
       if (this.#headAt === undefined) this.#countFailedAttempt(error, this.#outgoing?.upstream)
-      if (!this.#writer.isHeadSent) this.#respondWithError(error)
-      // Part of the response is sent. Closing the connection is the only way to say that the rest is missing.
-      else this.#writer.breakOff()
+      if (this.#writer.isHeadSent) this.#writer.breakOff(statusOf(error))
+      else if (isPassedOn) this.#writer.hangUp(statusOf(error))
+      else this.#respondWithError(error)
     })
   }
 
@@ -424,7 +428,7 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
     this.#writer.detachTransform()
     this.#log('warn', noRoomForBodies, { error })
     if (!this.#writer.isHeadSent) this.#respond(bodyBudgetSpent, { reason: error.code })
-    else this.#writer.abort()
+    else this.#writer.abort(bodyBudgetSpent.status)
   }
 
   /** Sends an error page without running the plugins, since one of them may have failed. */

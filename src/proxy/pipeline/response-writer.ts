@@ -179,9 +179,10 @@ export class ResponseWriter {
     }
   }
 
-  abort(): void {
+  /** @param status  as for `Reply.abort` */
+  abort(status?: number): void {
     this.#compressed?.destroy()
-    this.#reply.abort()
+    this.#reply.abort(status)
   }
 
   /** Aborts the reply without a response. Only logs and metrics get `status`. */
@@ -191,9 +192,9 @@ export class ResponseWriter {
   }
 
   /** Aborts the reply after the compressor has flushed the part of the body that it already has. */
-  breakOff(): void {
-    if (this.#compressed) this.#compressed.breakOff(() => this.abort())
-    else this.abort()
+  breakOff(status: number): void {
+    if (this.#compressed) this.#compressed.breakOff(() => this.abort(status))
+    else this.abort(status)
   }
 
   /** Stops the plugins' transform. It stays attached, so that no late chunk reaches the client unchanged. */
