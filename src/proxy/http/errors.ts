@@ -67,7 +67,8 @@ export class CallReset extends UpstreamFailed {
 
   constructor(errorCode: number, isCancellation: boolean) {
     const cause = new Error(`the request was reset with code ${errorCode}`)
-    super('broken', `the upstream failed: ${cause.message}`, cause)
+    const reason: UpstreamFailureReason = 'broken'
+    super(reason, `the upstream failed: ${cause.message}`, cause)
     this.errorCode = errorCode
     this.isCancellation = isCancellation
   }
