@@ -7,8 +7,9 @@ import type { Headers } from '../http/headers.ts'
 
 const unknown = 2
 
-export function isGrpcResponse(headers: Headers): boolean {
-  return isGrpc(headers) || headers.has('grpc-status')
+/** False also for a `grpc-status` beside another HTTP status than 200, which Go's client does not read. */
+export function isGrpcResponse(status: number, headers: Headers): boolean {
+  return isGrpc(headers) && (status === 200 || !headers.has('grpc-status'))
 }
 
 /** @param headers  of a request or a response */
@@ -19,7 +20,7 @@ export function isGrpc(headers: Headers): boolean {
 
 /**
  * Returns the head of a response without a body.
- * @param raw   headers of the response that it replaces
+ * @param raw   headers of the response that it replaces, whose `grpc-status` stays
  * @param body  the available part of that response's body
  */
 export function trailersOnlyHeaders(
@@ -34,7 +35,8 @@ export function trailersOnlyHeaders(
     if (!isAboutBody && !['content-type', 'content-encoding', ':status'].includes(name))
       head.push(name, raw[i + 1] as string)
   }
-  return [...head, ...grpcStatusFields(status, messageOf(body))]
+  const hasStatus = head.some((name, i) => i % 2 === 0 && name === 'grpc-status')
+  return hasStatus ? head : [...head, ...grpcStatusFields(status, messageOf(body))]
 }
 
 /** Returns gRPC's fields for an HTTP status, as names and values in turn. */

@@ -8,7 +8,7 @@ import type { WriteBatch } from '../../base/write-batch.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'
 import { http2Head } from '../access-log/request-head.ts'
-import type { RefusalPage, RefusalReason } from '../http/errors.ts'
+import { type RefusalPage, type RefusalReason, refusalPage } from '../http/errors.ts'
 import { adjustWindow, streamWindow } from '../http/flow-window.ts'
 import { rawOf } from '../http/header-field.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
@@ -267,7 +267,9 @@ export class Http2Connection implements SessionOwner, Occupant {
   /** @param section  the head, if that is the reason */
   #refuse(reply: Http2Reply, reason: RefusalReason, section?: HeaderSection): void {
     this.#deps.onRefused(reason, this.peer)
-    const page = this.#deps.refusalPage(reason, section?.fields.find(({ name }) => name === 'accept')?.value)
+    const usual = this.#deps.refusalPage(reason, section?.fields.find(({ name }) => name === 'accept')?.value)
+    // A status of gRPC needs the exact HTTP status and the bare message, which dialects and templates change.
+    const page = usual && reply.isGrpc ? { ...usual, ...refusalPage(reason) } : usual
     if (!page) reply.abort()
     else if (!section) reply.abortRequest(page)
     else {

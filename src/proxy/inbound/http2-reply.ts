@@ -43,11 +43,11 @@ const statusFields = new Map<number, HeaderField>()
 export class Http2Reply implements Reply, StreamObserver {
   observer: ReplyObserver = noObserver
   conversationIdleMs: number | undefined = undefined
+  readonly isGrpc: boolean
   readonly requestBody: Http2Body | null
   readonly #context: Http2ReplyContext
   readonly #stream: Stream
   readonly #method: string
-  readonly #isGrpc: boolean
   #state: 'open' | 'headed' | 'ended' | 'closed' = 'open'
   /** The head, which waits for the first chunk of this turn. */
   #head: HeaderField[] | undefined
@@ -71,7 +71,7 @@ export class Http2Reply implements Reply, StreamObserver {
     this.#context = context
     this.#stream = stream
     this.#method = section.method as string
-    this.#isGrpc = isGrpc(headers)
+    this.isGrpc = isGrpc(headers)
     stream.observer = this
   }
 
@@ -96,14 +96,14 @@ export class Http2Reply implements Reply, StreamObserver {
     if (status < 200 || status > 599) throw new RangeError(`no status of an answer in HTTP/2: ${given}`)
     const keepsTrailerField = canHaveTrailers(this.#method, status, headers)
     this.#isBodiless = this.#method === 'HEAD' || isBodilessStatus(status)
-    this.#becomesGrpcStatus = this.#isGrpc && !isGrpcResponse(headers)
+    this.#becomesGrpcStatus = this.isGrpc && !isGrpcResponse(status, headers)
     this.#head = headOf(status, headers, keepsTrailerField ? 0 : headerFlags.trailer)
     if (!headers.has('Date')) this.#head.push(this.#context.date.field)
     this.#state = 'headed'
     if (status >= 300 && !this.#stream.isReceived) this.#bufferError()
-    else if (!this.#isGrpc && !this.#isBodiless) this.#sendHead(undefined, false)
+    else if (!this.isGrpc && !this.#isBodiless) this.#sendHead(undefined, false)
     // gRPC sends a status without messages in a head that ends the stream, so such a head waits for the end.
-    else if (!this.#isGrpc || !headers.has('grpc-status'))
+    else if (!this.isGrpc || !headers.has('grpc-status'))
       queueMicrotask(() => this.#sendHead(undefined, this.#isBodiless))
   }
 
@@ -138,14 +138,14 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 
   abort(status?: number): void {
-    if (status !== undefined && this.#isGrpc && this.#state === 'headed')
+    if (status !== undefined && this.isGrpc && this.#state === 'headed')
       this.end(grpcStatusFields(status, failureTexts[status]))
     else this.#stream.reset(new StreamError('internal', 'the response is incomplete'))
   }
 
   resetCall(errorCode: number): boolean {
-    if (this.#isGrpc) this.#stream.reset(new StreamError(errorCode, 'the service has reset the call'))
-    return this.#isGrpc
+    if (this.isGrpc) this.#stream.reset(new StreamError(errorCode, 'the service has reset the call'))
+    return this.isGrpc
   }
 
   reset(): void {

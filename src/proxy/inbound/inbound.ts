@@ -15,6 +15,8 @@ export interface Reply {
   observer: ReplyObserver
   /** False once the client has disconnected or the response is complete. */
   readonly isOpen: boolean
+  /** True if the client speaks gRPC, and gets each error as a status of gRPC. */
+  readonly isGrpc?: boolean
   /** Bytes of head and body sent so far. */
   readonly bytesSent: number
   /**

@@ -458,7 +458,8 @@ export class ActiveRequest implements ResponseReceiver, ReplyObserver, ResponseO
 
   #renderErrorTemplate(response: GatewayResponse, headers: Headers): Buffer | undefined {
     const { errorTemplates } = this.#deps
-    return errorTemplates && templatedBody(errorTemplates, response, headers, this.#request ?? this.#context)
+    if (!errorTemplates || this.#reply.isGrpc) return undefined
+    return templatedBody(errorTemplates, response, headers, this.#request ?? this.#context)
   }
 
   abortExchange(): void {

@@ -154,6 +154,16 @@ describe('a node with error templates @slow', () => {
     expect([body, headers['grpc-status']]).to.eql(['', '16'])
   })
 
+  it('fills in no template for a gRPC call with too large a header, or to an API', async () => {
+    const call = { 'content-type': 'application/grpc' }
+    const large = await overHttp2('/key', { ...call, a: 'a'.repeat(17_000) }, 'POST')
+    expect(large.headers['grpc-message']).to.match(/^The header has too many lines/)
+    const upstream_url = `grpc://127.0.0.1:${await freePort()}`
+    await node.ask('POST', '/apis', { name: 'calls', request_path: '/a.B', upstream_url })
+    const failed = await overHttp2('/a.B/C', { ...call, accept: 'application/json' }, 'POST')
+    expect(failed.headers['grpc-message']).to.match(/^An invalid response/)
+  })
+
   it('reads the files again at a reload, and keeps its template if the new one is faulty', async () => {
     await write('error.json', '{"new":%s}')
     node.signal('SIGHUP')

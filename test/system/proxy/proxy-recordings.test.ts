@@ -47,6 +47,7 @@ const differences: Readonly<Record<string, readonly string[]>> = {
   'The host in the request target counts (RFC 9112, 3.2.2)': ['raw: whole URL, other Host'],
   'Bytes outside ASCII are percent-encoded': ['raw: path outside ASCII'],
   "The status is the one that gRPC's mapping gives": ['grpc: no route', 'grpc: upstream down'],
+  'A status of gRPC comes with the HTTP status 200': ['grpc: no service'],
 }
 
 /** Settings by the program's list of requests, whose file has the responses. */

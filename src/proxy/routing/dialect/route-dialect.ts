@@ -147,14 +147,16 @@ export function misdirected(incoming: IncomingRequest, id: string): GatewayRespo
 
 /** An object is sent as compact JSON, without a newline. */
 function contentOf(
-  { status, body, headers = {} }: GatewayResponse,
+  { status, body, errorText, headers = {} }: GatewayResponse,
   incoming: IncomingRequest,
 ): { content: string | Uint8Array; fields: Readonly<Record<string, string>> } {
   if (body instanceof Uint8Array) return { content: body, fields: headers }
   const isObject = typeof body === 'object'
   const content = isObject ? JSON.stringify(body) : (body ?? '')
   if (isGrpcRequest(incoming) && headers['grpc-status'] === undefined) {
-    const { message } = (isObject ? body : { message: content }) as { readonly message?: unknown }
+    const { message } = (isObject ? body : { message: errorText ?? content }) as {
+      readonly message?: unknown
+    }
     return {
       content: '',
       fields: { ...headers, ...grpcStatus(status, message ? String(message) : undefined) },

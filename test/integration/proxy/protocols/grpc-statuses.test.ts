@@ -89,6 +89,36 @@ forRoutesAndApis('the status of a gRPC call', (model) => {
       })
     })
 
+  describe('that the gateway refuses', () => {
+    const call = { 'content-type': 'application/grpc' }
+
+    it('comes with the HTTP status 200 and the type of gRPC, while the log has the former status', async () => {
+      ;(await start()).addPlugin('recorder')
+      server.on('stream', () => sockets[0]?.resetAndDestroy())
+      const { status, headers } = await askPlainly(call)
+      expect({ status, ...headers }).include({ status: 200, ...call, 'grpc-status': '14' })
+      expect((await gateway.record()).response).include({ status: 502 })
+    })
+
+    it('is RESOURCE_EXHAUSTED for a header that is too large', async () => {
+      await start()
+      const { code, details } = await client.one('one', 'x', { a: 'a'.repeat(17_000) })
+      expect(code).equal(status.RESOURCE_EXHAUSTED)
+      expect(details).match(/^The header has too many lines/)
+    })
+
+    if (!model.isApi)
+      it('has no HTML page as its message', async () => {
+        ;(await start()).addPlugin('request-termination', { status_code: 429 })
+        const { status, headers } = await askPlainly(call)
+        expect({ status, ...headers }).include({
+          status: 200,
+          'grpc-status': '8',
+          'grpc-message': 'Too Many Requests',
+        })
+      })
+  })
+
   it('is 502 for a client of plain HTTP whose request the service cancels', async () => {
     await start()
     server.on('stream', resetWith(constants.NGHTTP2_CANCEL))

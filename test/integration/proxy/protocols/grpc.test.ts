@@ -206,13 +206,13 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
       const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
       const answered = await askHttp2(session, headers, 'x')
       session.destroy()
-      expect(answered).include({ status: model.isApi ? 200 : 404, body: '', trailers: undefined })
+      expect(answered).include({ status: 200, body: '', trailers: undefined })
       expect(answered.headers).include({
         'content-type': 'application/grpc',
         'grpc-status': '12',
         'grpc-message': model.isApi ? 'API not found with these values' : 'Unimplemented',
       })
-      expect(answered.headers['content-length']).equal(model.isApi ? undefined : '0')
+      expect(answered.headers['content-length']).equal(undefined)
     })
 
     it('responds with 426 to HTTP/1.1 clients, and forwards other HTTP/2 requests', async () => {
