@@ -21,12 +21,6 @@ const invalidPreface = 'http2/3.5/2'
 /** These cases send a frame to a stream that must still be open, so their upstream never responds. */
 const needOpenStream = ['http2/5.1/5', 'http2/5.1/6', 'http2/6.1/2']
 
-/**
- * Some cases skip frames while they wait for another, so an unusual order fails them. A real fault fails
- * every try.
- */
-const tries = 4
-
 describe('h2spec', () => {
   let dir: string
   let h2spec: string
@@ -56,11 +50,10 @@ describe('h2spec', () => {
     return lines.map((line) => JSON.parse(line))
   }
 
-  async function failuresOf(url: string, ids: readonly string[], left = tries): Promise<readonly Result[]> {
+  async function failuresOf(url: string, ids: readonly string[]): Promise<readonly Result[]> {
     const results = await run(url, ...ids)
     expect(results.map(idOf)).members([...ids])
-    const failures = results.filter(([, , fault]) => fault !== '')
-    return failures.length === 0 || left === 1 ? failures : failuresOf(url, failures.map(idOf), left - 1)
+    return results.filter(([, , fault]) => fault !== '')
   }
 
   async function expectConformance(origin: string, leftOut: readonly string[]): Promise<void> {
