@@ -92,11 +92,14 @@ export class AccessPhase {
   #runStep(step: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     const { phases, config } = step
     if (!phases.access) return undefined
-    const before = this.#request.consumer
+    const { consumer: before, credential } = this.#request
     const answer = phases.access(this.#request, config, this.#toolsFor(step))
-    return andThen(answer, (answer) =>
-      answer || this.#request.consumer === before ? answer : this.#followCaller(),
-    )
+    return andThen(answer, (answer) => {
+      const { consumer } = this.#request
+      if (answer || consumer === before) return answer
+      // Unlike `anonymous`, a consumer that has shown a credential keeps its plugins, which may be guards.
+      return consumer || !credential ? this.#followCaller() : undefined
+    })
   }
 
   #toolsFor({ plugin, row, vaults }: PluginStep): AccessTools {

@@ -139,6 +139,17 @@ describe('bearer tokens of an OpenID issuer', () => {
     ])
   })
 
+  it('do not free their caller from the plugins of a consumer whose key is demanded too', async () => {
+    await start('openid-connect', {})
+    const { setup } = plugin
+    const banned = setup.addConsumer('banned')
+    setup.addKey(banned, 'key')
+    await setup.add('key-auth')
+    await setup.add('request-termination', { status_code: 403 }, banned)
+    const { status } = await plugin.send('/', ['apikey', 'key', 'Authorization', `Bearer ${sign([{}])}`])
+    expect(status).equal(403)
+  })
+
   it('leave the reason for their refusal in the log, with one line for many', async () => {
     await start('openid-connect', {})
     for (const token of ['unknown', sign([nobody]), sign([nobody]), sign([{ nbf: 3e9 }])]) await send(token)
