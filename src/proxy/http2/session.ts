@@ -432,7 +432,7 @@ export class Session implements FrameHandler {
   #onStreamClosed(stream: Stream): void {
     this.#streams.delete(stream.id)
     if (this.#isPremature(stream)) this.#budget.spend(costs.reset)
-    else this.#budget.onRequestFinished()
+    else if (stream.isSent || !this.#isServer) this.#budget.onRequestFinished()
     if (this.#closedStreams.push(stream) === 1) this.#onPending()
   }
 

@@ -431,6 +431,15 @@ describe('Session as a server', () => {
       expect(pointsLeft()).equal(8)
     })
 
+    it('is not refilled by cancelled streams, which would pay for a flood beside them', () => {
+      peer.open(request(1))
+      peer.now = 100
+      peer.send(times(3999, priority))
+      respond(peer.open(request(3)), false)
+      peer.send(reset(1), reset(3))
+      expect(pointsLeft()).equal(1)
+    })
+
     it('is spent by a hundred provoked resets', () => {
       peer.send(forStreams(101, (id) => [request(id), windowUpdate(id, 0)]))
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
