@@ -21,9 +21,10 @@ export function negotiate(
 ): Coding | undefined {
   const type = mediaTypeOf(headers)
   const isListed = rule.types.some((pattern) => matchesType(pattern, type))
-  // A 304 needs the Vary of its 200 (RFC 9110, 15.4.5), but seldom names the type.
-  const mayBeListed = isListed || (status === 304 && type === '')
-  if (rule.addsVary && mayBeListed) addVary(headers, 'Accept-Encoding')
+  // A 304 seldom names its type, and its Vary replaces the one that a cache has stored. If it has none, the
+  // stored one must stay, since that may name more, such as Cookie.
+  const replacesVary = status === 304 && type === '' && headers.has('vary')
+  if (rule.addsVary && (isListed || replacesVary)) addVary(headers, 'Accept-Encoding')
   if (status === 304) repeatHeldTag(rule, request, headers)
   if (!isListed || !hasWholeBody(request, status, headers) || mustStay(request, type, headers))
     return undefined

@@ -203,9 +203,9 @@ describe('compression', () => {
     })
   })
 
-  it('gives a 304 without a type the Vary of its 200', async () => {
+  it("adds no Vary to a bare 304, where it would replace the service's in a cache", async () => {
     plugin.upstream.answer = (_request, response) => void response.writeHead(304).end()
-    expect((await get('gzip')).headers).include({ vary: 'Accept-Encoding' })
+    expect((await get('gzip')).headers).not.have.property('vary')
   })
 
   it('keeps a weak ETag as it is', async () => {
