@@ -204,7 +204,7 @@ const loose = '.'
 const subfolders: Readonly<Record<string, readonly string[]>> = {
   base: [loose, 'net', 'node-internals', 'http', 'logs', 'threads', 'os'],
   'datastore/postgres': [loose, 'embedded'],
-  'plugins/kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'tracing'],
+  'plugins/kit': [loose, 'auth', 'editing', 'grpc', 'limits', 'logging', 'openid', 'tracing'],
   proxy: [
     'http',
     'http2',

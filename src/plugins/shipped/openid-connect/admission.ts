@@ -10,8 +10,9 @@ import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 import type { FailureLog } from '../../kit/failure-log.ts'
+import type { Caller } from '../../kit/openid/issuer-client.ts'
 import { redactTokens } from './redaction.ts'
-import { type Caller, requirements, type Settings } from './settings.ts'
+import { requirements, type Settings } from './settings.ts'
 import { callerNameOf } from './token-kinds.ts'
 
 /**

@@ -189,6 +189,8 @@ function translate(config: OidcConfig): Settings {
   return {
     ...settings,
     isCommunity: true,
+    // This plugin cannot be told not to ask for the user info.
+    isUserInfoOptional: true,
     realm: config.realm,
     headers: [...settings.headers, ...tokenHeaders(config)],
     skips: (request) =>

@@ -5,11 +5,12 @@ import { Fault } from '../../../model/fault.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
+import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
 import { type OpenidConfig, openidFields } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
-import { clientIdOf, requirements, settingsOf, uses } from './settings.ts'
+import { requirements, settingsOf, uses } from './settings.ts'
 import { clientClaims } from './token-kinds.ts'
 
 /** Kong has lists for these fields, and people write texts. */

@@ -1,9 +1,9 @@
 // Renews the tokens of sessions. An issuer that rotates refresh tokens ends the session if a token is used
 // twice, so one worker of the cluster takes a lease in the session's row, and the others wait for its result.
 import type { PluginHost } from '../../api/host.ts'
-import { GrantRefused, IssuerAway } from './errors.ts'
-import { IssuerClient } from './issuer-client.ts'
-import type { Issuers } from './issuers.ts'
+import { GrantRefused, IssuerAway } from '../../kit/openid/errors.ts'
+import { IssuerClient } from '../../kit/openid/issuer-client.ts'
+import type { Issuers } from '../../kit/openid/issuers.ts'
 import type { OpenidSession, SessionStore, Stored } from './session-store.ts'
 import type { Settings } from './settings.ts'
 

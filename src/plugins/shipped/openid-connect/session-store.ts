@@ -11,8 +11,9 @@ import { hasExpired } from '../../kit/auth/authenticator.ts'
 import { sealJson, unsealJson } from '../../kit/auth/sealed-json.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
-import type { Grant } from './issuer-client.ts'
-import { clientIdOf, type Settings } from './settings.ts'
+import type { Grant } from '../../kit/openid/issuer-client.ts'
+import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
+import type { Settings } from './settings.ts'
 
 /** How a sign-in began. Sessions that a node of 0.3.0 has made lack these members. */
 export interface Origin {

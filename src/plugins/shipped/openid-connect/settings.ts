@@ -3,23 +3,14 @@ import type { JsonObject } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { staysPreflight } from '../../kit/auth/authenticator.ts'
 import type { Token } from '../../kit/auth/token.ts'
+import type { Caller } from '../../kit/openid/issuer-client.ts'
+import { clientIdOf, type IssuerSettings } from '../../kit/openid/issuer-settings.ts'
 import type { OpenidConfig } from './openid-fields.ts'
 import { hasAudience, isIdToken } from './token-kinds.ts'
 
-/** An authenticated caller. It stays the same object while its token or session is cached. */
-export interface Caller {
-  readonly claims: JsonObject
-  readonly accessToken: string
-  /** Only sessions have these three. */
-  readonly idToken?: string
-  readonly userInfo?: JsonObject | undefined
-  /** True if the issuer has no endpoint for user info, so that no claims are missing without it. */
-  readonly hasAllClaims?: boolean
-}
-
 export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => unknown]
 
-export interface Settings extends OpenidConfig {
+export interface Settings extends OpenidConfig, Pick<IssuerSettings, 'isUserInfoOptional'> {
   readonly realm: string | null
   readonly headers: readonly UpstreamHeader[]
   /** True for a request that passes without authentication. */
@@ -72,17 +63,6 @@ function headersOf(config: OpenidConfig): UpstreamHeader[] {
 
 export function encodedJson(claims: JsonObject): string {
   return Buffer.from(JSON.stringify(claims)).toString('base64')
-}
-
-/** Returns the members of the discovery document that the configuration replaces. */
-export function endpointsOf(config: OpenidConfig): Record<string, string> {
-  const names = ['authorization', 'token', 'userinfo', 'revocation', 'end_session'] as const
-  const given = names.map((name) => [`${name}_endpoint`, config[`${name}_endpoint`]])
-  return Object.fromEntries(given.filter(([, url]) => url))
-}
-
-export function clientIdOf({ client_id }: OpenidConfig): string | undefined {
-  return client_id?.[0]
 }
 
 /** All methods but `bearer` need a client at the issuer. */

@@ -1,8 +1,8 @@
 // The public keys of an issuer (RFC 7517).
 import { createPublicKey, type JsonWebKey } from 'node:crypto'
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
-import type { Token } from '../../kit/auth/token.ts'
-import { type Algorithm, unusable, type Verify, verifier } from '../../kit/auth/token-algorithms.ts'
+import type { Token } from '../auth/token.ts'
+import { type Algorithm, unusable, type Verify, verifier } from '../auth/token-algorithms.ts'
 
 interface Key {
   readonly jwk: JsonObject

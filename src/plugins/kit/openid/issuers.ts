@@ -4,18 +4,20 @@ import { isObject, type JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
-import { BadToken, type Token } from '../../kit/auth/token.ts'
-import { algorithmNames, publicKeyKind } from '../../kit/auth/token-algorithms.ts'
-import { TokenCache } from '../../kit/auth/token-cache.ts'
-import { FailureLog } from '../../kit/failure-log.ts'
-import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http-client.ts'
+import { BadToken, type Token } from '../auth/token.ts'
+import { algorithmNames, publicKeyKind } from '../auth/token-algorithms.ts'
+import { TokenCache } from '../auth/token-cache.ts'
+import { FailureLog } from '../failure-log.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../http-client.ts'
 import { IssuerAway } from './errors.ts'
 import { Fetched } from './fetched.ts'
 import { IssuerKeys } from './issuer-keys.ts'
-import { endpointsOf, type Settings } from './settings.ts'
+import { endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 
 /** The discovery document (OpenID Connect Discovery, 3). */
 export type Metadata = JsonObject & { readonly issuer: string }
+
+export type IssuersHost = Pick<PluginHost, 'clock' | 'logger' | 'authorities' | 'outgoingProxy'>
 
 interface Documents {
   readonly metadata: Fetched<Metadata>
@@ -33,7 +35,7 @@ const issuersMax = 1000
 const algorithms = algorithmNames.filter((name) => publicKeyKind(name) !== undefined)
 
 export class Issuers {
-  readonly #host: PluginHost
+  readonly #host: IssuersHost
   readonly #forClients: HttpClient
   /**
    * Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its
@@ -48,7 +50,7 @@ export class Issuers {
    */
   readonly #shared = new QuickLRU<string, Documents>({ maxSize: issuersMax })
 
-  constructor(host: PluginHost) {
+  constructor(host: IssuersHost) {
     this.#host = host
     const { clock, authorities, outgoingProxy } = host
     this.#forClients = new HttpClient(host, outgoingProxy)
@@ -57,7 +59,7 @@ export class Issuers {
   }
 
   /** @throws {IssuerAway} */
-  metadata(settings: Settings): Metadata | Promise<Metadata> {
+  metadata(settings: IssuerSettings): Metadata | Promise<Metadata> {
     return this.#documentsOf(settings).metadata.get(() => this.#discover(settings))
   }
 
@@ -84,7 +86,7 @@ export class Issuers {
    * Returns whether the token has the issuer's name and signature.
    * @throws {IssuerAway}
    */
-  hasSigned(settings: Settings, token: Token): boolean | Promise<boolean> {
+  hasSigned(settings: IssuerSettings, token: Token): boolean | Promise<boolean> {
     return andThen(this.metadata(settings), (metadata) => {
       if (!isAllowedIssuer(settings, metadata, token.claims.iss)) return false
       // Each set of keys is tried once, since a signature is expensive.
@@ -108,7 +110,7 @@ export class Issuers {
    * @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now
    * @throws {Refusal} at the bound, and if the client has left
    */
-  async send(settings: Settings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
+  async send(settings: IssuerSettings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
     const result = await (call.signal ? this.#forClients : this.#forGateway)
       .send({
         isRepeatable: true,
@@ -136,7 +138,7 @@ export class Issuers {
     this.#forGateway.close()
   }
 
-  readonly #documentsOf = memoize((settings: Settings): Documents => {
+  readonly #documentsOf = memoize((settings: IssuerSettings): Documents => {
     const { issuer, issuers_allowed, ssl_verify, jwks_endpoint, extra_jwks_uris } = settings
     const { clock } = this.#host
     const key = JSON.stringify([
@@ -152,7 +154,7 @@ export class Issuers {
     return documents
   })
 
-  async #discover(settings: Settings): Promise<Metadata> {
+  async #discover(settings: IssuerSettings): Promise<Metadata> {
     const given = withoutFinalSlash(settings.issuer)
     const isDocument = given.includes('/.well-known/')
     const url = isDocument ? given : given + wellKnown
@@ -164,7 +166,7 @@ export class Issuers {
     throw this.away(url, `the issuer calls itself ${issuer}; if that is right, add it to issuers_allowed`)
   }
 
-  async #fetchKeys(settings: Settings, metadata: Metadata): Promise<IssuerKeys> {
+  async #fetchKeys(settings: IssuerSettings, metadata: Metadata): Promise<IssuerKeys> {
     const urls = [
       settings.jwks_endpoint ?? this.#keysUrl(settings, metadata),
       ...(settings.extra_jwks_uris ?? []),
@@ -177,14 +179,14 @@ export class Issuers {
     return new IssuerKeys((await Promise.all(sets)).flat())
   }
 
-  #keysUrl({ issuer }: Settings, { jwks_uri }: Metadata): string {
+  #keysUrl({ issuer }: IssuerSettings, { jwks_uri }: Metadata): string {
     const url = URL.parse(String(jwks_uri))
     if (url?.protocol !== 'https:' && url?.protocol !== new URL(issuer).protocol)
       throw this.away(issuer, 'jwks_uri is missing, or lacks https')
     return String(url)
   }
 
-  async #fetchObject(settings: Settings, url: string): Promise<JsonObject> {
+  async #fetchObject(settings: IssuerSettings, url: string): Promise<JsonObject> {
     const { status, body } = await this.send(settings, {
       url: new URL(url),
       headers: { accept: 'application/json' },
@@ -200,7 +202,11 @@ export class Issuers {
   }
 }
 
-export function isAllowedIssuer({ issuers_allowed }: Settings, { issuer }: Metadata, name: unknown): boolean {
+export function isAllowedIssuer(
+  { issuers_allowed }: IssuerSettings,
+  { issuer }: Metadata,
+  name: unknown,
+): boolean {
   return issuers_allowed?.length ? issuers_allowed.includes(name as string) : name === issuer
 }
 

@@ -3,16 +3,27 @@
 import type * as Library from 'openid-client'
 import type { JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
-import type { HttpCall } from '../../kit/http-client.ts'
+import type { HttpCall } from '../http-client.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
+import { clientIdOf, endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 import type { Issuers } from './issuers.ts'
-import { type Caller, clientIdOf, endpointsOf, type Settings } from './settings.ts'
 
 /** The secrets that tie the issuer's answer to the browser that began the sign-in. */
 export interface SignInAttempt {
   readonly state: string
   readonly nonce: string
   readonly verifier: string
+}
+
+/** An authenticated caller. It stays the same object while its token or session is cached. */
+export interface Caller {
+  readonly claims: JsonObject
+  readonly accessToken: string
+  /** Only sessions have these three. */
+  readonly idToken?: string
+  readonly userInfo?: JsonObject | undefined
+  /** True if the issuer has no endpoint for user info, so that no claims are missing without it. */
+  readonly hasAllClaims?: boolean
 }
 
 export interface Grant extends Caller {
@@ -37,11 +48,11 @@ const sentOnce = { isRepeatable: false, keepsAlive: false }
 /** All methods throw {IssuerAway} or {GrantRefused}, and with a signal also {Refusal}. */
 export class IssuerClient {
   readonly #issuers: Issuers
-  readonly #settings: Settings
+  readonly #settings: IssuerSettings
   readonly #signal: AbortSignal | undefined
 
   /** @param signal  ends the calls. Default: they run to their end, since their result must not be lost. */
-  constructor(issuers: Issuers, settings: Settings, signal?: AbortSignal) {
+  constructor(issuers: Issuers, settings: IssuerSettings, signal?: AbortSignal) {
     this.#signal = signal
     this.#issuers = issuers
     this.#settings = settings
@@ -194,9 +205,8 @@ export class IssuerClient {
     } catch (error) {
       // The old refresh token is spent, so the new one must not be lost.
       if (old && error instanceof IssuerAway) return old.userInfo
-      // Entra ID and AD FS refuse a token that is for another API, and the plugin oidc cannot be told not to
-      // ask.
-      if (this.#settings.isCommunity && error instanceof GrantRefused) return undefined
+      // Entra ID and AD FS refuse a token that is for another API.
+      if (this.#settings.isUserInfoOptional && error instanceof GrantRefused) return undefined
       throw error
     }
   }
@@ -275,7 +285,7 @@ function lifeSecondsOf(claims: JsonObject | undefined): number {
 
 function authenticationOf(
   library: typeof Library,
-  { client_auth, client_secret }: Settings,
+  { client_auth, client_secret }: IssuerSettings,
 ): Library.ClientAuth {
   const [method, secret] = [client_auth?.[0], client_secret?.[0]]
   if (method === 'none' || !secret) return library.None()

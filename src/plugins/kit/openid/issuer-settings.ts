@@ -1,0 +1,44 @@
+// The part of a configuration that concerns the calls to an issuer. The members have the names and forms of
+// the fields of the plugin openid-connect, which explain them.
+
+const endpointNames = ['authorization', 'token', 'userinfo', 'revocation', 'end_session'] as const
+
+type Words = readonly string[] | null
+
+type Endpoints = {
+  readonly [Name in (typeof endpointNames)[number] | 'introspection' | 'jwks' as `${Name}_endpoint`]?:
+    | string
+    | null
+}
+
+export interface IssuerSettings extends Endpoints {
+  readonly issuer: string
+  readonly issuers_allowed?: Words
+  readonly extra_jwks_uris?: Words
+  readonly client_id: Words
+  readonly client_secret: Words
+  readonly client_auth?: Words
+  readonly scopes: Words
+  readonly audience?: Words
+  readonly authorization_query_args_names?: Words
+  readonly authorization_query_args_values?: Words
+  readonly search_user_info?: boolean
+  /** True if a grant is valid although the issuer refuses its token for the user info. */
+  readonly isUserInfoOptional?: true
+  readonly upstream_id_token_header?: string | null
+  /** In seconds. */
+  readonly leeway: number
+  /** In milliseconds. */
+  readonly timeout: number
+  readonly ssl_verify: boolean
+}
+
+/** Returns the members of the discovery document that the configuration replaces. */
+export function endpointsOf(settings: Endpoints): Record<string, string> {
+  const given = endpointNames.map((name) => [`${name}_endpoint`, settings[`${name}_endpoint`]])
+  return Object.fromEntries(given.filter(([, url]) => url))
+}
+
+export function clientIdOf({ client_id }: Pick<IssuerSettings, 'client_id'>): string | undefined {
+  return client_id?.[0]
+}
