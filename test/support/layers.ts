@@ -106,6 +106,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'reports/disabled-plugins.ts',
     'reports/request-failure.ts',
     'reports/stream-conditions.ts',
+    'reports/users.ts',
     'base/http/curl-command.ts',
     'base/json.ts',
     'base/text.ts',

@@ -5,7 +5,8 @@ import { readCredentialEntities } from './forms/schema.ts'
 import { credentials, kindOfPath, setCredentials, upstreams } from './kinds.ts'
 import { Bar, Notices } from './parts/bar.tsx'
 import { Bones, Reading } from './parts/reading.tsx'
-import { denial, setToken, token } from './state/admin-client.ts'
+import { denial, token } from './state/admin-client.ts'
+import { signOut } from './state/caller.ts'
 import { cutOffSince } from './state/cluster.ts'
 import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
 import { useLoad } from './state/loading.ts'
@@ -124,10 +125,4 @@ function Footer() {
       )}
     </footer>
   )
-}
-
-/** The reload drops all data that the token has given access to. */
-function signOut(): void {
-  setToken('')
-  location.reload()
 }

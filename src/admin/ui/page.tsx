@@ -2,14 +2,18 @@
 // it.
 import { render } from 'preact'
 import { App } from './app.tsx'
+import { followCaller } from './state/caller.ts'
 import { followClock } from './state/clock.ts'
 import { followCluster } from './state/cluster.ts'
 import { followKeys } from './state/keyboard.ts'
 import { followPlace } from './state/page-location.ts'
+import { resumeSignIn } from './state/sign-in.ts'
 import './style.css'
 
+resumeSignIn()
 followClock()
 followPlace()
 followCluster()
+followCaller()
 followKeys()
 render(<App />, document.body.appendChild(document.createElement('div')))

@@ -18,9 +18,12 @@ import {
   parseText,
   TextInvalid,
 } from './field-text.ts'
-import { type FormField, rowOf, ttlField, valueAt } from './form-field.ts'
+import { type FormField, rowOf, ttlField, valueAt, withValueAt } from './form-field.ts'
 import { describeReferences, formatReference, parseReference } from './reference-text.ts'
 import { readFields, readHint } from './schema.ts'
+
+/** Stands for a typed secret after a sign-in. It is an error, or a save would generate another secret. */
+const lostSecret = { text: '', notation: undefined, isLost: true } as const
 
 /**
  * The text or the boxes of a field, or the value that was picked. A text keeps its notation when the stored
@@ -28,12 +31,23 @@ import { readFields, readHint } from './schema.ts'
  */
 export type Entry =
   | { readonly text: string; readonly notation?: Notation }
+  | typeof lostSecret
   | { readonly boxes: readonly Box[] }
   | { readonly value: Json }
 
 interface Version {
   readonly row: Row
   readonly tag: string
+}
+
+/** What a draft keeps during a sign-in. It has no secrets. */
+export interface TypedDraft {
+  readonly plugin: string | undefined
+  readonly id: string | undefined
+  readonly tag: string | undefined
+  readonly entries: Readonly<Record<string, Entry>>
+  /** The stored values that the entries replace, by path. */
+  readonly replaced: Row
 }
 
 /** Pause in typing after which the Admin API checks the row. */
@@ -75,6 +89,19 @@ export class Draft {
     return draft
   }
 
+  /** If someone has changed a typed field meanwhile, the draft keeps the old value, so a save shows both. */
+  static async restore(kind: Kind, list: string, typed: TypedDraft): Promise<Draft> {
+    const draft = await Draft.open(kind, list, typed.id, typed.plugin)
+    const current = draft.stored.peek()?.row
+    const replaced = Object.entries(typed.replaced)
+    if (current && typed.tag && replaced.some(([path, value]) => !isSame(valueAt(current, path), value))) {
+      const row = replaced.reduce((row, [path, value]) => withValueAt(row, path, value), current)
+      draft.stored.value = { row, tag: typed.tag }
+    }
+    draft.entries.value = typed.entries
+    return draft
+  }
+
   private constructor(
     kind: Kind,
     list: string,
@@ -93,6 +120,10 @@ export class Draft {
     const errors: Record<string, string> = {}
     for (const field of this.fields) {
       const entry = this.entries.value[field.path]
+      if (entry && 'isLost' in entry) {
+        errors[field.path] = 'Type this again. A secret is not kept during a sign-in.'
+        continue
+      }
       const before = this.#baseOf(field)
       // The same number of seconds is a later end.
       const isRenewed = field === ttlField && before !== null
@@ -129,6 +160,21 @@ export class Draft {
   get isChanged(): boolean {
     const { changed, errors } = this.#parsed.value
     return changed.size > 0 || Object.keys(errors).length > 0
+  }
+
+  get typed(): TypedDraft {
+    const { changed, errors } = this.#parsed.value
+    const stored = this.stored.value
+    const fields = this.fields.filter(({ path }) => changed.has(path) || path in errors)
+    const entryOf = ({ path, encrypted }: FormField) => (encrypted ? lostSecret : this.entries.value[path])
+    const compared = fields.filter((field) => !field.encrypted && field !== ttlField)
+    return {
+      plugin: this.plugin,
+      id: stored && String(stored.row.id),
+      tag: stored?.tag,
+      entries: Object.fromEntries(fields.map((field) => [field.path, entryOf(field) as Entry])),
+      replaced: Object.fromEntries(compared.map((field) => [field.path, this.#baseOf(field)])),
+    }
   }
 
   /** As the form shows it, which may not be stored yet. */

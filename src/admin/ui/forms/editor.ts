@@ -1,12 +1,14 @@
 // The drafts of one form: a row, and the plugins that are edited with it.
 import { signal } from '@preact/signals'
 import type { Json, Row } from '../../../base/json.ts'
-import { fieldOf, plugins, routes } from '../kinds.ts'
+import { fieldOf, type Kind, plugins, routes } from '../kinds.ts'
 import { type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { asFailure } from '../state/admin-client.ts'
 import { readOwnPlugins } from '../state/related-rows.ts'
+import { forgetForm, returnedForm, trackForm } from '../state/typed-forms.ts'
 import type { Difference } from '../words/differences.ts'
 import { parseWarnings } from '../words/warnings.ts'
-import { Draft } from './draft.ts'
+import { Draft, type TypedDraft } from './draft.ts'
 import { isStreamRoute } from './field-choice.ts'
 
 export interface Saved {
@@ -21,6 +23,12 @@ interface Write {
   readonly before: Row | null
   readonly after: Row
   readonly headers: Headers
+}
+
+interface TypedForm {
+  readonly main: TypedDraft
+  readonly plugins: readonly TypedDraft[]
+  readonly chosenPlugin: string
 }
 
 /** By URL. They outlast a visit to another view, so that no typing is lost. */
@@ -49,8 +57,34 @@ export class Editor {
     return editor
   }
 
-  suspend(url: string): void {
-    if (this.isChanged) unsaved.set(url, this)
+  /**
+   * Resolves to the form that was typed at this URL before a sign-in, if there is one.
+   * @throws {RequestFailed}
+   */
+  static async restore(url: string, kind: Kind, list: string): Promise<Editor | undefined> {
+    const typed = returnedForm<TypedForm>(url)
+    if (!typed) return undefined
+    const editor = new Editor(await Draft.restore(kind, list, typed.main))
+    for (const plugin of typed.plugins) {
+      // The rest of the form is still of use if a plugin has been deleted meanwhile.
+      const draft = await Draft.restore(plugins, '/plugins', plugin).catch((error) =>
+        asFailure(error).status === 404 ? undefined : Promise.reject(error),
+      )
+      editor.setPlugin(String(plugin.plugin), draft)
+    }
+    editor.chosenPlugin.value = typed.chosenPlugin
+    return editor
+  }
+
+  /** Keeps the typing for as long as the form is open. The returned function closes it. */
+  show(url: string): () => void {
+    trackForm(url, () => (this.isChanged ? this.#typed : undefined))
+    return () => (this.isChanged ? unsaved.set(url, this) : forgetForm(url))
+  }
+
+  get #typed(): TypedForm {
+    const plugins = this.pending.filter((draft) => draft !== this.main).map(({ typed }) => typed)
+    return { main: this.main.typed, plugins, chosenPlugin: this.chosenPlugin.value }
   }
 
   get drafts(): readonly Draft[] {

@@ -133,6 +133,12 @@ export function valueAt(row: Row | null, path: string): Json {
   return path.split('.').reduce<Json>((value, name) => (isObject(value) ? (value[name] ?? null) : null), row)
 }
 
+export function withValueAt(row: Row, path: string, value: Json): Row {
+  const [name = '', ...rest] = path.split('.')
+  const inner = isObject(row[name]) ? row[name] : {}
+  return { ...row, [name]: rest.length > 0 ? withValueAt(inner, rest.join('.'), value) : value }
+}
+
 /** Returns a row with these values, by path. */
 export function rowOf(values: readonly (readonly [path: string, value: Json])[]): Row {
   const row: Record<string, Json> = {}

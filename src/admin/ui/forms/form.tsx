@@ -11,6 +11,7 @@ import { read } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { canWrite } from '../state/rights.ts'
+import { signInStep } from '../state/sign-in.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
 import { ChangeNote } from './change-note.tsx'
@@ -114,7 +115,8 @@ function wrongFields(draft: Draft): string[] {
 
 function useUnloadWarning(isNeeded: boolean): void {
   useEffect(() => {
-    const warn = (event: Event) => event.preventDefault()
+    // A sign-in brings the form back.
+    const warn = (event: Event) => signInStep.peek() === 'leaving' || event.preventDefault()
     if (isNeeded) addEventListener('beforeunload', warn)
     return () => removeEventListener('beforeunload', warn)
   }, [isNeeded])

@@ -3,7 +3,7 @@
 import { batch, signal } from '@preact/signals'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import { type Query, withQuery } from './page-location.ts'
-import { learnRights } from './rights.ts'
+import { learnRights, rightsHeader } from './rights.ts'
 
 export interface Reply<Body> {
   readonly body: Body
@@ -19,20 +19,24 @@ export interface RequestOptions {
   readonly body?: JsonObject
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
+  /** Leaves out the token of this tab. */
+  readonly isAnonymous?: boolean
 }
 
 export class RequestFailed extends Error {
   /** 0 if the Admin API did not answer. */
   readonly status: number
   readonly body: JsonObject
+  readonly headers: Headers
 
-  constructor(status: number, body: JsonObject = {}) {
+  constructor(status: number, body: JsonObject = {}, headers = new Headers()) {
     const message =
       body.message ?? (status === 0 ? 'The node does not answer' : Object.values(body).join('; '))
     // The Admin API keeps its released texts, since scripts compare them.
     super(String(message).replace(/\bthe datastore\b/gi, 'Postgres'))
     this.status = status
     this.body = body
+    this.headers = headers
   }
 
   /** True if the same request may succeed later. */
@@ -53,6 +57,9 @@ export const token = signal(sessionStorage.getItem(tokenKey) ?? '')
 
 /** Set while the Admin API wants a token, or another one. */
 export const denial = signal<RequestFailed | undefined>(undefined)
+
+/** True if the node has announced a sign-in by OpenID Connect. */
+export const offersSignIn = signal(false)
 
 /** Set once the node has answered from its local copy, until the datastore is back. */
 export const copyPosition = signal<number | undefined>(undefined)
@@ -89,7 +96,7 @@ export async function open(method: string, path: string, options: RequestOptions
   // Paths come from links. With `..`, the token would go to another program behind the same reverse proxy.
   if (!new URL(adminUrl + path).href.startsWith(`${adminUrl}/`))
     throw new RequestFailed(404, { message: 'Not found' })
-  const sent = token.peek()
+  const sent = options.isAnonymous ? '' : token.peek()
   const headers = {
     Accept: 'application/json',
     ...(options.body && { 'Content-Type': 'application/json' }),
@@ -102,11 +109,13 @@ export async function open(method: string, path: string, options: RequestOptions
   const response = await fetch(adminUrl + path, init).catch(() => Promise.reject(new RequestFailed(0)))
   const position = response.headers.get('X-Troop-Copy-Position')
   if (position !== null) copyPosition.value = Number(position)
-  if (response.ok) {
-    learnRights(response.headers)
-    return response
-  }
-  const error = new RequestFailed(response.status, await bodyOf(response))
+  // These paths answer without a valid token too, so a missing header does not mean all rights there.
+  const isGuarded = !['/health', '/auth'].includes(path)
+  if (isGuarded && (response.ok || response.headers.has(rightsHeader))) learnRights(response.headers)
+  if (response.ok) return response
+  if (isGuarded && response.status === 401)
+    offersSignIn.value = /\bOpenID\b/i.test(response.headers.get('WWW-Authenticate') ?? '')
+  const error = new RequestFailed(response.status, await bodyOf(response), response.headers)
   const needsToken = error.status === 401 || (error.status === 403 && error.message.startsWith('Host'))
   if (needsToken && sent === token.peek()) denial.value ??= error
   throw error

@@ -6,6 +6,7 @@ import { asFailure, copyPosition, denial, read, request, token } from './admin-c
 import { after, now, Repeater } from './clock.ts'
 import { readEvents } from './event-stream.ts'
 import { clearNames, updateName } from './names.ts'
+import { canRead } from './rights.ts'
 
 export const pollMs = 2000
 /** `/health` needs neither the datastore nor other nodes, so a node that takes longer hangs. */
@@ -55,6 +56,9 @@ const streamed = signal(0)
  */
 const streamedStates = new Map<string, MemberState>()
 
+/** The Admin API would refuse each poll, and log that. */
+const isRefused = computed(() => denial.value !== undefined || !canRead.value)
+
 const members = new Repeater(async () => {
   streamedStates.clear()
   const list = await read<MemberList>('/cluster').catch(() => undefined)
@@ -65,7 +69,7 @@ const members = new Repeater(async () => {
       if (list.head > Math.max(streamed.peek(), cluster.peek()?.head ?? list.head)) revision.value++
       cluster.value = withStreamedStates(list)
     })
-  return denial.peek() ? undefined : pollMs
+  return isRefused.peek() ? undefined : pollMs
 })
 
 /** Also for this page's own writes, since the stream may be broken. */
@@ -78,7 +82,7 @@ export function followCluster(): void {
   const health = watchHealth()
   const stream = watchEvents(health.run)
   effect(() => {
-    if (denial.value) return
+    if (isRefused.value) return
     void token.value
     for (const repeater of [members, health, stream]) repeater.run()
   })
@@ -129,7 +133,7 @@ function watchEvents(onEnd: () => void): Repeater {
     const delayMs = ending.signal.aborted ? 0 : 1000
     ending.abort()
     onEnd()
-    return denial.peek() ? undefined : delayMs
+    return isRefused.peek() ? undefined : delayMs
   })
 }
 

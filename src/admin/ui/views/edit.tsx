@@ -90,7 +90,7 @@ function RowView(props: EditProps) {
   const [opened, setOpened] = useState(resumed)
   const [saved, setSaved] = useState<Saved & { readonly isDeleted?: boolean }>()
   const { data, error } = useLoad(async () => {
-    const editor = opened ?? (await openEditor(props, query))
+    const editor = opened ?? (await Editor.restore(url, kind, props.list)) ?? (await openEditor(props, query))
     setOpened(editor)
     if (opened) await Promise.allSettled(editor.drafts.map((draft) => draft.refresh()))
     const row = editor.main.stored.peek()?.row
@@ -110,7 +110,7 @@ function RowView(props: EditProps) {
   // This searches the log, so the form does not wait for it.
   const version = opened?.main.stored.value
   const change = useLoad(async () => version && readLastChange(kind, version.row), [version?.tag]).data
-  useEffect(() => () => opened?.suspend(url), [opened])
+  useEffect(() => opened?.show(url), [opened])
   useEffect(() => {
     if (!saved) return
     scrollTo(0, 0)

@@ -1,43 +1,79 @@
-// Asks for a token.
+// Asks for a token, and offers the sign-in at the issuer if the node has one.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { useAction } from '../parts/buttons.tsx'
 import { Reading } from '../parts/reading.tsx'
-import { RequestFailed, request, setToken, token } from '../state/admin-client.ts'
+import { asFailure, offersSignIn, RequestFailed, request, setToken, token } from '../state/admin-client.ts'
+import { caller } from '../state/caller.ts'
+import { rightsHeader } from '../state/rights.ts'
+import { beginSignIn, signInFailure, signInStep } from '../state/sign-in.ts'
+import { capitalized } from '../words/numbers.ts'
 
 export function SignInView({ denial }: { readonly denial: RequestFailed }) {
+  if (signInStep.value === 'returning') return <Reading title="Sign in" sentence="Signing you in" />
+  const isExpired = token.value !== ''
+  const hasIssuer = offersSignIn.value
+  const question = hasIssuer ? 'Who are you?' : 'Which token do you have?'
+  const ending = caller.value?.kind === 'sign-in' ? 'Your sign-in has ended' : 'Your token is no longer valid'
+  return (
+    <div class="start">
+      <Reading title="Sign in" sentence={isExpired ? ending : question}>
+        {denial.status === 403 && `${denial.message}. A valid token passes with any name. `}
+        {isExpired &&
+          `What you have typed is kept${hasIssuer ? ', but secrets and files do not outlast a visit to the issuer' : ''}. `}
+        {hasIssuer ? (
+          'Sign in with your account, or with a token.'
+        ) : (
+          <>
+            It is the token of your user, the setting <code>admin_api_token</code>, or one of{' '}
+            <code>admin_api_tokens</code> or <code>admin_api_read_tokens</code> without its name.
+          </>
+        )}
+      </Reading>
+      {hasIssuer && <IssuerButton />}
+      <TokenForm isFirst={!hasIssuer} />
+    </div>
+  )
+}
+
+function IssuerButton() {
+  const button = useRef<HTMLButtonElement>(null)
+  useEffect(() => button.current?.focus(), [])
+  const isBusy = signInStep.value === 'leaving'
+  return (
+    <div class="issuer">
+      <button type="button" class="first" ref={button} aria-busy={isBusy || undefined} onClick={beginSignIn}>
+        Sign in with OpenID Connect
+      </button>
+      {signInFailure.value && (
+        <p class="under fail" role="alert">
+          × {capitalized(signInFailure.value)}.
+        </p>
+      )}
+    </div>
+  )
+}
+
+/** @param isFirst  true if there is no other way to sign in */
+function TokenForm({ isFirst }: { readonly isFirst: boolean }) {
   const [text, setText] = useState('')
   const { isBusy, error, run } = useAction()
   const field = useRef<HTMLInputElement>(null)
-  useEffect(() => field.current?.focus(), [])
-  const signIn = async () => {
-    const typed = text.trim().replace(/^Bearer /i, '')
-    // Others can't stand in a header.
-    if (!/^[!-~]+$/.test(typed)) throw new RequestFailed(401)
-    await request('GET', '/plugins/enabled', { headers: { 'Kong-Admin-Token': typed } })
-    setToken(typed)
-  }
+  useEffect(() => {
+    if (isFirst) field.current?.focus()
+  }, [])
   const submit = (event: Event) => {
     event.preventDefault()
-    void run(signIn)
+    void run(() => signInWith(text.trim().replace(/^Bearer /i, '')))
   }
-  const isExpired = token.value !== ''
   const isWrong = error?.status === 401 || error?.status === 403
   return (
-    <div class="start">
-      <Reading
-        title="Sign in"
-        sentence={isExpired ? 'Your token is no longer valid' : 'Which token do you have?'}
-      >
-        {denial.status === 403 && `${denial.message}. A valid token passes with any name. `}
-        {isExpired ? 'What you have typed is kept. ' : ''}
-        It is the setting <code>admin_api_token</code>, or one of <code>admin_api_tokens</code> or{' '}
-        <code>admin_api_read_tokens</code> without its name.
-      </Reading>
+    <>
       <form onSubmit={submit}>
         <input
           class="input"
           type="password"
           aria-label="Token"
+          placeholder={isFirst ? undefined : 'Token'}
           autocomplete="current-password"
           aria-invalid={isWrong || undefined}
           aria-describedby="token-note"
@@ -45,8 +81,8 @@ export function SignInView({ denial }: { readonly denial: RequestFailed }) {
           value={text}
           onInput={(event) => setText(event.currentTarget.value)}
         />
-        <button type="submit" class="first" aria-busy={isBusy || undefined}>
-          Sign in
+        <button type="submit" class={isFirst ? 'first' : undefined} aria-busy={isBusy || undefined}>
+          {isFirst ? 'Sign in' : 'Use the token'}
         </button>
       </form>
       <p id="token-note" class={error ? 'under fail' : 'under'} role="status">
@@ -54,6 +90,20 @@ export function SignInView({ denial }: { readonly denial: RequestFailed }) {
           ? `× ${isWrong ? 'This node does not know that token' : error.message}.`
           : 'It is kept until this tab is closed.'}
       </p>
-    </div>
+    </>
   )
+}
+
+/** @throws {RequestFailed} */
+async function signInWith(typed: string): Promise<void> {
+  // Others can't stand in a header.
+  if (!/^[!-~]+$/.test(typed)) throw new RequestFailed(401)
+  try {
+    await request('GET', '/plugins/enabled', { headers: { 'Kong-Admin-Token': typed } })
+  } catch (error) {
+    // The token of a user without a role is valid, and the next view says what it lacks.
+    if (asFailure(error).headers.get(rightsHeader) !== 'none') throw error
+  }
+  signInFailure.value = undefined
+  setToken(typed)
 }

@@ -11,6 +11,7 @@ import { agreeing, cluster, isDatastoreAway, nodes, ownNode, revision } from '..
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
+import { useTyped } from '../state/typed-forms.ts'
 import { shellWord, withScheme } from '../words/curl.ts'
 import { counted } from '../words/numbers.ts'
 import { ClusterView } from './cluster.tsx'
@@ -46,7 +47,7 @@ export function StartView() {
 }
 
 function FirstService({ onSaved }: { readonly onSaved: (delivery: Delivery) => void }) {
-  const [address, setAddress] = useState('')
+  const [address, setAddress] = useTyped('start', '')
   const { isBusy, error, run } = useAction()
   const field = useRef<HTMLInputElement>(null)
   /** Kept for another attempt, should the route be refused. */
