@@ -4,6 +4,7 @@
 import type { Json, Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import { entitiesWith } from './entities/entities.ts'
+import { users } from './entities/users.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 import { asShown, maskField } from './secrets/masked-row.ts'
 import type { Table, TableField } from './tables/define.ts'
@@ -28,6 +29,8 @@ const entities = entitiesWith([])
 export const gatewayTables = Object.fromEntries(
   Object.entries(entities).map(([name, entity]) => [name, tableOf(entity)]),
 ) as Readonly<Record<keyof typeof entities, Table>>
+
+export const usersTable = tableOf(users)
 
 /**
  * Returns the names of the entities that are configuration, and so can stand in files, in the order that

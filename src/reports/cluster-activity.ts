@@ -79,8 +79,11 @@ export type Change = {
 /** How many events of a transaction have this entity and operation. */
 export type EventCount = Pick<ShownEvent, 'entity' | 'operation'> & { readonly count: number }
 
-/** The actors of node/workers/row-writer.ts and node/agent/sweeper.ts. */
-export const automaticActors = ['plugins', 'expiry']
+/** Writes the users of sign-ins and sign-outs. The blank keeps a token from having this name. */
+export const signInActor = 'single sign-on'
+
+/** The first two are the actors of node/workers/row-writer.ts and node/agent/sweeper.ts. */
+export const automaticActors = ['plugins', 'expiry', signInActor]
 
 export type ChangeList = Unanswered & {
   /** Newest first. */

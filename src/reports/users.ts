@@ -1,5 +1,5 @@
-// The administrators of a gateway, their roles and their rights, as the Admin API shows them. Members are only
-// ever added.
+// The administrators of a gateway, their roles and their rights, as the Admin API shows them. Members are
+// only ever added.
 
 /** In rising order: each right includes those before it. */
 export const rights = ['none', 'read', 'consumers', 'admin', 'users'] as const
@@ -51,6 +51,11 @@ export type UserInfo = {
   readonly name: string | null
   readonly roles: readonly Role[]
   readonly ttl: number | null
+}
+
+/** Returns the name that events record. It has a prefix, since some bare names have a meaning: `plugins`. */
+export function actorOfUser(name: string): string {
+  return name.startsWith(signInPrefix) ? name : `user:${name}`
 }
 
 /** Returns the highest right of some roles. A role that this version does not know gives no right. */

@@ -33,6 +33,19 @@ export function requiresToken(values: Values): boolean {
   return allTokens(values).length > 0 || tokenSettings.some((name) => values[`${name}_file`] !== undefined)
 }
 
+/** Users need a token that can add the first of them. Its file may be empty, so that it can be taken away. */
+export function userFaults(values: Values): ConfigIssue[] {
+  const isSet = (name: TokenSetting) => [values[name] ?? [], values[`${name}_file`] ?? []].flat().length > 0
+  if (!values.enforce_rbac || isSet('admin_api_token') || isSet('admin_api_tokens')) return []
+  return [
+    {
+      property: 'enforce_rbac',
+      reason: 'needs a token that adds the first user, and that works when Postgres or the issuer is lost',
+      remedy: 'set admin_api_token or admin_api_token_file',
+    },
+  ]
+}
+
 /** Warns of doubtful tokens that are not from a file. */
 export function tokenWarnings(values: Values): ConfigIssue[] {
   const direct = tokenSettings.filter((name) => values[`${name}_file`] === undefined)

@@ -8,7 +8,7 @@ import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
-import { requiresToken, tokenWarnings } from './admin-tokens.ts'
+import { requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
 import { defaultBodyBudget } from './body-budget.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
@@ -270,7 +270,7 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
       remedy: `use 127.0.0.1:${values.cluster_listen_rpc.port}`,
     })
   }
-  faults.push(...pairFaults(values))
+  faults.push(...pairFaults(values), ...userFaults(values))
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
     faults.push({

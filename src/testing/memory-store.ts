@@ -1,4 +1,5 @@
 // A store in memory for the bench and for tests of the Admin API.
+import { type Actor, nameOfActor } from '../base/actor.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import { type Random, systemRandom } from '../base/random.ts'
@@ -125,13 +126,13 @@ export class MemoryStore extends MemoryReader implements Store {
 
   /** Transactions run one after the other, so `work` must not wait for another one. */
   write(
-    actor: string | null,
+    actor: Actor | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
   ): Promise<WriteResult> {
     const written = this.#previous.then(async () => {
       const transaction = new MemoryTransaction(this.tables, this.failure, this.#options)
       await work(transaction)
-      return this.#commit(actor, transaction)
+      return this.#commit(actor && nameOfActor(actor), transaction)
     })
     this.#previous = written.catch(() => {})
     return written

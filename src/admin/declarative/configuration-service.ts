@@ -1,6 +1,7 @@
 // Plans, applies and exports configuration files for the Admin API. The list of changes stays serialized as
 // JSON, so a result is cheap to copy from a child process.
 
+import type { Actor } from '../../base/actor.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { WriteResult } from '../../datastore/rows/store.ts'
 import { tableOf } from '../../model/stored.ts'
@@ -34,11 +35,11 @@ export interface ConfigurationService {
   /** @param isMasked  whether to mask secrets, here and in the exports; see masked-files.ts */
   plan(request: ConfigurationRequest, isMasked?: boolean): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.apply`. */
-  apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<ConfigurationResult>
+  apply(request: ConfigurationRequest, actor: Actor, files?: FilesToApply): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.load`. */
-  load(request: ConfigurationRequest, actor: string): Promise<ConfigurationResult>
+  load(request: ConfigurationRequest, actor: Actor): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.undo`. */
-  undo(request: UndoRequest & UndoRange, actor?: string): Promise<ConfigurationResult>
+  undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<ConfigurationResult>
   export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
   exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>

@@ -2,6 +2,7 @@
 // file.
 
 import assert from 'node:assert/strict'
+import type { Actor } from '../../base/actor.ts'
 import { codeOf, TroopError } from '../../base/errors.ts'
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
@@ -122,7 +123,7 @@ interface ReportedPlan
 }
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
-  readonly actor: string
+  readonly actor: Actor
   readonly isImport?: boolean
 }
 
@@ -173,7 +174,7 @@ export class GatewayConfiguration {
   }
 
   /** @param files  only for `start --apply`, which keeps a record of what it created */
-  async apply(request: ConfigurationRequest, actor: string, files?: FilesToApply): Promise<Applied> {
+  async apply(request: ConfigurationRequest, actor: Actor, files?: FilesToApply): Promise<Applied> {
     const made = await this.#plan(request, { created: files?.before.created })
     if (Array.isArray(made)) return { report: refusal(made) }
     const { apis } = this.#options
@@ -191,7 +192,7 @@ export class GatewayConfiguration {
   }
 
   /** Like `apply`, but also returns the stored entities of the files. */
-  async load(request: ConfigurationRequest, actor: string): Promise<Applied> {
+  async load(request: ConfigurationRequest, actor: Actor): Promise<Applied> {
     const made = await this.#plan(request, {})
     if (Array.isArray(made)) return { report: refusal(made) }
     const { model, clock } = this.#options
@@ -204,7 +205,7 @@ export class GatewayConfiguration {
    * as created.
    * @param isForced  whether to import into a datastore that already has rows
    */
-  async import(request: ConfigurationRequest, actor: string, isForced = false): Promise<Applied> {
+  async import(request: ConfigurationRequest, actor: Actor, isForced = false): Promise<Applied> {
     const { store, tables = [] } = this.#options
     const stored = isForced ? 0 : await store.count(...tables)
     if (stored > 0) return { report: refusal([notEmpty(stored)]) }
@@ -225,7 +226,7 @@ export class GatewayConfiguration {
   }
 
   /** @param actor  undefined for a dry run, which plans the undo and writes nothing */
-  async undo(request: UndoRequest & UndoRange, actor?: string): Promise<Applied<UndoReport>> {
+  async undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<Applied<UndoReport>> {
     const { undoPlanner } = this.#options
     assert(undoPlanner, 'an undo needs the log')
     const snapshot = await this.#read(false)

@@ -1,9 +1,13 @@
 // Finds the authors for `troop undo --by`. A part of a name suits a search, but `ci` must not undo `lucia`.
+import type { RowReader } from '../../datastore/rows/store.ts'
+import { usersTable } from '../../model/stored.ts'
+import { actorOfUser, signInPrefix } from '../../reports/users.ts'
 import type { ChangeLog } from './change-log.ts'
 import { listActors } from './change-search.ts'
 
 export interface AuthorSources {
   readonly changeLog: ChangeLog
+  readonly store: Pick<RowReader, 'distinct'>
   /** The names of this node's admin tokens, which may have written nothing. */
   readonly tokenNames: readonly string[]
 }
@@ -19,14 +23,18 @@ const tokenPrefix = /^token:/i
  * log, so that the meaning of a name does not depend on the range of the undo.
  */
 export async function findAuthors(
-  { changeLog, tokenNames }: AuthorSources,
+  { changeLog, store, tokenNames }: AuthorSources,
   given: string,
 ): Promise<readonly string[] | undefined> {
   const name = given.replace(tokenPrefix, '')
   if (name === '') return undefined
-  if (tokenNames.includes(name)) return [name]
-  const known = [...new Set([...tokenNames, ...(await listActors(changeLog, name))])]
-  if (known.includes(name)) return [name]
+  // Users, too, may have written nothing.
+  const users = (await store.distinct(usersTable, 'name')).map(actorOfUser)
+  const known = [...new Set([...tokenNames, ...users, ...(await listActors(changeLog, name))])]
+  // A person whose token has become a user is one author under both names.
+  const names = name === given ? [name, actorOfUser(name), signInPrefix + name] : [name]
+  const exact = known.filter((author) => names.includes(author))
+  if (exact.length > 0) return exact
   const authors = known.filter((author) =>
     spellingsOf(author).some((spelling) => spelling.toLowerCase() === given.toLowerCase()),
   )

@@ -1,5 +1,7 @@
 // The history of the configuration: the author, the time and the fields of each change.
+
 import type { Position } from '../../base/stamp.ts'
+import { users } from '../../model/entities/users.ts'
 import type { Entity } from '../../model/schema.ts'
 import { tableOf } from '../../model/stored.ts'
 import { automaticActors } from '../../reports/cluster-activity.ts'
@@ -20,7 +22,7 @@ export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'a
   /** Only changes after it. */
   readonly since: Moment | undefined
   readonly until: Moment | undefined
-  /** Whether sessions, tokens and other writes of plugins and of the expiry count. */
+  /** Whether sessions, tokens, sign-ins and other writes of plugins and of the expiry count. */
   readonly showsAll: boolean
 }
 
@@ -28,9 +30,10 @@ export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'a
 export async function readHistory(sources: HistorySources, request: HistoryRequest): Promise<HistoryPage> {
   const { subject, row } = request
   const showsAll = request.showsAll || request.change !== undefined
+  const known = [...sources.model.entities.values(), ...(sources.showsUsers ? [users] : [])]
   const entities = row
-    ? [sources.model.entities.get(row.kind) ?? entityCalled(sources.model, row.kind)]
-    : [...sources.model.entities.values()].filter(({ isIssued }) => showsAll || !isIssued)
+    ? [known.find(({ name }) => name === row.kind) ?? entityCalled(sources.model, row.kind)]
+    : known.filter(({ isIssued }) => showsAll || !isIssued)
   const byTable = new Map(entities.map((entity) => [tableOf(entity).name, entity]))
   const { changes, until } = await searchChanges(sources.changeLog, {
     ...request,

@@ -1,6 +1,8 @@
 // Reports the changes of rows as a plan does, field by field, but without any secret.
+
 import { nextTurn } from '../../base/event-loop.ts'
 import type { Row } from '../../base/json.ts'
+import { users } from '../../model/entities/users.ts'
 import type { Entity } from '../../model/schema.ts'
 import { maskRow } from '../../model/secrets/masked-row.ts'
 import { tableOf } from '../../model/stored.ts'
@@ -28,10 +30,11 @@ export async function reportSteps(
   steps: readonly RowStep[],
 ): Promise<ReportedChange[]> {
   const reports: ReportedChange[] = []
+  const entities = new Map([[users.name, users], ...sources.model.entities])
   for (let start = 0; start < steps.length; start += rowsAtOnce) {
     const some = steps.slice(start, start + rowsAtOnce)
     const referred = await readReferred(sources, some)
-    const labels = new RowLabels(sources.model.entities, (kind) => referred.get(kind) ?? [])
+    const labels = new RowLabels(entities, (kind) => referred.get(kind) ?? [])
     reports.push(...some.map((step) => reportStep(step, labels, sources.isReader === true)))
     await nextTurn()
   }

@@ -44,6 +44,7 @@ import { schemaRoutes } from './routes/schemas.ts'
 import { tagRoutes } from './routes/tags.ts'
 import { undoRoutes } from './routes/undo.ts'
 import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream-health.ts'
+import { userInfoRoute, userRoutes } from './routes/users.ts'
 
 export interface GatewayAdminOptions
   extends AdminServerOptions,
@@ -103,6 +104,7 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
     }),
     ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
+    ...(options.users ? accessRoutes(options, model) : []),
     explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),
@@ -117,6 +119,11 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
   const schemas = () => entitySchemas(entities.values())
   const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))
+}
+
+/** They exist only with `enforce_rbac`. Otherwise a caller without a token could leave users for later. */
+function accessRoutes(options: GatewayAdminOptions, model: GatewayModel): readonly AdminOperation[] {
+  return [...withCopyReads(options, (source) => userRoutes(source, model)), userInfoRoute(options.clock)]
 }
 
 const description =

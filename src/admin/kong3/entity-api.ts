@@ -16,9 +16,10 @@ import { checkIfMatch, entityTag, sendTagged } from '../server/entity-tag.ts'
 import { AdminError } from '../server/errors.ts'
 import { send } from '../server/reply.ts'
 import { actorOf } from '../server/request.ts'
-import { isReader } from '../server/rights.ts'
+import { hasRight, isReader } from '../server/rights.ts'
 import type { ActivityView } from '../server/routes/activity.ts'
 import { sendWarnings } from '../server/warning-header.ts'
+import { onlyConsumerRows, rightToWrite } from './consumer-rows.ts'
 import { EntityReader, type EntityScope, keyField } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
 import { readInput } from './input.ts'
@@ -71,8 +72,9 @@ export class EntityApi {
   }
 
   readerFor(ctx: RouterContext): EntityReader {
-    const Reader = isReader(ctx) ? MaskingReader : EntityReader
-    return new Reader(this.#options.store, this.#options)
+    const { store } = this.#options
+    if (!isReader(ctx)) return new EntityReader(store, this.#options)
+    return new MaskingReader(store, this.#options, (entity) => isMaskedFor(ctx, entity))
   }
 
   async list(ctx: RouterContext, locate: Locate): Promise<void> {
@@ -86,7 +88,11 @@ export class EntityApi {
     const table = tableOf(entity)
     const where = parent ? { [parent.field]: parent.id } : filterOf(ctx, entity.name)
     if (isSearch(ctx)) {
-      const search = await parseSearch(ctx, isReader(ctx) ? withoutSecretFields(entity) : entity, activity)
+      const search = await parseSearch(
+        ctx,
+        isMaskedFor(ctx, entity) ? withoutSecretFields(entity) : entity,
+        activity,
+      )
       const { rows, total } = await rowSearch.search(table, { ...search, where, tags, size })
       send(ctx, 200, searchBody(ctx, await this.#showAll(reader, entity, rows), total, search.skipped + size))
       return
@@ -187,7 +193,8 @@ export class EntityApi {
     let shown: Row | null = null
     let warnings: readonly Warning[] = []
     const transact = async (rows: StoreTransaction) => {
-      const writer = new EntityWriter(rows, this.#options, (current) =>
+      const allowed = hasRight(ctx, 'admin') ? rows : onlyConsumerRows(rows, model)
+      const writer = new EntityWriter(allowed, this.#options, (current) =>
         checkIfMatch(ctx, current && taggedPart(current)),
       )
       shown = await work(writer, ctx.params, body)
@@ -221,6 +228,11 @@ export class EntityApi {
       return []
     })
   }
+}
+
+/** A caller sees the secrets that it could replace. */
+function isMaskedFor(ctx: RouterContext, entity: Entity): boolean {
+  return !hasRight(ctx, rightToWrite(entity))
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   schemaRef,
   text,
 } from '../server/admin-operation.ts'
+import { rightToWrite } from './consumer-rows.ts'
 import type { EntityApi, Item, Locate } from './entity-api.ts'
 import { type EntityScope, idOf } from './entity-reader.ts'
 import { nothingFound, otherMethod, refuse } from './refusal.ts'
@@ -96,7 +97,9 @@ function referenceRoutes(
     const row = await reader.find({ entity }, params[entity.name] as string)
     return { place: { entity: other }, key: idOf(row?.[field]) ?? refuse(nothingFound) }
   }
-  return itemRoutes(api, path, other, locate).map((route): AdminOperation => {
+  return itemRoutes(api, path, other, locate).map((item): AdminOperation => {
+    // A write finds the row in the path by any key, also a secret one, and may change it.
+    const route = item.method === 'get' ? item : { ...item, right: rightToWrite(entity, other) }
     if (route.method === 'delete') {
       const handle: AdminOperation['handle'] = (ctx) =>
         api.write(ctx, 204, other, async (writer, params) => {
@@ -129,7 +132,7 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
       method: 'get',
       path,
       summary: `Lists ${name}`,
-      isForReaders: true,
+      right: 'read',
       parameters: [...parameters, ...pageParameters, ...searchParameters],
       responses: { 200: jsonResponse('A page', schemaRef(`${name}-list`)), ...refusals },
       handle: (ctx) => api.list(ctx, locate),
@@ -138,6 +141,7 @@ function listRoutes(api: EntityApi, path: string, entity: Entity, locate: Locate
       method: 'post',
       path,
       summary: `Adds one to the ${name}`,
+      right: rightToWrite(entity),
       parameters,
       body: bodyOf(name),
       responses: { 201: rowResponse(name, 'The new row'), ...refusals },
@@ -153,14 +157,14 @@ function itemRoutes(
   locate: Locate<Item>,
 ): readonly AdminOperation[] {
   const { name } = entity
-  const common = { path, parameters: parentParameters(path) }
+  const common = { path, parameters: parentParameters(path), right: rightToWrite(entity) }
   const found = { 200: rowResponse(name, 'The row as it is now'), ...refusals }
   return [
     {
       ...common,
       method: 'get',
       summary: `Shows one of the ${name}`,
-      isForReaders: true,
+      right: 'read',
       responses: { 200: jsonResponse('The row', schemaRef(name), ['ETag']), ...refusals },
       handle: (ctx) => api.read(ctx, locate),
     },
@@ -190,7 +194,7 @@ function itemRoutes(
   ]
 }
 
-const writeHeaders: readonly ResponseHeader[] = [
+export const writeHeaders: readonly ResponseHeader[] = [
   'X-Troop-Position',
   'X-Troop-Applied',
   'X-Troop-Lagging',
@@ -202,7 +206,7 @@ const refusals = {
   409: 'A unique value is taken',
   503: 'The datastore is away or busy',
 }
-const pageParameters = [
+export const pageParameters = [
   queryParameter('size', 'rows a page', { ...count, minimum: 1, maximum: 1000, default: 100 }),
   queryParameter('offset', 'of the next page, as the last one told it', text),
   queryParameter('tags', '`a,b`: rows with both; `a/b`: with any', text),

@@ -1,6 +1,8 @@
 // Route definitions, from which the router dispatches and `/openapi.json` is generated.
+
 import type { RouterContext } from '@koa/router'
 import type { JsonObject } from '../../base/json.ts'
+import type { Right } from '../../reports/users.ts'
 
 /** JSON Schema 2020-12, as in OpenAPI 3.1. */
 export type Schema = JsonObject
@@ -20,10 +22,10 @@ export interface AdminOperation {
   /** True if no token is needed. */
   readonly isOpen?: boolean
   /**
-   * True if a token that can only read may use it: it changes nothing, and masks all secrets for such a
-   * token.
+   * The right that a caller needs. Default: `admin`, so that a new route is closed until somebody has thought
+   * about it. With `read`, it must change nothing, and mask all secrets if `isReader`.
    */
-  readonly isForReaders?: boolean
+  readonly right?: Right
   /** True if it only reads rows, though it is no GET. It can then work from the local copy. */
   readonly storesNothing?: boolean
   /** The name of the plugin that declares it; undefined for Troop's own. */

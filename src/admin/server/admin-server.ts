@@ -3,12 +3,14 @@
 import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
 import type { Random } from '../../base/random.ts'
+import { includesRight } from '../../reports/users.ts'
 import type { AdminOperation } from './admin-operation.ts'
+import { AuditLog } from './audit-log.ts'
 import { checkContentLength } from './body.ts'
 import { badRequest, NodeStarts, notFound, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
 import { send } from './reply.ts'
-import { isReader, notForReaders } from './rights.ts'
+import { requireRight } from './rights.ts'
 
 export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'> {
   /** Troop's version, e.g. `0.1.0`. */
@@ -49,17 +51,14 @@ export function routerOf(routes: readonly AdminOperation[], requireWritable?: ()
   return router
 }
 
-/**
- * A route is closed to readers unless it says otherwise, so a new one cannot give a secret away by an
- * oversight.
- */
 function checkingRights(
-  { method, handle, isForReaders }: AdminOperation,
+  { method, path, handle, right = 'admin' }: AdminOperation,
   requireWritable?: () => Promise<void>,
 ): AdminOperation['handle'] {
   return async (ctx) => {
-    if (isReader(ctx) && !isForReaders) throw notForReaders()
-    if (method !== 'get' && !isForReaders) await requireWritable?.()
+    ctx.state.route = path
+    requireRight(ctx, right)
+    if (method !== 'get' && includesRight(right, 'consumers')) await requireWritable?.()
     return handle(ctx)
   }
 }
@@ -86,6 +85,7 @@ function setRequestId(random: Random): Middleware {
 
 /** Logs unexpected errors and sends a 500 without their text, which may hold secrets. */
 function handleErrors({ logger, clock }: OpenServerOptions): Middleware {
+  const audit = new AuditLog({ logger, clock })
   return async (ctx, next) => {
     const start = clock.monotonic()
     try {
@@ -99,6 +99,7 @@ function handleErrors({ logger, clock }: OpenServerOptions): Middleware {
       const { status, body, headers = {} } = response ?? unexpected
       ctx.set(headers)
       send(ctx, status, body)
+      if (status === 401 || status === 403) audit.logRefusal(ctx)
     }
     const ms = Math.round(clock.monotonic() - start)
     const { requestId, caller } = ctx.state

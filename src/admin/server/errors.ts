@@ -23,6 +23,12 @@ export class AdminError extends TroopError {
 export const badRequest = (text: string) => new AdminError(400, text)
 export const unauthorized = () =>
   new AdminError(401, 'Unauthorized', { 'WWW-Authenticate': 'Bearer realm="troop"' })
+export const usersUnknown = () =>
+  new AdminError(
+    503,
+    'This node cannot check the token of a user until it reaches the datastore. The tokens of its settings work',
+    { 'Retry-After': '1' },
+  )
 export const forbidden = (text: string) => new AdminError(403, text)
 export const notFound = () => new AdminError(404, 'Not found')
 export const preconditionFailed = (wanted: string) =>
@@ -72,6 +78,10 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   'nodes-too-old': ({ message, hint }: TroopError) => ({
     status: 409,
     body: { message: `${message}; ${hint}` },
+  }),
+  'user-revoked': (_, effect) => ({
+    ...unauthorized().response,
+    body: { message: `The user was revoked or has lost a role${effect}` },
   }),
   'past-unknown': absent,
   'subject-unknown': absent,

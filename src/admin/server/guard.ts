@@ -4,15 +4,19 @@
 
 import { isIP, type Socket } from 'node:net'
 import type { Context, Middleware } from 'koa'
+import { actAs } from '../../base/actor.ts'
 import type { Clock } from '../../base/clock.ts'
-import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress, isLoopback, unbracketed } from '../../base/net/address.ts'
+import type { UserRow } from '../../model/entities/users.ts'
+import { actorOfUser, rightOf } from '../../reports/users.ts'
 import { copyHeader } from './copy-reads.ts'
 import { AdminExposed, forbidden, unauthorized } from './errors.ts'
-import { KnownTokens, presentedToken, type TokenOptions } from './known-tokens.ts'
-import { limitToReading, rightsHeader } from './rights.ts'
+import { type KnownToken, KnownTokens, presentedToken, type TokenOptions } from './known-tokens.ts'
+import { actorOf } from './request.ts'
+import { limitTo, rightsHeader } from './rights.ts'
 import { readyPaths } from './routes/information.ts'
+import { UserRequest } from './user-request.ts'
 
 export interface GuardOptions extends TokenOptions {
   /** The HTTP and HTTPS listeners. */
@@ -20,8 +24,8 @@ export interface GuardOptions extends TokenOptions {
   /** This machine's name, an allowed Host. */
   readonly hostname: string
   /**
-   * Returns the name in the `X-Troop-User` of a command on this machine. It replaces the actor, and grants no
-   * access.
+   * Returns the name in the `X-Troop-User` of a command on this machine. It replaces the name of a token,
+   * never that of a user, and grants no access.
    */
   readonly verifyUser?: (signed: string) => string | undefined
   /** Web origins whose pages may use the Admin API, e.g. `https://admin.example.com`. */
@@ -61,8 +65,7 @@ export function createGuard(options: GuardOptions): Middleware {
   if (exposed && !options.isLocalOnly) throw new AdminExposed(formatAddress(exposed))
   const hosts = allowedHosts(options)
   const tokens = new KnownTokens(options)
-  const logWrongToken = wrongTokenLogger(options)
-  const refusedOrigins = new RefusedOrigins(options.logger)
+  const checkOrigin = originCheck(options)
 
   return async (ctx, next) => {
     const { socket } = ctx.req
@@ -71,24 +74,55 @@ export function createGuard(options: GuardOptions): Middleware {
       return next()
     }
     const host = ctx.get('Host')
-    const key = tokens.find(ctx.req)
-    if (!key && needsToken(options) && presentedToken(ctx.req) !== '') logWrongToken(ctx)
     // These paths take any Host while the API is closed, so opening it must not refuse them. A token is still
     // asked for below.
     const takesAnyHost = options.isLocalOnly && publicPaths.has(ctx.path) && !isFromThisMachine(socket)
-    if (!key && !takesAnyHost && !isAllowedHost(host, hosts, options.insecure, socket.localAddress)) {
+    const isOwnHost = takesAnyHost || isAllowedHost(host, hosts, options.insecure, socket.localAddress)
+    const isOpen = !needsToken(options) || ctx.method === 'OPTIONS' || openPaths.has(ctx.path)
+    const token = presentedToken(ctx.req)
+    const key = tokens.find(ctx.req)
+    // A probe must not depend on a lookup.
+    const users = key || token === '' || (isOpen && isOwnHost) ? undefined : options.users
+    using request = users && new UserRequest(ctx, token, users, options.clock)
+    const user = await request?.authenticate()
+    if (user) admitUser(ctx, user)
+    else admitByKey(ctx, key, options)
+    if (!key && !user) {
+      ctx.state.isTokenRefused = needsToken(options) && token !== ''
       const remedy = `add ${ctx.protocol}://${host} to admin_api_origins, or send a valid token`
-      throw forbidden(`Host ${host} is not this Admin API; ${remedy}`)
+      if (!isOwnHost) throw forbidden(`Host ${host} is not this Admin API; ${remedy}`)
     }
-    if (key?.isReader) limitToReading(ctx)
-    ctx.state.scheme = schemeOf(host, options.origins) ?? ctx.protocol
+    checkOrigin(ctx, host)
+    if (!key && !user && !isOpen) throw unauthorized()
+    await actAs(actorOf(ctx), next)
+  }
+}
+
+function admitUser(ctx: Context, user: UserRow): void {
+  limitTo(ctx, rightOf(user.roles))
+  ctx.state.user = user
+  ctx.state.caller = actorOfUser(user.name)
+}
+
+/** @param key  undefined without a valid token */
+function admitByKey(ctx: Context, key: KnownToken | undefined, { verifyUser }: GuardOptions): void {
+  if (key?.isReader) limitTo(ctx, 'read')
+  const signed = ctx.get('X-Troop-User')
+  ctx.state.caller = (signed === '' ? undefined : verifyUser?.(signed)) ?? key?.name
+}
+
+/** Returns a function that refuses the pages of foreign origins, and sets the headers of CORS. */
+function originCheck({ origins, logger }: GuardOptions): (ctx: Context, host: string) => void {
+  const refusedOrigins = new RefusedOrigins(logger)
+  return (ctx, host) => {
+    ctx.state.scheme = schemeOf(host, origins) ?? ctx.protocol
     const origin = ctx.get('Origin')
     ctx.vary('Origin')
     if (origin !== '') {
       // Lets a refused page read the error text, which names the setting.
       ctx.set('Access-Control-Allow-Origin', origin)
       const ownOrigin = origin.toLowerCase() === `${ctx.protocol}://${host}`.toLowerCase()
-      if (!ownOrigin && !options.origins.includes(origin)) {
+      if (!ownOrigin && !origins.includes(origin)) {
         refusedOrigins.log(origin)
         throw forbidden(`Origin ${origin} is not in admin_api_origins`)
       }
@@ -96,16 +130,9 @@ export function createGuard(options: GuardOptions): Middleware {
       ctx.set('Access-Control-Allow-Credentials', 'true')
       ctx.set('Access-Control-Expose-Headers', replyHeaders)
     }
-    if (ctx.method === 'OPTIONS') {
-      ctx.set('Access-Control-Allow-Methods', methods)
-      ctx.set('Access-Control-Allow-Headers', requestHeaders)
-    } else if (needsToken(options) && !openPaths.has(ctx.path)) {
-      if (!key) throw unauthorized()
-      ctx.state.caller = key.name
-    }
-    const user = ctx.get('X-Troop-User')
-    if (user !== '') ctx.state.caller = options.verifyUser?.(user) ?? ctx.state.caller
-    await next()
+    if (ctx.method !== 'OPTIONS') return
+    ctx.set('Access-Control-Allow-Methods', methods)
+    ctx.set('Access-Control-Allow-Headers', requestHeaders)
   }
 }
 
@@ -117,17 +144,8 @@ export function findExposed(
   return options.listens.find(({ host }) => !isLoopback(host))
 }
 
-export function needsToken({ tokens, readTokens, requiresToken = false }: TokenOptions): boolean {
-  return requiresToken || tokens.length + readTokens.length > 0
-}
-
-/** Logs neither the token, which may be a typo away from a valid one, nor the path, which can hold a key. */
-function wrongTokenLogger({ logger, clock }: GuardOptions): (ctx: Context) => void {
-  const throttle = new LogThrottle(clock)
-  return ({ ip: client, method, state: { requestId } }) =>
-    throttle.log('token', (keptBack) =>
-      logger.warn('Admin API token refused', { client, method, requestId, keptBack }),
-    )
+export function needsToken({ tokens, readTokens, requiresToken = false, users }: TokenOptions): boolean {
+  return requiresToken || users !== undefined || tokens.length + readTokens.length > 0
 }
 
 /**

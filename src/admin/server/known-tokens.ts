@@ -1,7 +1,9 @@
 // The tokens of an Admin API. It finds the one that a request presents.
+
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { parseAdminToken } from '../../base/admin-token.ts'
+import type { UserSource } from './user-request.ts'
 
 export interface KnownToken {
   readonly name: string | undefined
@@ -16,6 +18,8 @@ export interface TokenOptions {
   readonly readTokens: readonly string[]
   /** With true, two empty lists admit nobody. By default, they admit everybody. */
   readonly requiresToken?: boolean
+  /** With it, the tokens of users pass, too. */
+  readonly users?: UserSource | undefined
 }
 
 export class KnownTokens {

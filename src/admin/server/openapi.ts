@@ -36,7 +36,7 @@ export function withSpecification(
     method: 'get',
     path: '/openapi.json',
     summary: 'This specification',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse('An OpenAPI document', { type: 'object' }) },
     handle(ctx) {
       document ??= specification(all, described)

@@ -1,12 +1,15 @@
 // Masks secrets in events. Field tables of entities and plugins say which attributes are secret. An attribute
 // that this node has no table for may be secret, so only its name is shown.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
+import { usersTable } from '../../model/stored.ts'
 import { commonFields, type Table, type TableFields } from '../../model/tables/define.ts'
 import { holdsSecret, maskTable } from '../../model/tables/masks.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
+import { includesRight, type Right } from '../../reports/users.ts'
 
 /** Field tables of stored plugin configurations. */
 export interface ConfigurationFields {
@@ -25,7 +28,7 @@ const nodeFields: TableFields = {
   life: { type: 'number' },
 }
 
-/** Rows of an unknown table show their id and the names of their columns. */
+/** Rows of an unknown or hidden table show their id and the names of their columns. */
 const unknownFields: TableFields = { id: commonFields.id }
 
 export class Redaction {
@@ -42,9 +45,9 @@ export class Redaction {
 
   /**
    * Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable.
-   * @param isReader  true if the token can only read; it sees only the texts that are declared as no secrets
+   * @param right  of the caller. Below `admin`, it sees only the texts that are declared as no secrets.
    */
-  show(event: LoggedChange, isReader = false): JsonObject {
+  show(event: LoggedChange, right: Right = 'users'): JsonObject {
     const { position, first, at, entity, operation, actor = null, message, schema } = event
     const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
     return {
@@ -57,14 +60,14 @@ export class Redaction {
       ...(message !== undefined && { message }),
       schema,
       ...(before && after && { changed: changedColumns(before, after) }),
-      old: before && this.#showRow(event, before, isReader),
-      new: after && this.#showRow(event, after, isReader),
+      old: before && this.#showRow(event, before, right),
+      new: after && this.#showRow(event, after, right),
     }
   }
 
   /** Masks a present row of `table` as its events do, for a token that can only read. */
   maskRow({ name, version = 1 }: Table, row: Row): JsonObject {
-    return this.#showRow({ entity: name, schema: version }, row, true)
+    return this.#showRow({ entity: name, schema: version }, row, 'read')
   }
 
   /** Returns one of `columns` that some table hides from a token that can only read. */
@@ -76,9 +79,10 @@ export class Redaction {
   #showRow(
     { entity: name, schema }: Pick<LoggedChange, 'entity' | 'schema'>,
     row: Row,
-    isReader: boolean,
+    right: Right,
   ): JsonObject {
-    const fields = this.#fieldsOf(name, schema, row, isReader)
+    const isHidden = name === usersTable.name && right !== 'users'
+    const fields = !isHidden && this.#fieldsOf(name, schema, row, !includesRight(right, 'admin'))
     if (fields) return maskTable(fields, row)
     return maskTable(isUuid(row.id) ? unknownFields : {}, row)
   }

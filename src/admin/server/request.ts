@@ -1,6 +1,10 @@
 // Reads the parameters, address and caller of a request to the Admin APIs.
+
 import type { RouterContext } from '@koa/router'
+import type { ParameterizedContext } from 'koa'
+import type { Actor } from '../../base/actor.ts'
 import type { JsonObject } from '../../base/json.ts'
+import type { UserRow } from '../../model/entities/users.ts'
 import { readParameters } from './body.ts'
 import { nest } from './parameters.ts'
 
@@ -22,7 +26,13 @@ export function addressOf(ctx: RouterContext): string {
   return `${scheme}://${host}${prefix}${ctx.path}`
 }
 
-/** Returns the actor to record in events: the name of the token, else the client's address. */
-export function actorOf(ctx: RouterContext): string {
-  return ctx.state.caller ?? `admin-api ${ctx.ip}`
+/** Returns the actor to record in events: the user, or the name of the token, else the client's address. */
+export function actorOf(ctx: ParameterizedContext): Actor {
+  const [name, user] = [ctx.state.caller ?? `admin-api ${ctx.ip}`, userOf(ctx)]
+  return user ? { name, userId: user.id, roles: user.roles } : name
+}
+
+/** Returns the user as the guard has admitted it; undefined for a token of the settings. */
+export function userOf(ctx: ParameterizedContext): UserRow | undefined {
+  return ctx.state.user
 }

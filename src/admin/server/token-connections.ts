@@ -8,9 +8,11 @@ export class TokenConnections {
   /** A reverse proxy uses one connection for many callers, so only its latest request counts. */
   readonly #latestTokens = new Map<Socket, KnownToken | undefined>()
   #tokens: KnownTokens
+  #hasUsers: boolean
 
   constructor(options: TokenOptions) {
     this.#tokens = new KnownTokens(options)
+    this.#hasUsers = options.users !== undefined
   }
 
   track(request: IncomingMessage): void {
@@ -20,9 +22,14 @@ export class TokenConnections {
     this.#latestTokens.set(socket, this.#tokens.find(request))
   }
 
-  /** Closes the connections whose token is gone, or has other rights now. */
+  /**
+   * Closes the connections whose token is gone, or has other rights now. Any unknown token may be a user's.
+   */
   reload(options: TokenOptions): void {
+    const losesUsers = this.#hasUsers && !options.users
     this.#tokens = new KnownTokens(options)
-    for (const [socket, token] of this.#latestTokens) if (token && !this.#tokens.has(token)) socket.destroy()
+    this.#hasUsers = options.users !== undefined
+    for (const [socket, token] of this.#latestTokens)
+      if (token ? !this.#tokens.has(token) : losesUsers) socket.destroy()
   }
 }

@@ -1,5 +1,7 @@
 // Stores the registered nodes in Postgres (migrations/core/0003_nodes.ts).
+
 import { type RawBuilder, sql } from 'kysely'
+import { onBehalfOfCaller } from '../../base/actor.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
@@ -80,7 +82,7 @@ export class PostgresRegistry implements Registry {
           where name = ${name} and status <> 'left'`.execute(trx)
         return rows.length > 0
       },
-      { actor },
+      { actor: onBehalfOfCaller(actor) },
     )
     return value
   }

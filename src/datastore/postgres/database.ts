@@ -1,9 +1,11 @@
 // Access to Postgres: pooled queries, transactions that return their log position, and separate connections.
+
 import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import pg from 'pg'
+import { type Actor, nameOfActor } from '../../base/actor.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { Connection } from './connection.ts'
@@ -11,7 +13,7 @@ import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
-import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown } from './errors.ts'
+import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown, UserRevoked } from './errors.ts'
 import { refusesStatement } from './failure.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
@@ -57,7 +59,7 @@ export interface RegistrationRef {
 
 interface TransactionOptions {
   /** Recorded in the events. */
-  readonly actor: string | null
+  readonly actor: Actor | null
   /** Recorded in the first event. */
   readonly message?: string | undefined
   /** Of each statement, the commit included. Default: `queryTimeoutMs`. */
@@ -243,6 +245,7 @@ export class Database {
    * @param work   its handle is invalid afterwards
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
+   * @throws {UserRevoked} the actor is a user who has lost a role: nothing changed
    * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
    */
   async transaction<T>(
@@ -254,7 +257,7 @@ export class Database {
     try {
       const opening = [
         'begin isolation level read committed',
-        `set local troop.actor = ${literal(actor ?? '')}`,
+        `set local troop.actor = ${literal(nameOfActor(actor ?? ''))}`,
         // The guard has locked the tables by then, so this is the wait for rows and for the log.
         `set local lock_timeout = ${connection.lockWaitMs}`,
       ]
@@ -265,7 +268,7 @@ export class Database {
       if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
       const scope = new TransactionScope(connection)
       const value = await scope.run(() => work(createKysely(scope)))
-      return { value, ...(await commit(connection)) }
+      return { value, ...(await commit(connection, actor)) }
     } catch (error) {
       await connection.rollback()
       throw error
@@ -392,14 +395,23 @@ interface Rows<T> {
   readonly rows: readonly T[]
 }
 
-async function commit(connection: Connection): Promise<Pick<Committed<never>, 'stamp' | 'nodes'>> {
+/** See migrations/gateway/0025_users.ts. */
+function userCheck(actor: Actor | null): string {
+  if (actor === null || typeof actor === 'string') return 'select'
+  return `select require_user(${literal(actor.userId)}, ${literal(JSON.stringify(actor.roles))})`
+}
+
+async function commit(
+  connection: Connection,
+  actor: Actor | null,
+): Promise<Pick<Committed<never>, 'stamp' | 'nodes'>> {
   // Nothing was sent, so nothing was committed.
   if (connection.failure !== undefined) throw new DatastoreAway(connection.failure)
   // A trigger may have been dropped since the transaction began. Now the written tables are locked against
   // that.
   const results = await connection
     .query<unknown>(
-      `${connection.guard ?? 'select'}; set constraints all immediate;
+      `${connection.guard ?? 'select'}; set constraints all immediate; ${userCheck(actor)};
        select position, encode(digest, 'hex') as digest from events order by position desc limit 1;
        select name, coalesce(life, -1) as life, case when status = 'left' then
            greatest(0, refuses_after_ms - extract(epoch from clock_timestamp() - forced_at) * 1000)::bigint
@@ -412,12 +424,11 @@ async function commit(connection: Connection): Promise<Pick<Committed<never>, 's
       // Only a rejected statement proves that the commit after it was not executed.
       const refused = error instanceof DatastoreError && refusesStatement(error.cause)
       if (!refused) throw new OutcomeUnknown(error)
+      if ((error.cause as pg.DatabaseError).constraint === 'require_user') throw new UserRevoked(error)
       if (error.sqlState !== undefinedObject) throw error
       throw new DatastoreUnusable('incomplete', 'the tables of the datastore are changing')
     })
-  const [, , heads, lives, end] = results as unknown as [
-    unknown,
-    unknown,
+  const [heads, lives, end] = (results as unknown as unknown[]).slice(-3) as [
     Rows<Stamp>,
     Rows<RegistrationRef>,
     Rows<never>,

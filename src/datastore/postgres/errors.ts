@@ -161,3 +161,10 @@ export class PostgresTooOld extends TroopError {
     })
   }
 }
+
+/** The user on whose behalf a transaction ran is gone, disabled or expired, or has lost a role. */
+export class UserRevoked extends TroopError {
+  constructor(cause: unknown) {
+    super('user-revoked', 'the user was revoked or has lost a role', { cause, expose: true })
+  }
+}

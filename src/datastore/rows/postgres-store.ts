@@ -1,6 +1,8 @@
 // Stores entities in Postgres. Rows are read and written as `to_jsonb` images, like in events, so no column
 // needs its own conversion.
+
 import { type Kysely, type RawBuilder, sql } from 'kysely'
+import type { Actor } from '../../base/actor.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
@@ -68,7 +70,7 @@ export class PostgresStore extends PostgresReader implements Store {
   }
 
   async write(
-    actor: string | null,
+    actor: Actor | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
     { beforeCommit, ...options }: WriteOptions = {},
   ): Promise<WriteResult> {

@@ -1,4 +1,5 @@
 // The interface to stored entities. Reads for caches return a stamp, and writes their position.
+import type { Actor } from '../../base/actor.ts'
 import type { Row } from '../../base/json.ts'
 import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup, Table } from '../../model/tables/define.ts'
@@ -229,10 +230,11 @@ export interface Store extends StampedReader, RowReader {
    * @param work   must await its calls; the transaction is invalid afterwards
    * @throws {AlreadyExists} {DoesNotExist} {StillReferenced} a constraint is violated
    * @throws {NodesTooOld} for the first row that a registered node cannot serve
+   * @throws {UserRevoked} the actor is a user who has lost a role
    * @throws {OutcomeUnknown} the answer to the commit was lost
    */
   write(
-    actor: string | null,
+    actor: Actor | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
     options?: WriteOptions,
   ): Promise<WriteResult>

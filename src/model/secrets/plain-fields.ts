@@ -158,6 +158,7 @@ export const plainEntityFields = withNamingColumns({
   oauth2_credentials: ['client_id', 'redirect_uris'],
   oauth2_tokens: ['authenticated_userid', 'scope'],
   plugins: ['instance_name'],
+  rbac_users: ['roles', 'comment', 'issuer', 'subject'],
   // The manual says that the conditions of a route and the path of a service are no place for a secret. With
   // masks in them, decK would find a difference in most rows.
   routes: ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression'],

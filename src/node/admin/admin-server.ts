@@ -29,7 +29,10 @@ const checkEveryMs = 5000
 
 /** An Admin API without its event streams, which survive a reload. */
 export interface AdminSetup
-  extends Pick<GuardOptions, 'tokens' | 'readTokens' | 'requiresToken' | 'origins' | 'logger' | 'clock'> {
+  extends Pick<
+    GuardOptions,
+    'tokens' | 'readTokens' | 'requiresToken' | 'users' | 'origins' | 'logger' | 'clock'
+  > {
   readonly tlsPolicy?: TlsPolicy
   /** The trusted senders of PROXY headers. Default: no load balancer. */
   readonly trustedIps?: readonly string[]

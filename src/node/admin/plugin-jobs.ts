@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { sql } from 'kysely'
+import { onBehalfOfCaller } from '../../base/actor.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
@@ -189,7 +190,7 @@ export class PluginJobs {
     const run = async (rows: JobRows) => {
       value = await work(rows)
     }
-    const written = await agent.store.write(actor, run, { subject })
+    const written = await agent.store.write(onBehalfOfCaller(actor), run, { subject })
     const isLogged = (name: string) => entitiesOf(plugins()).find((one) => one.name === name)?.logged ?? true
     if (!written.rows.some(({ entity }) => isLogged(entity))) return { value, lagging: [] }
     const { lagging } = await agent.publish(written, config()['cluster.ack_timeout'])

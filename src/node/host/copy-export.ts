@@ -1,5 +1,5 @@
 // Writes a local copy as a file from which `troop config import` makes the same gateway. Each row of the copy
-// is in the file.
+// is in the file, except the users.
 
 import { exportGateway } from '../../admin/declarative/export.ts'
 import type { StoredRows } from '../../admin/declarative/planning/matching.ts'
@@ -12,11 +12,17 @@ import { type CopySnapshot, readSnapshot } from '../../catalog/local-copy/copy-s
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
-import { configuredKinds, tableOf } from '../../model/stored.ts'
+import { configuredKinds, tableOf, usersTable } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { LoadedConfig } from '../../settings/config.ts'
-import { entitiesOf, findMissingPlugins, loadUsablePlugins, pluginTypes, pluginVersions } from './plugins.ts'
+import {
+  findMissingPlugins,
+  importedTables,
+  loadUsablePlugins,
+  pluginTypes,
+  pluginVersions,
+} from './plugins.ts'
 
 export interface CopyExport {
   readonly text: string
@@ -41,7 +47,7 @@ export async function exportCopy(folder: string, { config, path }: LoadedConfig)
   })
   const tables = configuredTables(entities)
   for (const table of tables.values()) requireKnownShape(snapshot, table, folder)
-  const names = new Set(tables.values().map(({ name }) => name))
+  const names = new Set([...tables.values(), usersTable].map(({ name }) => name))
   const otherRows = new Map([...snapshot.rows].filter(([name, rows]) => !names.has(name) && rows.length > 0))
   const stored = configuredRows(snapshot, entities)
   const file = exportGateway({ entities, stored, otherRows, tags: [], format: 'kong', isBackup: true })
@@ -108,7 +114,7 @@ function findLag({ state: { stamp }, receipt }: CopySnapshot): readonly string[]
 
 /** A node copies only the tables of the plugins that it has loaded. */
 async function findGaps({ rows }: CopySnapshot, plugins: readonly Plugin[]): Promise<readonly string[]> {
-  const absent = entitiesOf(plugins).filter(({ name, logged = true }) => logged && !rows.has(name))
+  const absent = importedTables(plugins).filter(({ name }) => !rows.has(name))
   const distinct = async ({ name }: Table, column: string) =>
     (rows.get(name) ?? []).map((row: Row) => String(row[column]))
   const missing = await findMissingPlugins(plugins, { distinct })

@@ -8,7 +8,7 @@ import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
-import { gatewayTables } from '../../model/stored.ts'
+import { gatewayTables, usersTable } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
@@ -160,6 +160,11 @@ export function pluginTypes(plugins: readonly Plugin[]): readonly PluginType[] {
 /** Entities of both models and of plugins. */
 export function entitiesOf(plugins: readonly Plugin[]): readonly Table[] {
   return [...coreEntities, ...storedEntities, ...plugins.flatMap(({ entities }) => entities)]
+}
+
+/** The tables that exports and imports cover. Users are in no file, so that a file admits nobody. */
+export function importedTables(plugins: readonly Plugin[]): readonly Table[] {
+  return entitiesOf(plugins).filter((table) => table.logged !== false && table !== usersTable)
 }
 
 /**

@@ -9,7 +9,7 @@ import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import { GatewayModel } from '../../model/model.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { SystemServices } from './datastore.ts'
-import { entitiesOf, pluginTypes } from './plugins.ts'
+import { importedTables, pluginTypes } from './plugins.ts'
 
 export function openConfiguration(
   database: Database,
@@ -17,7 +17,7 @@ export function openConfiguration(
   { clock, random }: SystemServices,
 ): GatewayConfiguration {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
-  const tables = entitiesOf(plugins).filter(({ logged = true }) => logged)
+  const tables = importedTables(plugins)
   return new GatewayConfiguration({ model, clock, random, tables, store: new PostgresStore(database) })
 }
 

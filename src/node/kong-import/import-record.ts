@@ -2,7 +2,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import { type AnyDatabase, one } from '../../datastore/postgres/migration-session.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
-import { entitiesOf } from '../host/plugins.ts'
+import { importedTables } from '../host/plugins.ts'
 
 /** Stored as the note `imported`, so members are only ever added. */
 export interface ImportRecord {
@@ -33,7 +33,7 @@ export function tablesOfDigest(digest: string): string[] {
 
 /** The tables of the gateway's entities, in the order that references need. */
 export function ownTables(plugins: readonly Plugin[]): string[] {
-  return entitiesOf(plugins).flatMap(({ name, logged = true }) => (logged ? name : []))
+  return importedTables(plugins).map(({ name }) => name)
 }
 
 export async function ownDigest(db: AnyDatabase, plugins: readonly Plugin[]): Promise<string> {

@@ -17,6 +17,7 @@ import type { AdminApisOptions } from '../admin/admin-apis.ts'
 import { copyViewOf } from '../admin/copy-view.ts'
 import { explain } from '../admin/explain.ts'
 import { endRequests } from '../admin/request-ender.ts'
+import { userSourceOf } from '../admin/user-source.ts'
 import { agentHealth } from '../agent/agent-state.ts'
 import { verifyUser } from '../control/local-user.ts'
 import { ClusterActivity } from '../metrics/cluster-activity.ts'
@@ -83,6 +84,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
     tokens: [config.admin_api_token ?? [], config.admin_api_tokens].flat(),
     readTokens: config.admin_api_read_tokens,
     requiresToken: requiresToken(config),
+    users: config.enforce_rbac ? userSourceOf(agent, () => isStale(node)) : undefined,
     verifyUser: (signed) => verifyUser(signed, node.controlToken),
     origins: config.admin_api_origins,
     insecure: config.admin_api_insecure,
@@ -111,14 +113,17 @@ function configurationHash({ expected, agent }: WithMetrics): string {
 }
 
 /** With the reason if the node should get no traffic. */
-function readinessOf({ life, workers, staleness, expected, services }: WithMetrics): {
-  ready: boolean
-  reason?: string
-} {
+function readinessOf(node: WithMetrics): { ready: boolean; reason?: string } {
+  const { life, workers, expected } = node
   if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
   if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
-  if (staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
+  if (isStale(node))
     return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
   if (expected.lack) return { ready: false, reason: expected.lack }
   return { ready: true }
+}
+
+/** True while `cluster.on_stale` makes the node refuse traffic. */
+function isStale({ staleness, services }: WithMetrics): boolean {
+  return Boolean(staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
 }

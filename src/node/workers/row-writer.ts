@@ -1,4 +1,5 @@
 // Writes rows on behalf of plugins.
+import { onBehalfOfCaller } from '../../base/actor.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Store, WriteResult } from '../../datastore/rows/store.ts'
@@ -26,7 +27,7 @@ export interface RowWriterOptions {
 }
 
 /** Recorded in events. */
-const actor = 'plugins'
+const actor = () => onBehalfOfCaller('plugins')
 
 export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: RowWriterOptions): RowWriter {
   const entityOf = (name: string): Table => {
@@ -57,7 +58,7 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
     async update(name, where, values, options) {
       const entity = entityOf(name)
       const revise = (current: Row) => ({ ...current, ...values })
-      const written = await store.write(actor, (rows) => rows.update(entity, where, revise))
+      const written = await store.write(actor(), (rows) => rows.update(entity, where, revise))
       if (written.rows.length === 0) return false
       if (options?.waits) await publishRow(entity, written)
       else void publishCommitted(written, 0)
@@ -66,13 +67,13 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
 
     async insert(name, values) {
       const entity = entityOf(name)
-      const written = await store.write(actor, (rows) => rows.insert(entity, values))
+      const written = await store.write(actor(), (rows) => rows.insert(entity, values))
       return (await publishRow(entity, written)) as Row
     },
 
     async exchange(from, where, to, values) {
       const [old, next] = [entityOf(from), entityOf(to)]
-      const written = await store.write(actor, async (rows) => {
+      const written = await store.write(actor(), async (rows) => {
         const taken = await rows.take(old, where)
         if (taken) await rows.insert(next, { ...commonColumns(taken, next), ...values })
       })
@@ -80,7 +81,7 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
     },
 
     async remove(name, where) {
-      const written = await store.write(actor, (rows) => rows.take(entityOf(name), where))
+      const written = await store.write(actor(), (rows) => rows.take(entityOf(name), where))
       if (written.rows.length === 0) return false
       await publishCommitted(written, ackTimeoutMs())
       return true

@@ -1,5 +1,5 @@
 // Lists the plugins for routes and services.
-import { gatewayTables, tableOf } from '../../model/stored.ts'
+import { gatewayTables, tableOf, usersTable } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { ShippedPlugin } from '../api/shipped.ts'
 import { acl } from './acl/acl.ts'
@@ -100,6 +100,7 @@ export const gatewayPlugins: readonly ShippedPlugin[] = [
 /** The tables of Kong 3's model and of the plugins above, in the order that references need. */
 export const storedEntities: readonly Table[] = [
   ...Object.values(gatewayTables),
+  usersTable,
   ...gatewayPlugins.flatMap(({ gatewayEntities = [], entities }) => [
     ...gatewayEntities.map(tableOf),
     ...entities,

@@ -98,6 +98,12 @@ export const adminSettings = {
     reload: true,
     help: '[File](#secrets-from-files) with the values of `admin_api_read_tokens`, one in each line.',
   },
+  enforce_rbac: {
+    type: 'boolean',
+    default: false,
+    reload: true,
+    help: 'Accepts the tokens of users, and opens `/rbac/users`. It needs `admin_api_token` or `admin_api_tokens`, which have the role `super-admin` and work in an emergency.',
+  },
   admin_api_insecure: {
     type: 'boolean',
     default: false,

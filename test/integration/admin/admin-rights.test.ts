@@ -84,7 +84,6 @@ describe('rights at the Admin API', () => {
     await start({ tokens: ['right'], clock, logger })
     const send = (token: string) =>
       ask('/services/x', { authorization: `Bearer ${token}`, 'x-request-id': token.length })
-    await ask('/services')
     for (const token of ['right', 'a', 'bb', 'ccc']) await send(token)
     await clock.advance(10_000)
     await send('dddd')

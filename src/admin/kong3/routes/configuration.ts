@@ -2,7 +2,7 @@
 // dialect.
 
 import type { RouterContext } from '@koa/router'
-import { isObject, type Json } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
 import type { CopiedFile } from '../../declarative/configuration.ts'
@@ -23,6 +23,7 @@ import {
   type Schema,
   text,
 } from '../../server/admin-operation.ts'
+import { AuditLog } from '../../server/audit-log.ts'
 import { readBody } from '../../server/body.ts'
 import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
 import type { DeliveryOptions } from '../../server/delivery.ts'
@@ -81,6 +82,12 @@ export function configurationRoutes(
 ): readonly AdminOperation[] {
   const run = createRun(options)
   const readerPlans = new ReaderPlans(run, options.clock)
+  const audit = new AuditLog(options)
+
+  const sendExport = (ctx: RouterContext, body: JsonObject): void => {
+    if (!isReader(ctx)) audit.logExport(ctx)
+    send(ctx, 200, body)
+  }
 
   const plan = async (ctx: RouterContext): Promise<ConfigurationResult> => {
     if (isReader(ctx)) return readerPlans.plan(() => readRequest(ctx))
@@ -103,7 +110,7 @@ export function configurationRoutes(
     const at = parseMoment('at', queryOf(ctx).at)
     const ask: Ask<string> = (service) => service.export(tags, format, isReader(ctx), at)
     const config = await run(at === undefined ? 0 : Number.POSITIVE_INFINITY, ask, isReader(ctx))
-    send(ctx, 200, { config })
+    sendExport(ctx, { config })
   }
 
   // Always in a process of its own: during an outage, requests need this thread for their lookups.
@@ -112,7 +119,7 @@ export function configurationRoutes(
     const ask: Ask<CopiedFile> = (service) => service.exportCopy(tags, format, isReader(ctx))
     const { config, position } = await run(Number.POSITIVE_INFINITY, ask, isReader(ctx))
     ctx.set(copyHeader, String(position))
-    send(ctx, 200, { config })
+    sendExport(ctx, { config })
   }
 
   const exportPresent = orFromCopy(options.copy, exportStored, exportCopy)
@@ -122,7 +129,7 @@ export function configurationRoutes(
       method: 'post',
       path: '/config/plan',
       summary: 'What would change if the gateway were as files say; changes nothing',
-      isForReaders: true,
+      right: 'read',
       body: { json: request, form: request },
       bodyBytesMax,
       responses: { 200: described, 400: refused },
@@ -145,7 +152,7 @@ export function configurationRoutes(
       method: 'get',
       path: '/config',
       summary: 'The configuration as a file, with its secrets unless the token can only read',
-      isForReaders: true,
+      right: 'read',
       parameters: [
         queryParameter('tags', 'only what has all of these, separated by commas', text),
         queryParameter('format', 'kong or deck', { type: 'string', enum: ['kong', 'deck'] }),
@@ -166,7 +173,7 @@ export function configurationRoutes(
         200: jsonResponse('The file, and what means something else', objectOf({ config: text, notes: list })),
       },
       async handle(ctx) {
-        send(ctx, 200, { ...(await run(Number.POSITIVE_INFINITY, (service) => service.exportApis())) })
+        sendExport(ctx, { ...(await run(Number.POSITIVE_INFINITY, (service) => service.exportApis())) })
       },
     },
     {

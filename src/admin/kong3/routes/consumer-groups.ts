@@ -81,7 +81,7 @@ class MembershipApi {
       summary,
       handle,
       parameters: parentParameters(path),
-      ...(method === 'get' && { isForReaders: true }),
+      right: method === 'get' ? 'read' : 'consumers',
       ...(method === 'post' && { body: { json: object, form: object } }),
       responses: {
         ...(method === 'get' && { 200: jsonResponse('The rows', object) }),

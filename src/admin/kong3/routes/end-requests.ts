@@ -1,7 +1,9 @@
 // POST /end-requests: ends the open requests, WebSockets and connections of a consumer or a route on all
 // nodes.
+
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
+import { nameOfActor } from '../../../base/actor.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import { isStorable } from '../../../base/text.ts'
 import { gatewayTables } from '../../../model/stored.ts'
@@ -108,7 +110,7 @@ async function answer(ctx: RouterContext, options: EndRequestsOptions, call: Cal
   const { kind, name, limitMs } = call
   const end = async (ids: string[]) => {
     const ended = await options.endRequests({ kind, ids }, limitMs)
-    options.logger.info('open requests ended', { caller: actorOf(ctx), name, ...ended })
+    options.logger.info('open requests ended', { caller: nameOfActor(actorOf(ctx)), name, ...ended })
     nameNodes(ctx, { ...ended, of: ended.nodes })
     return ended
   }

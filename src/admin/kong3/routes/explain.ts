@@ -39,7 +39,7 @@ export function explainRoute(explain: Explain): AdminOperation {
     method: 'post',
     path: '/explain',
     summary: 'Which route takes a request, and why; nothing is sent or counted',
-    isForReaders: true,
+    right: 'read',
     body: { json: question, form: question },
     responses: {
       200: jsonResponse('What would happen', objectOf({ outcome: text, plugins: list, close: list })),

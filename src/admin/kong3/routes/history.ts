@@ -20,7 +20,7 @@ import {
 import { badRequest } from '../../server/errors.ts'
 import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
 import { send } from '../../server/reply.ts'
-import { isReader } from '../../server/rights.ts'
+import { hasRight, isReader } from '../../server/rights.ts'
 import { queryOf } from '../listing.ts'
 
 type Query = ReturnType<typeof queryOf>
@@ -44,7 +44,7 @@ const historyParameters = [
   momentParameter('until', 'only changes up to this'),
   queryParameter(
     'all',
-    'also sessions, tokens, and other writes of plugins and of the expiry',
+    'also sessions, tokens, sign-ins, and other writes of plugins and of the expiry',
     booleanSchema,
   ),
   queryParameter('size', 'changes a page', { ...count, default: sizeDefault }),
@@ -74,13 +74,17 @@ const page = objectOf({
 const difference = objectOf({ from: count, to: count, create: count, update: count, delete: count, changes })
 
 export function historyRoutes(sources: HistorySources): readonly AdminOperation[] {
-  const sourcesFor = (ctx: RouterContext) => ({ ...sources, isReader: isReader(ctx) })
+  const sourcesFor = (ctx: RouterContext) => ({
+    ...sources,
+    isReader: isReader(ctx),
+    showsUsers: hasRight(ctx, 'users'),
+  })
   return [
     {
       method: 'get',
       path: '/history',
       summary: 'The changes of the configuration, newest first: author, time and fields',
-      isForReaders: true,
+      right: 'read',
       parameters: historyParameters,
       responses: {
         200: jsonResponse('One entry for each transaction', page),
@@ -95,7 +99,7 @@ export function historyRoutes(sources: HistorySources): readonly AdminOperation[
       method: 'get',
       path: '/config/diff',
       summary: 'The difference between the configurations at two positions or times',
-      isForReaders: true,
+      right: 'read',
       parameters: differenceParameters,
       responses: {
         200: jsonResponse('The changes that lead from one to the other', difference),

@@ -153,7 +153,7 @@ function textRoute(
     method: 'get',
     path,
     summary,
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse(summary, anything), 503: 'The datastore is away' },
     handle: async (ctx) => send(ctx, 200, await read(queryOf(ctx))),
   }

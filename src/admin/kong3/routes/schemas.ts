@@ -9,7 +9,8 @@ import { tableOf } from '../../../model/stored.ts'
 import type { CredentialEntity } from '../../../reports/credential-entities.ts'
 import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
-import { isReader } from '../../server/rights.ts'
+import { hasRight } from '../../server/rights.ts'
+import { isCredential } from '../consumer-rows.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
 import { refuse, requireValid } from '../refusal.ts'
@@ -41,7 +42,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
       method: 'get',
       path: '/schemas/forms/hints',
       summary: 'Lists the purpose, group and usual fields of each plugin, and the fields without effect',
-      isForReaders: true,
+      right: 'read',
       responses: { 200: jsonResponse('The hints, by entity and by plugin', { type: 'object' }) },
       handle: (ctx) => send(ctx, 200, formHintsOf([...model.entities.values()], plugins)),
     },
@@ -58,18 +59,13 @@ function credentialsRoute({ entities }: GatewayModel): AdminOperation {
     method: 'get',
     path: '/schemas/consumers/credentials',
     summary: 'Lists the entities whose rows can be given to a consumer',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse('Their names, paths and secret fields', { type: 'object' }) },
     handle(ctx) {
-      const isMasked = isReader(ctx) ? isHiddenField : isSecretField
+      const isMasked = hasRight(ctx, 'consumers') ? isSecretField : isHiddenField
       send(ctx, 200, { data: credentials.map((entity) => describeCredential(entity, isMasked)) })
     },
   }
-}
-
-/** Tokens belong to consumers too, but plugins make them. */
-function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
-  return consumer?.reference === 'consumers' && consumer.required === true && !isIssued
 }
 
 function describeCredential(entity: Entity, isMasked: typeof isSecretField): CredentialEntity {
@@ -93,7 +89,7 @@ function documentRoute(
     method: 'get',
     path,
     summary: `Fields and rules of one ${kind}`,
-    isForReaders: true,
+    right: 'read',
     parameters: [pathParameter('name', `of the ${kind}`)],
     responses: { 200: jsonResponse('The schema', { type: 'object' }), 404: `No such ${kind}` },
     handle(ctx) {

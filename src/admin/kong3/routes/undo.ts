@@ -1,5 +1,7 @@
 // Takes changes back: /config/undo/plan returns the plan, and /config/undo applies it.
+
 import type { RouterContext } from '@koa/router'
+import type { Actor } from '../../../base/actor.ts'
 import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
 import { undoRefusal } from '../../declarative/configuration.ts'
 import { createRun, type ServiceOptions } from '../../declarative/configuration-service.ts'
@@ -78,7 +80,7 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
     return first && last ? last.position - first.first + 1 : 0
   }
 
-  const answer = async (ctx: RouterContext, actor?: string): Promise<void> => {
+  const answer = async (ctx: RouterContext, actor?: Actor): Promise<void> => {
     const asked = parseRequest(undoRequest, (await readInput(ctx)).input)
     const range = await chooseChanges(sources, asked)
     if ('code' in range) return send(ctx, 400, undoRefusal([range]))

@@ -83,7 +83,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
     method: 'get',
     path: '/upstreams/:upstreams/health',
     summary: 'Which targets of an upstream are healthy, as this node sees them',
-    isForReaders: true,
+    right: 'read',
     parameters: [
       pathParameter('upstreams', 'name or id'),
       queryParameter('balancer_health', '1 for the upstream as a whole', text),

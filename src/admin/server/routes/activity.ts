@@ -35,7 +35,7 @@ import { parseWords } from '../parameters.ts'
 import type { Redaction } from '../redaction.ts'
 import { send } from '../reply.ts'
 import { parametersOf } from '../request.ts'
-import { isReader, notBySecret } from '../rights.ts'
+import { isReader, notBySecret, rightOfCaller } from '../rights.ts'
 
 export interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
   readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
@@ -116,7 +116,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
           withCounts: parseFlag('counts', counts),
         })
         const data = page.data.map(({ event, ...change }) => {
-          return { ...change, first: event.first, event: redaction.show(event, isReader(ctx)) }
+          return { ...change, first: event.first, event: redaction.show(event, rightOfCaller(ctx)) }
         })
         return { ...page, data }
       },
@@ -257,7 +257,7 @@ function report(path: string, summary: string, { parameters = [], members, read 
     method: 'get',
     path,
     summary,
-    isForReaders: true,
+    right: 'read',
     parameters,
     responses: {
       200: jsonResponse('From all nodes that answer', objectOf({ ...members, unanswered })),

@@ -74,7 +74,7 @@ function membersRoute(cluster: ClusterView, activity: ActivityView | undefined):
     method: 'get',
     path: '/cluster',
     summary: 'The members of the cluster, as this node knows them',
-    isForReaders: true,
+    right: 'read',
     parameters: [queryParameter('status', 'only those in this state', { enum: [...states, 'active'] })],
     responses: { 200: jsonResponse('All at once', objectOf({ data, total: count, ...ownSchema })) },
     async handle(ctx) {
@@ -105,7 +105,7 @@ function positionsRoute(cluster: ClusterView): AdminOperation {
     method: 'get',
     path: '/cluster/positions',
     summary: 'How far every member has applied the log',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse('What nobody knows is null', objectOf(positions)) },
     async handle(ctx) {
       const { head, digest, members } = await cluster.positions()

@@ -24,7 +24,7 @@ import type { LogView } from '../log-view.ts'
 import { nodesTable, type Redaction } from '../redaction.ts'
 import { send, sendNothing } from '../reply.ts'
 import { addressOf, parametersOf } from '../request.ts'
-import { isReader } from '../rights.ts'
+import { rightOfCaller } from '../rights.ts'
 import type { ActivityView } from './activity.ts'
 
 export interface EventSources {
@@ -46,7 +46,7 @@ export function eventRoutes(
     const isPruned = since !== undefined && since < firstKept - 1
     const hasNext = size > 0 && until < head.position
     send(ctx, 200, {
-      data: events.map((event) => redaction.show(event, isReader(ctx))),
+      data: events.map((event) => redaction.show(event, rightOfCaller(ctx))),
       head: head.position,
       first_kept: firstKept,
       ...(isPruned && { pruned: true }),
@@ -62,7 +62,7 @@ export function eventRoutes(
       // A client that reconnects repeats the URL and adds the position in this header.
       since: last === '' ? since : parsePosition('Last-Event-ID', last),
       filter,
-      show: (event) => redaction.show(event, isReader(ctx)),
+      show: (event) => redaction.show(event, rightOfCaller(ctx)),
       log,
       watchMembers: members ? (onChange) => activity.watchMembers(onChange) : undefined,
     })
@@ -75,7 +75,7 @@ export function eventRoutes(
       method: 'get',
       path: '/cluster/events',
       summary: 'The log: every change, in order',
-      isForReaders: true,
+      right: 'read',
       parameters: [
         queryParameter('since', 'only events after this position', count),
         queryParameter('size', 'events a page', { ...count, maximum: sizeMax, default: sizeDefault }),

@@ -90,7 +90,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly A
       method: 'get',
       path: '/health',
       summary: 'Whether the process answers, and what it is like',
-      isForReaders: true,
+      right: 'none',
       isOpen: true,
       responses: { 200: jsonResponse('It does', objectOf(state, { ...why, ...certainty })) },
       handle: (ctx) => send(ctx, 200, { ...health() }),
@@ -100,7 +100,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly A
         method: 'get',
         path,
         summary: 'Whether traffic may be sent to this node',
-        isForReaders: true,
+        right: 'none',
         isOpen: true,
         responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
         handle(ctx) {

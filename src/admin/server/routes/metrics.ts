@@ -9,7 +9,7 @@ export function metricsRoute(metrics: () => Promise<string>): AdminOperation {
     method: 'get',
     path: '/metrics',
     summary: 'All that the node counts and measures, for Prometheus',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: { description: "In Prometheus' text format", content: { [contentType]: text } } },
     async handle(ctx) {
       ctx.set('Content-Type', contentType)

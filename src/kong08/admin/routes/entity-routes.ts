@@ -71,7 +71,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
       method: 'get',
       path,
       summary: `Lists ${entity.name}${of}`,
-      isForReaders: true,
+      right: 'read',
       parameters: [...owner, ...listParameters(entity)],
       responses: {
         200: jsonResponse('A page', schemaRef(`${entity.name}-list`)),
@@ -108,7 +108,7 @@ export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes)
       method: 'get',
       path: `${path}/:${item}`,
       summary: `Shows one of the ${entity.name}${of}`,
-      isForReaders: true,
+      right: 'read',
       parameters: [...oneItem, ifNoneMatch],
       responses: {
         200: jsonResponse('The row', schemaRef(entity.name), ['ETag']),

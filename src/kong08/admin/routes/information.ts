@@ -45,7 +45,7 @@ function nodeRoute(store: Store, information: Information, plugins: readonly Plu
     method: 'get',
     path: '/',
     summary: 'What this node is',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse('The node', node), 503: 'The datastore is away' },
     async handle(ctx) {
       send(ctx, 200, {
@@ -82,7 +82,7 @@ function statusRoute(
     method: 'get',
     path: '/status',
     summary: 'Connections and requests of this node, rows of each collection',
-    isForReaders: true,
+    right: 'read',
     responses: { 200: jsonResponse('Counts', schema), 503: 'The datastore is away' },
     async handle(ctx) {
       const counts = entities.map(async (entity) => [entity.name, await store.count(entity)] as const)

@@ -35,7 +35,7 @@ function enabledRoute(plugins: readonly Plugin[]): AdminOperation {
     method: 'get',
     path: '/plugins/enabled',
     summary: 'Names of the plugins that this node has',
-    isForReaders: true,
+    right: 'read',
     responses: {
       200: jsonResponse('All of them', objectOf({ enabled_plugins: { type: 'array', items: text } })),
     },
@@ -53,7 +53,7 @@ function schemaRoute(plugins: readonly Plugin[]): AdminOperation {
     method: 'get',
     path: '/plugins/schema/:name',
     summary: "What a plugin's configuration may hold",
-    isForReaders: true,
+    right: 'read',
     parameters: [pathParameter('name', 'of a plugin that this node has')],
     responses: { 200: description, 404: 'This node has no plugin of this name' },
     handle(ctx) {

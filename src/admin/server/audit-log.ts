@@ -1,0 +1,40 @@
+// Logs what the history cannot show: refused requests, and exports with secrets. No line has a token, which
+// may be a typo away from a valid one, nor a path, which can hold a key.
+import type { ParameterizedContext } from 'koa'
+import type { Clock } from '../../base/clock.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+
+export class AuditLog {
+  readonly #logger: Logger
+  /** Each caller has its own turn, so that nobody hides behind the lines of others. */
+  readonly #throttle: LogThrottle
+
+  constructor({ logger, clock }: { readonly logger: Logger; readonly clock: Clock }) {
+    this.#logger = logger
+    this.#throttle = new LogThrottle(clock)
+  }
+
+  /** For a response with status 401 or 403. */
+  logRefusal(ctx: ParameterizedContext): void {
+    const { status, state } = ctx
+    if (state.isTokenRefused) this.#log('warn', 'Admin API token refused', ctx)
+    else this.#log('warn', 'Admin API request refused', ctx, { status, ...callOf(ctx) })
+  }
+
+  logExport(ctx: ParameterizedContext): void {
+    this.#log('info', 'configuration exported with secrets', ctx, callOf(ctx))
+  }
+
+  #log(level: 'info' | 'warn', sentence: string, ctx: ParameterizedContext, fields = {}): void {
+    const { ip: client, method, state } = ctx
+    this.#throttle.log(`${sentence} ${state.caller}`, (keptBack) =>
+      this.#logger[level](sentence, { ...fields, client, method, requestId: state.requestId, keptBack }),
+    )
+  }
+}
+
+/** The route is a pattern, such as `/key-auths/:keyauth_credentials`. */
+function callOf({ state: { caller, route } }: ParameterizedContext) {
+  return { caller, route }
+}

@@ -1,0 +1,107 @@
+// A request with the token of a user. The guard admits a request when it begins, but a client can hold its
+// body back, and an event stream does not end. Such a request loses its connection when the user is revoked.
+// Any other one ends by itself, and its commit is checked by the datastore (base/actor.ts).
+import type { ParameterizedContext } from 'koa'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { LoggedChange } from '../../event-log/event-pages.ts'
+import { hasExpired, hashToken, type UserRow } from '../../model/entities/users.ts'
+import { usersTable } from '../../model/stored.ts'
+import type { LogView } from './log-view.ts'
+
+/** The users as this node has applied them. */
+export interface UserSource extends Pick<LogView, 'watch'> {
+  /** @throws {AdminError} 503 if the node cannot tell */
+  find(tokenHash: string): Promise<UserRow | null>
+}
+
+/** The longest timer in Node. */
+const timerMsMax = 2 ** 31 - 1
+
+export class UserRequest implements Disposable {
+  readonly #ctx: ParameterizedContext
+  readonly #users: UserSource
+  readonly #clock: Clock
+  readonly #tokenHash: string
+  readonly #watch: { end(): void }
+  #user: UserRow | undefined
+  /** Counts changes of the user, so that a lookup notices one that overtakes it. */
+  #changes = 0
+  #expiry: Timer | undefined
+
+  constructor(ctx: ParameterizedContext, token: string, users: UserSource, clock: Clock) {
+    this.#ctx = ctx
+    this.#users = users
+    this.#clock = clock
+    this.#tokenHash = hashToken(token)
+    this.#watch = users.watch({ apply: (events) => this.#onEvents(events), onGap: () => this.#recheck() })
+  }
+
+  /** Returns undefined if the token admits nobody. */
+  async authenticate(): Promise<UserRow | undefined> {
+    const user = await this.#find()
+    if (!user?.enabled || hasExpired(user, this.#clock.now())) return undefined
+    this.#user = user
+    this.#check(user)
+    return user
+  }
+
+  /** An event stream outlasts its handler, and is watched until it closes. */
+  [Symbol.dispose](): void {
+    const { respond, res } = this.#ctx
+    if (respond === false && !res.closed) res.once('close', () => this.#stop())
+    else this.#stop()
+  }
+
+  async #find(): Promise<UserRow | null> {
+    const changes = this.#changes
+    const user = await this.#users.find(this.#tokenHash)
+    return changes === this.#changes ? user : this.#find()
+  }
+
+  #onEvents(events: readonly LoggedChange[]): void {
+    for (const { entity, old, new: row } of events) {
+      if (entity !== usersTable.name || old?.token_hash !== this.#tokenHash) continue
+      this.#changes++
+      this.#check(row as UserRow | null)
+    }
+  }
+
+  /** The node has skipped events. Nothing leaves for the client until the user is known again. */
+  #recheck(): void {
+    this.#changes++
+    if (!this.#user) return
+    const { socket } = this.#ctx.req
+    socket.cork()
+    void this.#find()
+      .catch(() => null)
+      .then((user) => this.#check(user))
+      .finally(() => socket.uncork())
+  }
+
+  #check(present: UserRow | null): void {
+    if (!this.#user) return
+    this.#expiry?.cancel()
+    const nowMs = this.#clock.now()
+    if (!present || !keepsRights(this.#user, present) || hasExpired(present, nowMs)) this.#revoke()
+    else if (present.expires_at !== null) {
+      const delayMs = Math.min(present.expires_at - nowMs, timerMsMax)
+      this.#expiry = this.#clock.after(delayMs, () => this.#check(present))
+    }
+  }
+
+  #revoke(): void {
+    const { req, respond } = this.#ctx
+    if (!req.complete || respond === false) req.socket.destroy()
+  }
+
+  #stop(): void {
+    this.#user = undefined
+    this.#watch.end()
+    this.#expiry?.cancel()
+  }
+}
+
+function keepsRights(admitted: UserRow, { id, token_hash, enabled, roles }: UserRow): boolean {
+  const isSame = id === admitted.id && token_hash === admitted.token_hash
+  return isSame && enabled && admitted.roles.every((role) => roles.includes(role))
+}
