@@ -2,7 +2,13 @@ import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { certificateFaults, certificateWarnings } from '../src/node/host/certificates.ts'
-import { type Config, type LoadedConfig, loadConfig, maskConfiguration } from '../src/settings/config.ts'
+import {
+  type Config,
+  type LoadedConfig,
+  loadConfig,
+  maskConfiguration,
+  signInOf,
+} from '../src/settings/config.ts'
 import { type ConfigIssue, ConfigurationInvalid } from '../src/settings/errors.ts'
 
 export class Check extends TroopCommand {
@@ -18,6 +24,8 @@ export class Check extends TroopCommand {
     for (const [name, origin] of loaded.origins) {
       if (loaded.config.fromKong.includes(name)) this.printer.line('info', `${name}: from ${origin}`)
     }
+    const signIn = signInOf(loaded.config)
+    if (signIn) this.printer.line('info', `Register this redirect URI at the issuer: ${signIn.redirectUri}`)
     this.printNotices(loaded)
     this.printer.line('ok', 'The configuration is valid')
   }
@@ -28,7 +36,16 @@ export class Check extends TroopCommand {
       const { config, path: read, origins, notices, warnings } = await checkFiles(await loadConfig({ path }))
       const configuration = maskConfiguration(config)
       const sources = Object.fromEntries(origins)
-      this.printJson({ valid: true, path: read ?? null, notices, warnings, configuration, sources })
+      const redirect_uri = signInOf(config)?.redirectUri
+      this.printJson({
+        valid: true,
+        path: read ?? null,
+        notices,
+        warnings,
+        configuration,
+        sources,
+        redirect_uri,
+      })
     } catch (error) {
       if (!(error instanceof ConfigurationInvalid)) throw error
       process.exitCode = 1

@@ -142,6 +142,11 @@ export function isDbless({ kong_dbless, database }: Config): boolean {
   return kong_dbless && database === undefined
 }
 
+/** Returns undefined if people cannot sign in to the Admin UI. */
+export function signInOf({ admin_gui_auth, admin_gui_auth_conf }: Values): Values['admin_gui_auth_conf'] {
+  return admin_gui_auth && admin_gui_auth_conf
+}
+
 export function withoutSecrets(config: Config): PublicConfig {
   const shown = settingsList.filter(([, { secret }]) => !secret)
   return Object.fromEntries(shown.map(([name]) => [name, config[name]])) as unknown as PublicConfig
@@ -270,7 +275,7 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
       remedy: `use 127.0.0.1:${values.cluster_listen_rpc.port}`,
     })
   }
-  faults.push(...pairFaults(values), ...userFaults(values))
+  faults.push(...pairFaults(values), ...userFaults(values), ...signInFaults(loaded))
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
     faults.push({
@@ -299,6 +304,15 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
   return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
 }
 
+function signInFaults({ values, faults }: Loaded): ConfigIssue[] {
+  if (values.admin_gui_auth === undefined) return []
+  const isReported = (name: string) => faults.some(({ property }) => property.startsWith(name))
+  const needed = ['enforce_rbac', 'admin_gui_auth_conf'] as const
+  const missing = needed.filter((name) => !values[name] && !isReported(name))
+  const remedy = 'see docs/reference/admin-sign-in.md'
+  return missing.map((name) => ({ property: 'admin_gui_auth', reason: `needs ${name}`, remedy }))
+}
+
 /** Settings without effect next to the others. */
 function withoutEffect(loaded: Loaded): ConfigIssue[] {
   const { origins, values } = loaded
@@ -310,6 +324,9 @@ function withoutEffect(loaded: Loaded): ConfigIssue[] {
   }
   for (const name of replacedByUrl(values['postgres.url'])) {
     if (origins.has(name)) say(name, '`postgres.url` has this part too, and comes first')
+  }
+  if (values.admin_gui_auth_conf && !signInOf(values)) {
+    say('admin_gui_auth_conf', 'nobody signs in without `admin_gui_auth`')
   }
   const takesHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
   const adminCertificate = settingOf('admin_api_ssl_cert', values)

@@ -92,10 +92,12 @@ function withPlainBlanks(text: string): string {
 
 /** Keeps numbers as typed if the setting is text: YAML would drop the leading zero of a password. */
 function typed(node: unknown, name: SettingName): unknown {
-  const { isScalar, isSeq } = loadYaml()
+  const { isMap, isScalar, isSeq } = loadYaml()
   const { type } = settings[name]
   if (type === 'number' || type === 'boolean' || type === 'duration') return plain(node)
   if (isSeq(node)) return node.items.map((item) => typed(item, name))
+  if (type === 'sign-in' && isMap(node))
+    return Object.fromEntries(node.items.map((pair) => [keyOf(pair), typed(pair.value, name)]))
   return isScalar(node) && typeof node.value !== 'string' ? node.source : plain(node)
 }
 

@@ -53,6 +53,8 @@ export type Setting = Common &
     | { type: 'secret-file'; holds: string }
     /** A list, or one text with commas. `items` is the format of each element. */
     | { type: 'list'; default: readonly string[]; items?: Form }
+    /** A mapping, or its JSON, with the members of sign-in-conf.ts. */
+    | { type: 'sign-in' }
     /** Accepted without effect, and not parsed. */
     | { type: 'ignored'; noEffectReason: string }
   )

@@ -3,6 +3,7 @@
 import type { Address } from '../base/net/address.ts'
 import type { Listener } from '../base/net/listener.ts'
 import type { Setting } from './setting.ts'
+import type { SignInConf } from './sign-in-conf.ts'
 import { adminSettings } from './topics/admin.ts'
 import { bodySettings } from './topics/body.ts'
 import { clusterSettings } from './topics/cluster.ts'
@@ -46,6 +47,7 @@ interface Parsed {
   'secret-file': string
   list: readonly string[]
   paths: readonly string[]
+  'sign-in': SignInConf
   ignored: undefined
 }
 

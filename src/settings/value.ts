@@ -11,6 +11,7 @@ import { validateRange } from '../base/net/address-list.ts'
 import { type Listener, parseFlag } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import type { Form, Setting } from './setting.ts'
+import { parseSignInConf } from './sign-in-conf.ts'
 
 /** Base directories of relative paths. */
 export interface BaseDirs {
@@ -47,6 +48,8 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
       return parseList(raw, (text) => parseItem(text, setting.items), setting.defaultWord)
     case 'paths':
       return parseList(raw, (path) => parsePath(path, bases))
+    case 'sign-in':
+      return parseSignInConf(raw)
     case 'ignored':
       return { value: undefined }
   }

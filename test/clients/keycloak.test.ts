@@ -2,6 +2,7 @@
 // file.
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { requireProgram } from '../support/programs/program.ts'
+import { adminSignInSuite } from './keycloak/admin-sign-in-suite.ts'
 import { bearerSuite } from './keycloak/bearer-suite.ts'
 import { oauth2ProxySuite } from './keycloak/oauth2-proxy-suite.ts'
 import { oidcSuite } from './keycloak/oidc-suite.ts'
@@ -28,4 +29,5 @@ describe('Keycloak', () => {
   openidConnectSuite(() => stage)
   oidcSuite(() => stage)
   oauth2ProxySuite(() => stage)
+  adminSignInSuite(() => stage)
 })

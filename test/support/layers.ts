@@ -51,7 +51,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   'base/rpc': ['base'],
   reports: ['base'],
-  settings: ['base'],
+  settings: ['base', 'reports/users.ts'],
   'model/tables': ['base'],
   model: ['base', 'model/tables'],
   'datastore/postgres': ['base', 'migrations'],

@@ -41,6 +41,7 @@ import { historyRoutes } from './routes/history.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
 import { addUnlessTaken, type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
+import { type SignInOptions, signInRoutes } from './routes/sign-in.ts'
 import { tagRoutes } from './routes/tags.ts'
 import { undoRoutes } from './routes/undo.ts'
 import { type TargetHealthSource, upstreamHealthRoutes } from './routes/upstream-health.ts'
@@ -63,6 +64,8 @@ export interface GatewayAdminOptions
   readonly explain: Explain
   /** Undefined without workers: the route is absent then. */
   readonly endRequests?: EndRequests
+  /** Undefined if people cannot sign in. It has no effect without `users`. */
+  readonly signIn?: SignInOptions | undefined
   readonly targetHealth: TargetHealthSource
   readonly pluginRoutes: readonly PluginRoute[]
   /** Returns the node's metrics in Prometheus' text format. */
@@ -74,7 +77,8 @@ export interface GatewayAdminOptions
  * @throws {TroopError} `plugin-broken` if the path of a plugin's route is taken
  */
 export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
-  const app = createAdminServer(options, servePage(packageFile('dist/page/')))
+  const hasSignIn = Boolean(options.users && options.signIn)
+  const app = createAdminServer({ ...options, hasSignIn }, servePage(packageFile('dist/page/')))
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
@@ -123,7 +127,11 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
 
 /** They exist only with `enforce_rbac`. Otherwise a caller without a token could leave users for later. */
 function accessRoutes(options: GatewayAdminOptions, model: GatewayModel): readonly AdminOperation[] {
-  return [...withCopyReads(options, (source) => userRoutes(source, model)), userInfoRoute(options.clock)]
+  return [
+    ...withCopyReads(options, (source) => userRoutes(source, model)),
+    userInfoRoute(options.clock),
+    ...(options.signIn ? signInRoutes(options.signIn, options) : []),
+  ]
 }
 
 const description =

@@ -15,7 +15,7 @@ export interface AdminOperation {
   /** Without the parameters that all routes share. */
   readonly parameters?: readonly Parameter[]
   readonly body?: Body
-  /** For a route that takes more than the usual 10 MB. Its handler reads the body with this limit. */
+  /** For a route with another limit than the usual 10 MB. Its handler reads the body with this limit. */
   readonly bodyBytesMax?: number
   /** By status, without the errors that all routes share. A string is the description of an error. */
   readonly responses: Readonly<Record<number, RouteResponse | string>>

@@ -7,12 +7,12 @@ import { includesRight } from '../../reports/users.ts'
 import type { AdminOperation } from './admin-operation.ts'
 import { AuditLog } from './audit-log.ts'
 import { checkContentLength } from './body.ts'
-import { badRequest, NodeStarts, notFound, toErrorResponse, unexpected } from './errors.ts'
+import { badRequest, NodeStarts, notFound, SignInUnavailable, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
 import { send } from './reply.ts'
 import { requireRight } from './rights.ts'
 
-export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'> {
+export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock' | 'hasSignIn'> {
   /** Troop's version, e.g. `0.1.0`. */
   readonly version: string
   readonly random: Random
@@ -84,7 +84,7 @@ function setRequestId(random: Random): Middleware {
 }
 
 /** Logs unexpected errors and sends a 500 without their text, which may hold secrets. */
-function handleErrors({ logger, clock }: OpenServerOptions): Middleware {
+function handleErrors({ logger, clock, hasSignIn }: OpenServerOptions): Middleware {
   const audit = new AuditLog({ logger, clock })
   return async (ctx, next) => {
     const start = clock.monotonic()
@@ -92,12 +92,16 @@ function handleErrors({ logger, clock }: OpenServerOptions): Middleware {
       await next()
     } catch (error) {
       const response = toErrorResponse(error, !['GET', 'HEAD'].includes(ctx.method))
-      if (!response || (response.status === 503 && !(error instanceof NodeStarts))) {
+      const isQuiet = error instanceof NodeStarts || error instanceof SignInUnavailable
+      if (!response || (response.status === 503 && !isQuiet)) {
         const { requestId } = ctx.state
         logger.error('admin request failed', { method: ctx.method, path: ctx.path, requestId, error })
       }
       const { status, body, headers = {} } = response ?? unexpected
       ctx.set(headers)
+      // The page learns from this challenge that it can offer a sign-in.
+      if (status === 401 && hasSignIn)
+        ctx.set('WWW-Authenticate', 'Bearer realm="troop", OpenID realm="troop"')
       send(ctx, status, body)
       if (status === 401 || status === 403) audit.logRefusal(ctx)
     }

@@ -18,12 +18,16 @@ export interface SentParameters {
 
 /**
  * Any method may have a body.
- * @throws {AdminError} 400 for a malformed body, 413 above `bodyBytesMax`, 415 for an unsupported
+ * @throws {AdminError} 400 for a malformed body, 413 above `bytesMax`, 415 for an unsupported
  *   Content-Type
  */
-export async function readParameters(request: IncomingMessage, queryString: string): Promise<SentParameters> {
+export async function readParameters(
+  request: IncomingMessage,
+  queryString: string,
+  bytesMax = bodyBytesMax,
+): Promise<SentParameters> {
   const query = parseForm(queryString)
-  const body = await readBody(request)
+  const body = await readBody(request, bytesMax)
   if (body.length === 0) return { query, form: [], json: {} }
   const type = request.headers['content-type'] ?? ''
   const parse = parsers.find(([media]) => media.test(type))?.[1]

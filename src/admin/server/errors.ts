@@ -21,8 +21,8 @@ export class AdminError extends TroopError {
 }
 
 export const badRequest = (text: string) => new AdminError(400, text)
-export const unauthorized = () =>
-  new AdminError(401, 'Unauthorized', { 'WWW-Authenticate': 'Bearer realm="troop"' })
+export const unauthorized = (text = 'Unauthorized') =>
+  new AdminError(401, text, { 'WWW-Authenticate': 'Bearer realm="troop"' })
 export const usersUnknown = () =>
   new AdminError(
     503,
@@ -48,6 +48,13 @@ export const tooManyStreams = (open: number) =>
 export class NodeStarts extends AdminError {
   constructor(reason: string) {
     super(503, reason)
+  }
+}
+
+/** Anybody can ask for a sign-in, so its cause is logged with a throttle, and not for each request. */
+export class SignInUnavailable extends AdminError {
+  constructor(reason: string) {
+    super(503, reason, { 'Retry-After': '2' })
   }
 }
 

@@ -36,12 +36,16 @@ export interface GuardOptions extends TokenOptions {
    * Allows such a listener too, as Kong's variables open it. Other machines then get only probes and metrics.
    */
   readonly isLocalOnly?: boolean
+  /** True if this API has the routes of a sign-in. Beginning and finishing one then needs no token. */
+  readonly hasSignIn?: boolean
   readonly logger: Logger
   readonly clock: Clock
 }
 
 /** Open without a token, which load balancers usually don't have. */
 const openPaths: ReadonlySet<string> = new Set(['/health', ...readyPaths])
+
+export const signInPath = '/auth'
 
 /** Other machines get these from an Admin API that is for its own machine only. */
 const publicPaths: ReadonlySet<string> = new Set([...openPaths, '/status', '/metrics'])
@@ -78,7 +82,7 @@ export function createGuard(options: GuardOptions): Middleware {
     // asked for below.
     const takesAnyHost = options.isLocalOnly && publicPaths.has(ctx.path) && !isFromThisMachine(socket)
     const isOwnHost = takesAnyHost || isAllowedHost(host, hosts, options.insecure, socket.localAddress)
-    const isOpen = !needsToken(options) || ctx.method === 'OPTIONS' || openPaths.has(ctx.path)
+    const isOpen = !needsToken(options) || isForAnybody(ctx, options)
     const token = presentedToken(ctx.req)
     const key = tokens.find(ctx.req)
     // A probe must not depend on a lookup.
@@ -96,6 +100,11 @@ export function createGuard(options: GuardOptions): Middleware {
     if (!key && !user && !isOpen) throw unauthorized()
     await actAs(actorOf(ctx), next)
   }
+}
+
+function isForAnybody({ method, path }: Context, { hasSignIn = false }: GuardOptions): boolean {
+  if (method === 'OPTIONS' || openPaths.has(path)) return true
+  return hasSignIn && path === signInPath && (method === 'GET' || method === 'POST')
 }
 
 function admitUser(ctx: Context, user: UserRow): void {

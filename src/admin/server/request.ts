@@ -8,8 +8,8 @@ import type { UserRow } from '../../model/entities/users.ts'
 import { readParameters } from './body.ts'
 import { nest } from './parameters.ts'
 
-export async function parametersOf(ctx: RouterContext): Promise<JsonObject> {
-  const { query, form, json } = await readParameters(ctx.req, ctx.querystring)
+export async function parametersOf(ctx: RouterContext, bytesMax?: number): Promise<JsonObject> {
+  const { query, form, json } = await readParameters(ctx.req, ctx.querystring, bytesMax)
   return nest([...query, ...form], json)
 }
 

@@ -12,11 +12,12 @@ import type { CacheView } from '../../kong08/admin/cache-view.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { requiresToken } from '../../settings/admin-tokens.ts'
-import { isDbless, maskConfiguration } from '../../settings/config.ts'
+import { isDbless, maskConfiguration, signInOf } from '../../settings/config.ts'
 import type { AdminApisOptions } from '../admin/admin-apis.ts'
 import { copyViewOf } from '../admin/copy-view.ts'
 import { explain } from '../admin/explain.ts'
 import { endRequests } from '../admin/request-ender.ts'
+import type { SignInIssuer } from '../admin/sign-in-issuer.ts'
 import { userSourceOf } from '../admin/user-source.ts'
 import { agentHealth } from '../agent/agent-state.ts'
 import { verifyUser } from '../control/local-user.ts'
@@ -30,6 +31,7 @@ import { retentionOf } from './node-setup.ts'
 export interface WithMetrics extends WithJobs {
   readonly cacheView: CacheView
   readonly metrics: Metrics
+  readonly signInIssuer: SignInIssuer
 }
 
 /** @param plugins  default: the loaded ones; a reload passes the new ones for a check */
@@ -37,6 +39,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
   const { agent, database, workers } = node
   const { config, adminPair } = node.setup
   const { clock, random, logger } = node.services
+  const signIn = signInOf(config)
   return {
     config,
     name: agent.cluster.name,
@@ -85,8 +88,10 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
     readTokens: config.admin_api_read_tokens,
     requiresToken: requiresToken(config),
     users: config.enforce_rbac ? userSourceOf(agent, () => isStale(node)) : undefined,
+    signIn: signIn && node.signInIssuer.optionsOf(signIn),
     verifyUser: (signed) => verifyUser(signed, node.controlToken),
-    origins: config.admin_api_origins,
+    // The page signs in from the address of the redirect URI, before it has a token.
+    origins: [...config.admin_api_origins, ...(signIn ? [new URL(signIn.redirectUri).origin] : [])],
     insecure: config.admin_api_insecure,
     accessLog: node.logs.adminAccessLog,
     logger: logger.scope('admin'),

@@ -1,6 +1,7 @@
 // Starts the metrics, and opens the Admin APIs on the ports that the waiting room gives up.
 import { CacheView } from '../../kong08/admin/cache-view.ts'
 import { AdminApis } from '../admin/admin-apis.ts'
+import { SignInIssuer } from '../admin/sign-in-issuer.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { adminOptionsOf, type WithMetrics } from './admin-options.ts'
 import type { WithJobs } from './jobs.ts'
@@ -16,7 +17,8 @@ export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
   const cacheView = new CacheView(agent.catalog, () => workers.count('routed'))
   const metrics = life.resources.use('metrics', createMetrics(earlier))
   metrics.start()
-  const node = { ...earlier, cacheView, metrics, admins: new AdminApis() }
+  const signInIssuer = life.resources.use('issuer of sign-ins', createSignInIssuer(earlier))
+  const node = { ...earlier, cacheView, metrics, signInIssuer, admins: new AdminApis() }
   node.statusListener.serve(adminOptionsOf(node))
   await node.waitingRoom.stop()
   const { config } = setup
@@ -29,6 +31,17 @@ export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
   // A token file may have changed while the ports opened.
   if (setup.config !== config) later.reloadAdmins()
   return node
+}
+
+function createSignInIssuer({ setup, services }: WithJobs): SignInIssuer {
+  return new SignInIssuer({
+    clock: services.clock,
+    logger: services.logger.scope('admin'),
+    network: () => ({
+      authorities: setup.proxy.upstreamTls.authorities,
+      outgoingProxy: setup.proxy.outgoingProxy,
+    }),
+  })
 }
 
 function createMetrics(node: WithJobs): Metrics {

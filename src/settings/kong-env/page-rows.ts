@@ -24,6 +24,18 @@ export const pageRows: Record<string, Row> = {
     }),
   })),
   ADMIN_GUI_API_URL: translated(['admin_api_origins'], originsHelp, origins),
+  ADMIN_GUI_AUTH: translated(['admin_gui_auth'], 'Refused unless it is `openid-connect`.', signInMethod),
+  ADMIN_GUI_AUTH_CONF: translated(['admin_gui_auth_conf'], '', (text, { textOf, isOwn }) =>
+    textOf('ADMIN_GUI_AUTH') === 'openid-connect' || isOwn('admin_gui_auth')
+      ? { texts: { admin_gui_auth_conf: text } }
+      : { unused: 'KONG_ADMIN_GUI_AUTH is not openid-connect' },
+  ),
+}
+
+function signInMethod(text: string): Outcome {
+  if (text === 'openid-connect') return { texts: { admin_gui_auth: text } }
+  const remedy = "write openid-connect, or remove the variable and sign in with users' tokens"
+  return { refusal: { reason: "Troop's Admin UI has no sign-in by password", remedy } }
 }
 
 /** The port does not open by default, as it would serve the whole Admin API, and Kong's serves only files. */

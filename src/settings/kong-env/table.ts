@@ -124,7 +124,6 @@ const roleRows: Record<string, Row> = {
     switchedOff,
   ),
   ENFORCE_RBAC: guard("Troop does not have Kong's roles", useTokens, oneOf('off')),
-  ADMIN_GUI_AUTH: guard("Troop's Admin UI does not have Kong's logins", useTokens),
   AUDIT_LOG: guard(
     "Troop does not write Kong's audit log",
     'use admin_access_log and the log of events, and remove the variable',

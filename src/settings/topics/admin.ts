@@ -117,4 +117,24 @@ export const adminSettings = {
     reload: true,
     help: 'Web origins (`https://admin.example.com`) whose pages may call the Admin APIs, also by their host name.',
   },
+  admin_gui_auth: {
+    type: 'text',
+    choices: ['openid-connect'],
+    defaultText: 'none',
+    reload: true,
+    help: 'Lets people [sign in](admin-sign-in.md) to the Admin UI at an issuer. It needs `enforce_rbac` and `admin_gui_auth_conf`.',
+  },
+  admin_gui_auth_conf: {
+    type: 'sign-in',
+    secret: true,
+    reload: true,
+    help: 'The [issuer, client and roles](admin-sign-in.md#members-of-admin_gui_auth_conf) of the sign-in: a mapping, or JSON in a variable.',
+  },
+  admin_gui_auth_conf_file: {
+    type: 'secret-file',
+    holds: 'admin_gui_auth_conf',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the JSON of `admin_gui_auth_conf`.',
+  },
 } as const satisfies Record<string, Setting>

@@ -1,4 +1,4 @@
-// Reads the recipes of a plugin's page, so that the tests fail when the page goes wrong.
+// Reads the recipes of a page of the reference, so that the tests fail when the page goes wrong.
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,8 +7,9 @@ import { root } from '../../support/sources.ts'
 export class ManualPage {
   readonly #text: string
 
-  constructor(plugin: string) {
-    this.#text = readFileSync(join(root, `docs/reference/plugins/${plugin}.md`), 'utf8')
+  /** @param name  below docs/reference, such as `plugins/jwt` */
+  constructor(name: string) {
+    this.#text = readFileSync(join(root, `docs/reference/${name}.md`), 'utf8')
   }
 
   /** Returns the first block of code in `language` below `heading`. */

@@ -7,7 +7,7 @@ import { ManualPage } from './manual-page.ts'
 import { echoOf, type Stage } from './stage.ts'
 
 export function oauth2ProxySuite(stageOf: () => Stage): void {
-  const page = new ManualPage('forward-auth')
+  const page = new ManualPage('plugins/forward-auth')
   const recipe = page.block('oauth2-proxy', 'yaml')
   let stage: Stage
   let proxy: ServerProcess | undefined

@@ -13,7 +13,7 @@ export function oidcSuite(stageOf: () => Stage): void {
       stage = stageOf()
       // Keycloak compares exactly, and the community plugin comes back to `/wiki/` for `/wiki`.
       await stage.realm.putClient('gateway', { redirectUris: [`${stage.gateway}/wiki/`] })
-      await stage.apply(new ManualPage('openid-connect').block('oidc', 'yaml'))
+      await stage.apply(new ManualPage('plugins/openid-connect').block('oidc', 'yaml'))
     })
     beforeEach(() => stage.browser.reset())
 

@@ -16,7 +16,7 @@ declare const navigator: {
 const shortLived = { attributes: { 'access.token.lifespan': '3' } }
 
 export function openidConnectSuite(stageOf: () => Stage): void {
-  const page = new ManualPage('openid-connect')
+  const page = new ManualPage('plugins/openid-connect')
   const recipe = page.block('Sign-in with Keycloak', 'yaml')
   let stage: Stage
 

@@ -163,7 +163,8 @@ export class Issuers {
     if (typeof issuer !== 'string') throw this.away(url, 'the document names no issuer')
     if (isDocument || withoutFinalSlash(issuer) === given || settings.issuers_allowed?.length)
       return { ...document, ...endpointsOf(settings), issuer }
-    throw this.away(url, `the issuer calls itself ${issuer}; if that is right, add it to issuers_allowed`)
+    const remedy = 'issuers_allowed' in settings ? 'add it to issuers_allowed' : `set issuer to ${url}`
+    throw this.away(url, `the issuer calls itself ${issuer}; if that is right, ${remedy}`)
   }
 
   async #fetchKeys(settings: IssuerSettings, metadata: Metadata): Promise<IssuerKeys> {

@@ -1,0 +1,92 @@
+// Decides from an issuer's claims who a person is, and which roles the person has.
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { type Role, roleNames } from '../../reports/users.ts'
+
+export interface ClaimRules {
+  /** The claim that names the person. */
+  readonly adminClaim: string
+  /** The path of the claim with the groups. */
+  readonly groupsClaim: readonly string[]
+  readonly roles: readonly (readonly [groupOrAddress: string, role: Role])[]
+}
+
+export interface Person {
+  readonly name: string
+  readonly subject: string
+  /** Not empty. */
+  readonly roles: readonly Role[]
+}
+
+/** As in Kong, whose only workspace here is `default`. */
+const kongGroups = roleNames.map((role) => [`default:${role}`, role] as const)
+
+/**
+ * Names reach terminals and history, where control characters and invisible ones could fake a line or another
+ * person. A subject has at most 255 characters (OpenID Connect Core, 2), and an address has fewer.
+ */
+const printable = /^(?! )[^\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]{1,255}(?<! )$/u
+
+/** A refusal is a sentence for the person. */
+export function personOf(claims: JsonObject, rules: ClaimRules): Person | { readonly refusal: string } {
+  const { adminClaim, groupsClaim } = rules
+  const name = adminClaim === 'email' ? verifiedAddressOf(claims) : claimAt(claims, [adminClaim])
+  const subject = claims.sub
+  if (name === undefined) return { refusal: missingName(claims, adminClaim) }
+  if (!isPrintable(name)) return { refusal: unprintable(adminClaim) }
+  if (!isPrintable(subject)) return { refusal: unprintable('sub') }
+  const roles = rolesOf(claims, rules)
+  if (roles.length > 0) return { name, subject, roles }
+  const reason =
+    groupsOf(claims, rules).length > 0
+      ? 'none of the groups gives one'
+      : `the issuer has sent no groups in the claim ${groupsClaim.join('.')}`
+  return { refusal: `${name} has no role on this gateway: ${reason}` }
+}
+
+/** Keycloak writes the group `a` as `/a`. A subgroup keeps its parents, so it passes for no other group. */
+export function groupsOf(claims: JsonObject, { groupsClaim }: ClaimRules): string[] {
+  const groups = [claimAt(claims, groupsClaim)].flat()
+  return groups.filter((group) => typeof group === 'string').map(withoutRoot)
+}
+
+/** A name with `@` is an address and never a group, unless it begins with a slash. */
+function rolesOf(claims: JsonObject, rules: ClaimRules): Role[] {
+  const [groups, address] = [groupsOf(claims, rules), verifiedAddressOf(claims)]
+  const held = [...kongGroups, ...rules.roles].filter(([name]) =>
+    /^(?!\/).*@/.test(name) ? inLowerCase(name) === address : groups.includes(withoutRoot(name)),
+  )
+  return roleNames.filter((role) => held.some(([, given]) => given === role))
+}
+
+/** Many issuers let people type any address. Amazon Cognito sends the flag as text. */
+function verifiedAddressOf({ email, email_verified: flag }: JsonObject): string | undefined {
+  return typeof email === 'string' && (flag === true || flag === 'true') ? inLowerCase(email) : undefined
+}
+
+/** `toLowerCase` would also turn the Kelvin sign into k, and so one address into another. */
+function inLowerCase(address: string): string {
+  return address.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
+}
+
+function withoutRoot(group: string): string {
+  return group.replace(/^\//, '')
+}
+
+function claimAt(value: Json | undefined, [step, ...rest]: readonly string[]): Json | undefined {
+  if (step === undefined) return value ?? undefined
+  return isObject(value) && Object.hasOwn(value, step) ? claimAt(value[step], rest) : undefined
+}
+
+function isPrintable(value: Json | undefined): value is string {
+  return typeof value === 'string' && printable.test(value)
+}
+
+function missingName({ email }: JsonObject, claim: string): string {
+  return claim === 'email' && typeof email === 'string'
+    ? 'The issuer has not verified your e-mail address. Verify it there, or have admin_claim name another claim'
+    : `The issuer has not sent the claim ${claim}: check scopes and admin_claim in admin_gui_auth_conf`
+}
+
+function unprintable(claim: string): string {
+  return `The claim ${claim} must be a text of 1 to 255 visible characters`
+}
