@@ -1,4 +1,5 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
+import { describeDifference } from '../src/cli/cluster/access-differences.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
@@ -54,10 +55,11 @@ export class Status extends TroopCommand {
     if (!flags.json && found.state === 'running') this.#printProblems(found.status)
   }
 
-  #printProblems({ datastoreFault: fault, problems = [] }: NodeStatus): void {
+  #printProblems({ datastoreFault: fault, problems = [], accessDifferences = [] }: NodeStatus): void {
     if (fault) this.printer.line('warn', fault.message, [fault.hint])
     for (const problem of problems)
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
+    for (const difference of accessDifferences) this.printer.line('warn', describeDifference(difference))
   }
 
   #print(found: Exclude<State, { state: 'waiting' }>): void {
@@ -81,7 +83,7 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   const { pid } = node
   let status: NodeStatus
   try {
-    status = await node.ask((client) => client.status({ triesLogin: true }))
+    status = await node.ask((client) => client.status({ triesLogin: true, comparesAccess: true }))
   } catch (error) {
     // The node may be healthy, but this user has no access.
     if (codeOf(error) === 'control-refused') throw error

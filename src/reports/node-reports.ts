@@ -121,3 +121,11 @@ export const keyHolders = z.object({
   lagging: z.array(z.string()),
 })
 export type KeyHolders = z.infer<typeof keyHolders>
+
+/** A setting that decides who may use the Admin APIs, and is not the same on all nodes. */
+export const accessDifference = z.object({
+  setting: z.string(),
+  /** The names of the nodes that have the same value, the largest group first. */
+  groups: z.array(z.array(z.string())),
+})
+export type AccessDifference = z.infer<typeof accessDifference>

@@ -48,7 +48,7 @@ function stateOf({ status, lag, silentMs }: MemberPosition): string {
 }
 
 /** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
-export function shortNames(members: readonly MemberPosition[]): ReadonlyMap<string, string> {
+export function shortNames(members: readonly Pick<MemberPosition, 'name'>[]): ReadonlyMap<string, string> {
   const names = members.map(({ name }) => name)
   const cut = (name: string, parts: number) => name.split('_').slice(0, parts).join('_')
   return new Map(

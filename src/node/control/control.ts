@@ -7,6 +7,7 @@ import { parseAddress } from '../../base/net/address.ts'
 import { RpcConnection } from '../../base/rpc/rpc.ts'
 import { copyState } from '../../reports/copy-state.ts'
 import {
+  accessDifference,
   type ClusterPositions,
   type ConsistencyReport,
   clusterPositions,
@@ -55,6 +56,8 @@ const nodeStatus = z.object({
   history: reach.exactOptional(),
   /** Stored rows that the node can't run, and certificates that end. */
   problems: z.array(rowProblem).readonly().exactOptional(),
+  /** Missing unless it was asked for by `comparesAccess`. */
+  accessDifferences: z.array(accessDifference).exactOptional(),
   /** Environment variables that a restart keeps. */
   variables: z.record(z.string(), z.string()).exactOptional(),
 })
@@ -83,9 +86,12 @@ const stopping = z
 export type Stopping = z.infer<typeof stopping>
 
 /**
- * With `triesLogin`, the node first tries whether Postgres accepts its login. Probes of health do without.
+ * With `triesLogin`, the node first tries whether Postgres accepts its login. With `comparesAccess`, it asks
+ * the other nodes for their access settings. Probes of health do without both.
  */
-export const statusParams = z.object({ triesLogin: z.boolean().optional() }).nullish()
+export const statusParams = z
+  .object({ triesLogin: z.boolean().optional(), comparesAccess: z.boolean().optional() })
+  .nullish()
 
 export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
 

@@ -11,6 +11,7 @@ import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
+import { accessAnswers } from '../admin/access-comparison.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
@@ -67,6 +68,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
       answers: {
         ...targetMarks.answers,
         ...endAnswers,
+        ...accessAnswers(() => setup.config),
         [permitsMethod]: (params) => permits.receive(params),
         ...laterAnswers(later),
       },

@@ -4,6 +4,7 @@ import { waitAtMost } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { KeyConfigured } from '../../cluster/errors.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
+import { compareAccess } from '../admin/access-comparison.ts'
 import { explain } from '../admin/explain.ts'
 import { agentStatus } from '../agent/agent-state.ts'
 import type { ControlMethods, NodeStatus, Stopping } from '../control/control.ts'
@@ -46,8 +47,12 @@ function methodsOf(node: Controlled): ControlMethods {
   const { agent, workers, later } = node
   return {
     status: async (params) => {
-      if (params?.triesLogin) await checkLogin(node)
-      return statusOf(node)
+      const compares = params?.comparesAccess && node.life.state === 'serving'
+      const [accessDifferences] = await Promise.all([
+        compares && compareAccess(agent.cluster, node.services.random),
+        params?.triesLogin && checkLogin(node),
+      ])
+      return { ...(await statusOf(node)), ...(accessDifferences && { accessDifferences }) }
     },
     reload: async () => {
       assert(later.reloader, 'a node that starts takes no reload')

@@ -1,0 +1,83 @@
+// Finds the access settings in which nodes differ: the question to the nodes, and the answer of each. The
+// answers are digests, by which a guessed token could be tested, so only names of nodes leave this file.
+import { createHmac } from 'node:crypto'
+import { z } from 'zod'
+import type { Random } from '../../base/random.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import type { AccessDifference } from '../../reports/node-reports.ts'
+import { requiresToken } from '../../settings/admin-tokens.ts'
+import { type Config, signInOf } from '../../settings/config.ts'
+import { adminSettings, listenersOf } from '../../settings/listeners.ts'
+import type { SignInConf } from '../../settings/sign-in-conf.ts'
+
+const method = 'access'
+
+/** Wire formats: fields may only be added. An answer has a digest for each setting that the node compares. */
+const question = z.object({ salt: z.string() })
+const answer = z.record(z.string(), z.string())
+
+/** Scripts use `troop status` as a probe, so a node that hangs must not hold it up for long. */
+const limitMs = 1000
+
+/** A node that does not answer, or whose version lacks the question or a setting, is left out. */
+export async function compareAccess(
+  cluster: Pick<Cluster, 'ask'>,
+  random: Random,
+): Promise<AccessDifference[]> {
+  const replies = await cluster.ask(method, { salt: random.hex(16) }, { limitMs, isReport: true })
+  const digests = [...replies].flatMap(([node, reply]) => {
+    const bySetting = 'value' in reply ? answer.safeParse(reply.value).data : undefined
+    return Object.entries(bySetting ?? {}).map(([setting, digest]) => ({ node, setting, digest }))
+  })
+  return [...Map.groupBy(digests, ({ setting }) => setting)]
+    .map(([setting, ofSetting]) => ({ setting, groups: groupNodes(ofSetting) }))
+    .filter(({ groups }) => groups.length > 1)
+}
+
+function groupNodes(digests: readonly { readonly node: string; readonly digest: string }[]): string[][] {
+  return [...Map.groupBy(digests, ({ digest }) => digest).values()]
+    .map((group) => group.map(({ node }) => node).sort())
+    .sort((a, b) => b.length - a.length || String(a).localeCompare(String(b)))
+}
+
+export function accessAnswers(config: () => Config): Answers {
+  return {
+    [method](params): z.infer<typeof answer> {
+      const { salt } = question.parse(params)
+      const digestOf = (value: unknown) =>
+        createHmac('sha256', salt).update(JSON.stringify(value)).digest('hex')
+      return Object.fromEntries(
+        Object.entries(accessOf(config())).map(([setting, value]) => [setting, digestOf(value)]),
+      )
+    },
+  }
+}
+
+/**
+ * Later versions must give each value the same form. `admin_api_origins` and the `redirect_uri` of the
+ * sign-in are left out, since they can have the node's own name.
+ */
+function accessOf(config: Config): Record<string, unknown> {
+  if (listenersOf(config, adminSettings).length === 0) return {}
+  const writers = [config.admin_api_token ?? [], config.admin_api_tokens].flat()
+  const signIn = signInOf(config)
+  return {
+    // An empty file admits nobody, while a node without tokens admits everybody.
+    admin_api_tokens: requiresToken(config) ? asSet(writers) : null,
+    admin_api_read_tokens: asSet(config.admin_api_read_tokens),
+    admin_api_insecure: config.admin_api_insecure,
+    enforce_rbac: config.enforce_rbac,
+    admin_gui_auth: config.admin_gui_auth ?? null,
+    ...(signIn && { admin_gui_auth_conf: membersOf(signIn) }),
+  }
+}
+
+function membersOf(conf: SignInConf): unknown[] {
+  const { issuer, clientId, clientSecret, scopes, adminClaim, groupsClaim, roles } = conf
+  return [issuer, clientId, clientSecret, asSet(scopes), adminClaim, groupsClaim, asSet(roles.map(String))]
+}
+
+function asSet(texts: readonly string[]): string[] {
+  return [...new Set(texts)].sort()
+}
