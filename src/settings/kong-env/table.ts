@@ -103,9 +103,6 @@ const nodeRows: Record<string, Row> = {
   ),
 }
 
-const useTokens =
-  'protect the Admin API with admin_api_tokens and admin_api_read_tokens, and remove the variable'
-
 const roleRows: Record<string, Row> = {
   ROLE: guard(
     'Troop has no control planes and data planes',
@@ -123,7 +120,11 @@ const roleRows: Record<string, Row> = {
     'export the configuration with decK',
     switchedOff,
   ),
-  ENFORCE_RBAC: guard("Troop does not have Kong's roles", useTokens, oneOf('off')),
+  ENFORCE_RBAC: translated(
+    ['enforce_rbac'],
+    '`on` needs a token in `TROOP_ADMIN_API_TOKEN` too. `entity` and `both` are refused.',
+    rbacMode,
+  ),
   AUDIT_LOG: guard(
     "Troop does not write Kong's audit log",
     'use admin_access_log and the log of events, and remove the variable',
@@ -226,4 +227,10 @@ function cacheSize(text: string): Outcome {
   if (digits === undefined) return { texts: { memory_cache_size: text } }
   const perMb = { '': 2 ** 20, k: 2 ** 10, m: 1 }[unit.toLowerCase()] as number
   return { texts: { memory_cache_size: String(Math.max(32, Math.ceil(Number(digits) / perMb))) } }
+}
+
+function rbacMode(text: string): Outcome {
+  if (text === 'on' || text === 'off') return { texts: { enforce_rbac: text } }
+  const reason = 'must be on or off: Troop has no permissions for single entities'
+  return { refusal: { reason, remedy: 'write on, if its four roles are enough' } }
 }

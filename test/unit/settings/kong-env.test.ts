@@ -573,10 +573,18 @@ describe("Kong's variables", () => {
     expect((await configOf({ HTTPS_PROXY: env.TROOP_OUTGOING_PROXY })).outgoing_proxy).to.equal(undefined)
   })
 
+  it('turn users on, but not without a token for emergencies', async () => {
+    const env = { KONG_ENFORCE_RBAC: 'on' }
+    expect((await configOf({ ...env, TROOP_ADMIN_API_TOKEN: 'sesame' })).enforce_rbac).to.equal(true)
+    expect((await configOf({ KONG_ENFORCE_RBAC: 'off' })).enforce_rbac).to.equal(false)
+    expect(await faultsOf(env)).to.match(/needs a token/)
+    expect(await faultsOf({ KONG_ENFORCE_RBAC: 'entity' })).to.match(/no permissions for single entities/)
+  })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ROLE: 'data_plane',
-      KONG_ENFORCE_RBAC: 'on',
+      KONG_ENFORCE_RBAC: 'both',
       KONG_ADMIN_GUI_AUTH: 'basic-auth',
       KONG_CLIENT_SSL: 'on',
       KONG_LUA_SSL_PROTOCOLS: 'TLSv1.3',
