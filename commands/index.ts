@@ -35,6 +35,9 @@ import { Start } from './start.ts'
 import { Status } from './status.ts'
 import { Stop } from './stop.ts'
 import { Undo } from './undo.ts'
+import { UsersAdd } from './users/add.ts'
+import { UsersList } from './users/list.ts'
+import { UsersRemove } from './users/remove.ts'
 import { Version } from './version.ts'
 
 export const commands = {
@@ -58,6 +61,9 @@ export const commands = {
   'config:db-export': ConfigDbExport,
   undo: Undo,
   'end-requests': EndRequests,
+  'users:add': UsersAdd,
+  'users:list': UsersList,
+  'users:remove': UsersRemove,
   'cluster:members': ClusterMembers,
   'cluster:positions': ClusterPositions,
   'cluster:reachability': ClusterReachability,

@@ -20,6 +20,7 @@ const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
     'history',
     'undo',
     'end-requests',
+    ['users', 'Manage the users of the Admin API: add, list, remove'],
   ],
   CLUSTER: ['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
     (name) => `cluster ${name}`,

@@ -117,6 +117,7 @@ async function loadCommands(): Promise<Config> {
     },
     migrations: { description: 'The tables in Postgres: list, up, reset.' },
     plugin: { description: 'Plugins of your own: create, test, check.' },
+    users: { description: 'The users of the Admin API: add, list, remove.' },
   }
   return oclif.Config.load({
     root,

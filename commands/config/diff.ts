@@ -3,11 +3,10 @@ import { FileMissing } from '../../src/admin/declarative/errors.ts'
 import { contentsOf, nameAll, readFiles } from '../../src/admin/declarative/reading/input-files.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { splitList } from '../../src/base/list.ts'
-import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
+import { type AdminAccess, askAdmin, failureOf, withQuery } from '../../src/cli/admin-client.ts'
 import { planLines } from '../../src/cli/config/change-list.ts'
 import { printErrors, printFaults, withRemedy } from '../../src/cli/config/error-list.ts'
 import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
-import { AdminFailed } from '../../src/cli/errors.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import {
@@ -122,7 +121,7 @@ async function compareFiles(
     accepts: [400],
   })
   const { data: plan } = configurationReport.safeParse(reply.body)
-  if (!plan) throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`, reply.status)
+  if (!plan) throw failureOf(admin.url, reply)
   const { position: from, create, update, changes, errors, warnings } = plan
   return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
 }

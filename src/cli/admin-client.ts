@@ -2,6 +2,7 @@
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { parseAdminToken } from '../base/admin-token.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
+import { isObject } from '../base/json.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { allTokens } from '../settings/admin-tokens.ts'
 import type { Config } from '../settings/config.ts'
@@ -14,14 +15,16 @@ export interface AdminAccess {
   readonly user?: string | undefined
 }
 
-interface Question {
+export interface Question {
+  /** Default: POST with a body, and GET without one. */
+  readonly method?: 'DELETE'
   readonly body?: object
   /** Statuses besides 2xx for which the caller reads the body. */
   readonly accepts?: readonly number[]
   readonly signal?: AbortSignal
 }
 
-interface Reply {
+export interface Reply {
   readonly status: number
   readonly headers: Headers
   readonly body: unknown
@@ -43,39 +46,56 @@ export async function adminOf(node: NodeClient, config: Config): Promise<AdminAc
   return { url, token: given && parseAdminToken(given).secret, user: await node.signedUser() }
 }
 
-/**
- * Posts `body`, or gets without one.
- * @throws {AdminFailed}
- */
+/** @throws {AdminFailed} */
 export async function askAdmin(
   { url, token, user }: AdminAccess,
   path: string,
-  { body, accepts = [], signal }: Question = {},
+  { method, body, accepts = [], signal }: Question = {},
 ): Promise<Reply> {
   const headers = {
     'Content-Type': 'application/json',
     ...(token && { Authorization: `Bearer ${token}` }),
     ...(user && { 'X-Troop-User': user }),
   }
-  const posted = body && { method: 'POST', body: JSON.stringify(body) }
+  const request = {
+    method: method ?? (body ? 'POST' : 'GET'),
+    body: body ? JSON.stringify(body) : null,
+    headers,
+  }
   // As other programs do. Node trusts its own list alone.
   if (/^https:/i.test(url))
     setDefaultCACertificates([...getCACertificates('default'), ...getCACertificates('system')])
   let response: Response
   let text: string
   try {
-    response = await fetch(`${url}${path}`, { ...posted, headers, redirect: 'error', signal: signal ?? null })
+    response = await fetch(`${url}${path}`, { ...request, redirect: 'error', signal: signal ?? null })
     text = await response.text()
   } catch (error) {
     throw new AdminFailed(url, describeError(error), codeOf((error as Error).cause))
   }
   const { status, headers: received } = response
+  const parsed = status === 204 ? null : parseJson(text)
   if (!response.ok && !accepts.includes(status))
-    throw absenceIn(text) ?? new AdminFailed(url, `${status} ${text.trim()}`, status)
+    throw absenceIn(text) ?? failureOf(url, { status, body: parsed ?? text.trim() })
+  if (parsed === undefined) throw new AdminFailed(url, 'its answer is not JSON', 404)
+  return { status, headers: received, body: parsed }
+}
+
+/** Returns the error for a response that the caller cannot use. */
+export function failureOf(url: string, { status, body }: Pick<Reply, 'status' | 'body'>): AdminFailed {
+  const reason = isObject(body) && typeof body.message === 'string' ? body.message : body
+  return new AdminFailed(
+    url,
+    `${status} ${typeof reason === 'string' ? reason : JSON.stringify(reason)}`,
+    status,
+  )
+}
+
+function parseJson(text: string): unknown {
   try {
-    return { status, headers: received, body: JSON.parse(text) }
+    return JSON.parse(text)
   } catch {
-    throw new AdminFailed(url, 'its answer is not JSON', 404)
+    return undefined
   }
 }
 

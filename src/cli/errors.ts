@@ -25,15 +25,18 @@ export class KongCommandRefused extends TroopError {
 export class AdminFailed extends TroopError {
   /** @param cause  status of the response, or code of the error */
   constructor(admin: string, why: string, cause?: number | string) {
-    super('admin-failed', `the Admin API at ${admin} does not answer the question: ${why}`, {
+    const act = refusals.includes(cause) ? 'refuses the request' : 'does not answer the question'
+    super('admin-failed', `the Admin API at ${admin} ${act}: ${why}`, {
       hint: remedyFor(cause),
     })
   }
 }
 
+const refusals: readonly unknown[] = [400, 401, 403, 409]
+
 function remedyFor(cause: number | string | undefined): string | undefined {
   if (cause === 401)
-    return "with --admin, put its token into TROOP_ADMIN_TOKEN; without it, name the node's settings by --config"
+    return "with --admin, put a token into TROOP_ADMIN_TOKEN that is neither removed nor expired; without it, name the node's settings by --config"
   if (cause === 404) return 'name the address in admin_listen, whose default port is 8002'
   return /CERT|VERIFY/.test(String(cause))
     ? 'NODE_EXTRA_CA_CERTS=<file> adds a certificate to those that this machine trusts'

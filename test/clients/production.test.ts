@@ -71,10 +71,11 @@ describe('the set-up for production in the manual @slow', () => {
     })
   })
 
-  it('asks for a token at a verified Admin API, and lets oncall only read', async () => {
+  it('asks for a token at a verified Admin API, and lets a read-only user only read', async () => {
     const call =
       "curl -sS -o /dev/null -w '%{http_code} ' --cacert admin.crt https://10.0.0.12:8444/consumers"
-    const asOncall = `${call} -H "Kong-Admin-Token: $(cut -d: -f2 read.tokens)"`
+    await run('troop users add oncall --role read-only > oncall.token')
+    const asOncall = `${call} -H "Kong-Admin-Token: $(cat oncall.token)"`
     expect(await run(`${call}; ${asOncall}; ${asOncall} -d username=eve`)).to.equal('401 200 403 ')
   })
 
@@ -85,7 +86,7 @@ describe('the set-up for production in the manual @slow', () => {
     const commands = (text: string) =>
       firstGateway(text)
         .replaceAll(':8000', ':80')
-        .replace('127.0.0.1:8002', '-H "Kong-Admin-Token: $(cut -d: -f2 write.tokens)" 10.0.0.11:8002')
+        .replace('127.0.0.1:8002', '-H "Kong-Admin-Token: $(cat anna.token)" 10.0.0.11:8002')
     await run(commands('apply kong.yml\n'))
     await run(commands('apply kong.yml keys.yml'))
     const history = await run(commands('troop history'))

@@ -7,9 +7,8 @@ import {
   type ConfigurationRequest,
   configurationReport,
 } from '../../reports/configuration-change.ts'
-import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { type AdminAccess, askAdmin, failureOf } from '../admin-client.ts'
 import { shellWord } from '../dev/shell.ts'
-import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'
 import { timeoutFlag } from '../timeout-flag.ts'
@@ -201,7 +200,7 @@ export async function askReport<Report>(
     const reply = await askAdmin(admin, path, { body, accepts: reportStatuses })
     const { data } = schema.safeParse(reply.body)
     if (data) return data
-    throw new AdminFailed(admin.url, `${reply.status} ${JSON.stringify(reply.body)}`, reply.status)
+    throw failureOf(admin.url, reply)
   } finally {
     progress?.stop()
   }

@@ -23,6 +23,8 @@ interface Keys {
   /** A line after which standard input stays open; without it, it ends after `input`. */
   readonly typed?: string | undefined
   readonly interruptAt?: string
+  /** For TROOP_ADMIN_TOKEN. */
+  readonly token?: string
 }
 
 const anyPort = '127.0.0.1:0'
@@ -71,6 +73,11 @@ export class CommandLine {
     return this.#spawn(process.execPath, [troopProgram, ...words], { input })
   }
 
+  /** Runs `troop` with a token for `--admin`. */
+  runWith(token: string, words: readonly string[]): Promise<Ran> {
+    return this.#spawn(process.execPath, [troopProgram, ...words], { token })
+  }
+
   /** Runs `troop`, and presses Ctrl-C once its standard error has `text`. */
   interruptAt(text: string, ...words: readonly string[]): Promise<Ran> {
     return this.#spawn(process.execPath, [troopProgram, ...words], { interruptAt: text })
@@ -92,13 +99,18 @@ export class CommandLine {
     return { code, stdout: (stdout.split('\u001b[J').at(-1) ?? '').replaceAll('\r\n', '\n') }
   }
 
-  #spawn(file: string, args: readonly string[], { input = '', typed, interruptAt }: Keys): Promise<Ran> {
+  #spawn(
+    file: string,
+    args: readonly string[],
+    { input = '', typed, interruptAt, token }: Keys,
+  ): Promise<Ran> {
     const { PATH, NODE_COMPILE_CACHE } = process.env
     const env = {
       PATH,
       HOME: this.dir,
       NO_COLOR: '1',
       TROOP_CONFIG: this.configPath,
+      ...(token && { TROOP_ADMIN_TOKEN: token }),
       ...(NODE_COMPILE_CACHE && { NODE_COMPILE_CACHE }),
     }
     const child = spawn(file, args, { env })

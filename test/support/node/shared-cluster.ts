@@ -19,6 +19,7 @@ export const asReader = { authorization: `Bearer ${tokens.read}` }
 const settings = {
   admin_api_tokens: [`deploy:${tokens.write}`],
   admin_api_read_tokens: [`oncall:${tokens.read}`],
+  enforce_rbac: true,
   stream_listen: '127.0.0.1:0',
   proxy: { access_log: '/dev/stdout' },
   custom_plugins: ['stamp.mjs', 'lua-stamp'].map((name) => join(root, 'test/system/everyday/plugins', name)),

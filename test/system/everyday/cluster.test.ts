@@ -67,6 +67,17 @@ describe('a cluster of two nodes', () => {
     expect(await cluster.troop('cluster', 'verify')).to.include('[OK]')
   })
 
+  it('adds a user whose token works on the other node until the user is removed', async () => {
+    const printed = await cluster.troop('users', 'add', 'leaver', '--role', 'read-only', '--ttl', '90d')
+    expect(printed).to.match(/^\S{32,}\n$/)
+    const asUser = { authorization: `Bearer ${printed.trim()}` }
+    const read = async () => (await cluster.two.askGateway('GET', '/services', undefined, asUser)).status
+    expect(await read()).to.equal(200)
+    expect(await cluster.troop('users', 'list')).to.match(/^leaver +read-only +enabled +in (89|90) days/m)
+    expect(await cluster.troop('users', 'remove', 'leaver')).to.include('2 of 2 nodes refuse the token')
+    expect(await read()).to.equal(401)
+  })
+
   it('replaces the cluster key on both nodes', async () => {
     const readKey = () => cluster.database.query('select secret from cluster')
     const before = await readKey()

@@ -156,12 +156,17 @@ describe('guides of the manual', function () {
   describe('on one node', () => {
     for (const guide of guides.filter((name) => !forThreeNodes.includes(name))) {
       it(`gives the output of ${guide}`, async () => {
+        const needsUsers = read(guide).includes('You need a gateway with [users]')
         try {
+          if (needsUsers) {
+            await node.configure({ enforce_rbac: true, admin_api_token: secret })
+            await run('troop reload')
+          }
           await follow(guide)
         } finally {
           await resetEntities()
           await node.configure({})
-          if (read(guide).includes('troop reload')) await run('troop reload')
+          if (needsUsers || read(guide).includes('troop reload')) await run('troop reload')
         }
       })
     }

@@ -1,0 +1,62 @@
+import { Errors, Flags } from '@oclif/core'
+import { parseDuration } from '../../src/base/duration.ts'
+import { TroopError } from '../../src/base/errors.ts'
+import { isObject } from '../../src/base/json.ts'
+import { failureOf, type Reply } from '../../src/cli/admin-client.ts'
+import { nameArg, UsersCommand, usersFlags } from '../../src/cli/users-command.ts'
+import { type CreatedUser, roleNames } from '../../src/reports/users.ts'
+
+export class UsersAdd extends UsersCommand {
+  static override summary = 'Add a user of the Admin API, and print its token'
+  static override description =
+    'Standard output has the token alone. Troop keeps only a hash, so it cannot show the token again.'
+  static override examples = [
+    'troop users add anna --role admin',
+    'troop users add ci --role admin --ttl 90d --comment "deploys from Git" > ci.token',
+  ]
+  static override args = { name: nameArg }
+  static override flags = {
+    role: Flags.string({ required: true, options: roleNames, description: 'what the user may do' }),
+    ttl: Flags.custom<number>({
+      helpValue: '<duration>',
+      description: 'time until the user expires, e.g. 12h or 90d; by default it never does',
+      parse: async (text) => parseTtl(text),
+    })(),
+    comment: Flags.string({ helpValue: '<text>', description: 'a note for the list of users' }),
+    ...usersFlags,
+  }
+
+  override async run(): Promise<void> {
+    const { args, flags } = await this.parse(UsersAdd)
+    const { name } = args
+    const body = { name, roles: [flags.role], ttl: flags.ttl, comment: flags.comment }
+    const admin = await this.findAdmin(flags)
+    const reply = await this.askUsers(admin, '', { body, accepts: [409] })
+    if (reply.status !== 201) throw isNameTaken(reply) ? userExists(name) : failureOf(admin.url, reply)
+    const user = reply.body as CreatedUser
+    const delivery = this.takeDelivery(reply)
+    if (flags.json) return this.printJson({ ...user, ...delivery, errors: [] })
+    const place = `${delivery.applied} of ${delivery.nodes} nodes`
+    this.printer.plain(`Added ${name} as ${flags.role}, on ${place}. The token is shown only now.`)
+    this.output.plain(String(user.user_token))
+    this.printLagging(delivery, 'The user is saved, and its token works there later.')
+  }
+}
+
+/** Returns whole seconds. The Admin API takes 0 for "never", which nobody means by `--ttl 0s`. */
+function parseTtl(text: string): number {
+  const ms = parseDuration(text)
+  if (!ms) throw new Errors.CLIError(`--ttl: expected a duration such as 12h or 90d, got "${text}"`)
+  return Math.ceil(ms / 1000)
+}
+
+/** The status does not tell, since nodes that are too old for users cause a 409 too. */
+function isNameTaken({ body }: Reply): boolean {
+  return isObject(body) && body.name === 'unique constraint violation'
+}
+
+function userExists(name: string): TroopError {
+  return new TroopError('user-exists', `there is a user ${name} already`, {
+    hint: 'to replace a token, add a user with another name, and then remove this one',
+  })
+}
