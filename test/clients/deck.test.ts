@@ -1,4 +1,5 @@
 // decK against a cluster: Debian's version, which writes format 1.1, and the engine of today's.
+
 import { createHash, X509Certificate } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,6 +7,7 @@ import { expect } from 'chai'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { isPassword } from '../../src/model/tables/password-hash.ts'
+import { addUser, asking, emergencyToken, withUsers } from '../support/admin/users.ts'
 import { CommandLine } from '../support/cli/command-line.ts'
 import { requireShared } from '../support/contract-folder.ts'
 import { certificate, certificateKey, rootCertificate } from '../support/network/certificate.ts'
@@ -204,6 +206,32 @@ describe('decK', () => {
     beforeEach(() => deck.reset())
 
     const fileOf = (entities: JsonObject) => stringify({ _format_version: '3.0', ...entities })
+
+    it('syncs with the token of a user, within its role, and leaves the users alone', async function () {
+      const debian = requireProgram(this, 'deck')
+      await using releases = new AsyncDisposableStack()
+      const own = releases.adopt(await NodeGroup.make(), (own) => own.remove())
+      const node = await own.start(withUsers)
+      const [ci, portal] = [
+        await addUser(node, 'ci', 'admin'),
+        await addUser(node, 'portal', 'consumer-admin'),
+      ]
+      const [asCi, asPortal] = [deck.at(node.gatewayAdmin, ci), deck.at(node.gatewayAdmin, portal)]
+      const services = [{ name: 'shop', url: 'http://shop.test' }]
+      const consumers = [{ username: 'ann', keyauth_credentials: [{ key: 'key-of-ann' }] }]
+
+      expect(await asCi.sync(fileOf({ services }))).to.have.length(1)
+      expect(await asPortal.sync(fileOf({ services, consumers }))).to.have.length(2)
+      expect(await asPortal.diff(fileOf({ services, consumers }))).deep.equal([])
+      expect(await asPortal.sync(fileOf({ consumers })).catch(String)).match(/403.*needs the role admin/)
+      expect(await asCi.sync(fileOf({}))).to.have.length(3)
+      const access = ['--kong-addr', node.gatewayAdmin, '--headers', `Kong-Admin-Token:${ci}`]
+      await runProgram(debian, 'reset', '--force', ...access)
+
+      const root = asking(node, emergencyToken)
+      expect((await root('GET /rbac/users')).body.data).to.have.length(2)
+      expect((await root('GET /history?size=1')).body.data[0].actor).equal('user:ci')
+    })
 
     it('syncs consumer groups with their members and plugins, and dumps a file that Troop reads', async () => {
       const plugins = [{ name: 'rate-limiting', config: { hour: 5 } }]

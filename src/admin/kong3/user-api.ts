@@ -2,7 +2,6 @@
 import type { RouterContext } from '@koa/router'
 import type { Actor } from '../../base/actor.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { AlreadyExists } from '../../datastore/rows/errors.ts'
 import type { RowReader, Store, StoreTransaction } from '../../datastore/rows/store.ts'
@@ -62,7 +61,12 @@ export class UserApi {
     const created = await this.#write(ctx, actor, async (rows) => {
       const namesake = (await rows.read(usersTable, { name: user.name, subject: null })) as UserRow | null
       if (namesake && this.#hasExpired(namesake)) await rows.remove(usersTable, { id: namesake.id })
-      return rows.insert(usersTable, { ...this.#columnsOf(fields), token_hash: hashToken(token) })
+      const columns = this.#columnsOf(fields)
+      return rows.insert(usersTable, {
+        ...columns,
+        created_at: columns.updated_at,
+        token_hash: hashToken(token),
+      })
     }).catch((error) => refuseTaken(error, user.name))
     return { ...this.#show(created as UserRow), ...(given === undefined && { user_token: token }) }
   }
@@ -79,7 +83,6 @@ export class UserApi {
       return rows.update(usersTable, { id }, async (current) => ({
         ...current,
         ...this.#columnsOf(await changeOf(this.#show(current as UserRow))),
-        updated_at: Math.floor(this.#options.clock.now() / 1000),
       }))
     })
     if (!changed) throw notFound()
@@ -116,9 +119,10 @@ export class UserApi {
     return result
   }
 
-  #columnsOf({ ttl, ...fields }: UserChange): Row {
-    if (ttl === undefined) return fields
-    return { ...fields, expires_at: ttl === null ? null : this.#options.clock.now() + ttl * 1000 }
+  #columnsOf({ ttl, ...fields }: UserChange) {
+    const nowMs = this.#options.clock.now()
+    const end = ttl !== undefined && { expires_at: ttl === null ? null : nowMs + ttl * 1000 }
+    return { ...fields, ...end, updated_at: Math.floor(nowMs / 1000) }
   }
 
   #hasExpired(user: UserRow): boolean {

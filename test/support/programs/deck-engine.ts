@@ -16,6 +16,7 @@ export class DeckEngine {
   readonly #program: string
   readonly #file: string
   readonly #origin: string
+  readonly #headers: string
 
   /**
    * @param go      path of the Go command
@@ -27,10 +28,16 @@ export class DeckEngine {
     return new DeckEngine(program, join(folder, 'deck-engine.yaml'), origin)
   }
 
-  private constructor(program: string, file: string, origin: string) {
+  private constructor(program: string, file: string, origin: string, headers = '') {
+    this.#headers = headers
     this.#program = program
     this.#file = file
     this.#origin = origin
+  }
+
+  /** Returns the same program for another Admin API, which wants a token. */
+  at(origin: string, token: string): DeckEngine {
+    return new DeckEngine(this.#program, this.#file, origin, `Kong-Admin-Token:${token}`)
   }
 
   /** Makes the gateway hold what the text of a file says, and nothing else. */
@@ -57,7 +64,7 @@ export class DeckEngine {
   }
 
   #run(...words: readonly string[]): Promise<string> {
-    return runProgram(this.#program, this.#origin, ...words)
+    return runProgram('env', `DECK_HEADERS=${this.#headers}`, this.#program, this.#origin, ...words)
   }
 }
 

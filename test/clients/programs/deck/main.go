@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/kong/go-database-reconciler/pkg/diff"
 	"github.com/kong/go-database-reconciler/pkg/dump"
@@ -27,7 +28,9 @@ const requestsAtOnce = 10
 var ctx = context.Background()
 
 func main() {
-	client := must(utils.GetKongClient(utils.KongClientConfig{Address: os.Args[1], HTTPClient: utils.HTTPClient()}))
+	headers := strings.Fields(os.Getenv("DECK_HEADERS"))
+	access := utils.KongClientConfig{Address: os.Args[1], Headers: headers, HTTPClient: utils.HTTPClient()}
+	client := must(utils.GetKongClient(access))
 	version := kong.VersionFromInfo(must(client.Root(ctx)))
 
 	switch command := os.Args[2]; command {

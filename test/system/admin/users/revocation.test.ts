@@ -1,0 +1,292 @@
+// A revoked user gets nothing from any node, and commits nothing.
+import { connect } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { expect } from 'chai'
+import pg from 'pg'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { EventClient } from '../../../support/admin/event-client.ts'
+import {
+  type Ask,
+  addUser,
+  asking,
+  emergencyToken,
+  filesOf,
+  tokenHeader,
+  withUsers,
+} from '../../../support/admin/users.ts'
+import { TcpProxy } from '../../../support/network/tcp-proxy.ts'
+import { NodeGroup } from '../../../support/node/node-group.ts'
+import { type Answer, NodeProcess, patientCluster } from '../../../support/node/node-process.ts'
+import { untilWhole } from '../../../support/node/recovery.ts'
+import { askUntil, eventually, nextEvent, until } from '../../../support/wait.ts'
+
+const statusesOf = (answers: readonly Answer[]) => answers.map(({ status }) => status)
+const consumers = (prefix: string, length: number) => ({
+  consumers: Array.from({ length }, (_, i) => ({ username: `${prefix}-${i}` })),
+})
+
+describe('a user on three nodes', () => {
+  let group: NodeGroup
+  let wire: TcpProxy
+  let nodes: [NodeProcess, NodeProcess, NodeProcess]
+  let root: Ask
+
+  const everywhere = (token: string, request = 'GET /services') =>
+    Promise.all(nodes.map((node) => asking(node, token)(request)))
+
+  /** Returns the position of a revocation that all nodes have. */
+  async function revoke(request: string, body?: JsonObject): Promise<number> {
+    const { headers, text } = await root(request, body)
+    expect(headers.get('x-troop-applied'), text).to.equal('3/3')
+    return Number(headers.get('x-troop-position'))
+  }
+
+  async function eventsAfter(position: number, name: string): Promise<number> {
+    const query = `select from events where position > $1 and body::jsonb ->> 'actor' = $2`
+    return (await group.database.query(query, [position, `user:${name}`])).length
+  }
+
+  before(async () => {
+    group = await NodeGroup.make()
+    wire = await TcpProxy.to(group.database.host, group.database.port)
+    const start = async () => {
+      const node = await NodeProcess.start(
+        { ...group.database, port: wire.port },
+        { ...withUsers, cluster: patientCluster },
+      )
+      group.nodes.push(node)
+      return node
+    }
+    nodes = [await start(), await start(), await start()]
+    root = asking(nodes[0], emergencyToken)
+    await untilWhole(nodes, tokenHeader(emergencyToken))
+  })
+  after(async () => {
+    await group?.remove()
+    await wire?.stop()
+  })
+
+  it('works everywhere once it is added, and nowhere once it is removed, disabled or without its role', async () => {
+    for (let i = 0; i < 60; i++) {
+      const token = await addUser(nodes[i % 3] as NodeProcess, `u${i}`, 'admin')
+      expect(statusesOf(await everywhere(token))).to.deep.equal([200, 200, 200])
+      const way = Math.floor(i / 20)
+      if (way === 0) await revoke(`DELETE /rbac/users/u${i}`)
+      if (way === 1) await revoke(`PATCH /rbac/users/u${i}`, { enabled: false })
+      if (way === 2) await revoke(`DELETE /rbac/users/u${i}/roles`, { roles: 'admin' })
+      expect(statusesOf(await everywhere(token))).to.deep.equal(Array(3).fill(way === 2 ? 403 : 401))
+    }
+  })
+
+  it('cannot put off its revocation by writing, and has no event after it', async () => {
+    for (let round = 0; round < 5; round++) {
+      const name = `busy-${round}`
+      const token = await addUser(nodes[0], name, 'admin')
+      let written = 0
+      const writers = Array.from({ length: 18 }, async (_, writer) => {
+        const ask = asking(nodes[writer % 3] as NodeProcess, token)
+        for (let i = 0; ; i++, written++) {
+          // A request whose body is under way loses its connection.
+          const { status } = await ask('POST /consumers', { username: `${name}-${writer}-${i}` }).catch(
+            () => ({ status: 401 }),
+          )
+          if (status !== 201) return status
+        }
+      })
+      await until(() => written > 30)
+      const position = await revoke(`DELETE /rbac/users/${name}`)
+      expect(new Set(await Promise.all(writers))).to.deep.equal(new Set([401]))
+      expect(await eventsAfter(position, name)).to.equal(0)
+    }
+  })
+
+  for (const [place, rows] of [
+    ['the node', 3],
+    ['a process of its own', 3000],
+  ] as const) {
+    it(`commits nothing of an apply that runs in ${place} during its revocation`, async () => {
+      const name = `deploy-${rows}`
+      const token = await addUser(nodes[0], name, 'admin')
+      await using releases = new AsyncDisposableStack()
+      const holder = releases.adopt(new pg.Client({ ...group.database }), (client) => client.end())
+      await holder.connect()
+      await holder.query('begin; lock table gateway_consumers in share mode')
+      const applied = asking(nodes[1], token)('POST /config/apply', filesOf(consumers(name, rows)))
+      const waiting = `select from pg_locks where relation = 'gateway_consumers'::regclass and not granted`
+      await askUntil(
+        () => group.database.query(waiting),
+        ({ length }) => length > 0,
+      )
+      const position = await revoke(`DELETE /rbac/users/${name}`)
+      await holder.query('rollback')
+      const { status, body } = await applied
+      expect([status, body.message]).to.deep.equal([
+        401,
+        'The user was revoked or has lost a role; nothing was changed',
+      ])
+      expect(await eventsAfter(position, name)).to.equal(0)
+    })
+  }
+
+  it('loses its streams and its unfinished requests, while those of others go on', async () => {
+    const [leaver, stayer] = [
+      await addUser(nodes[0], 'leaver', 'admin'),
+      await addUser(nodes[0], 'stayer', 'admin'),
+    ]
+    const [kept, ...cut] = await Promise.all([
+      EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(stayer)),
+      EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(leaver)),
+      EventClient.open(`${nodes[2].admin}/cluster/events`, tokenHeader(leaver)),
+    ])
+    const held = connect(Number(new URL(nodes[2].gatewayAdmin).port), '127.0.0.1').on('error', () => {})
+    const headers = `Kong-Admin-Token: ${leaver}\r\nContent-Type: application/json\r\nContent-Length: 9\r\nExpect: 100-continue`
+    held.write(`POST /config/plan HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n\r\n`)
+    await nextEvent(held, 'data')
+    // A large change and a comment revoke nobody.
+    await root('POST /config/apply', filesOf(consumers('many', 200)))
+    const commented = await revoke('PATCH /rbac/users/leaver', { comment: 'leaves today' })
+    for (const stream of cut) await stream.reaches(commented)
+    expect(held.destroyed).to.equal(false)
+
+    const position = await revoke('DELETE /rbac/users/leaver')
+    await root('POST /consumers', { username: 'afterwards' })
+    await Promise.all([
+      kept.reaches(position + 1),
+      until(() => held.destroyed),
+      ...cut.map((stream) => stream.ended()),
+    ])
+    expect(cut.flatMap((stream) => stream.positions()).filter((one) => one > position)).to.deep.equal([])
+    kept.cut()
+  })
+
+  it('loses its stream if SQL deletes it among many', async () => {
+    const token = await addUser(nodes[0], 'many-0', 'read-only')
+    await group.database.query(
+      `insert into gateway_rbac_users (name, token_hash) select 'many-' || n, n from generate_series(1, 150) n`,
+    )
+    const stream = await EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(token))
+    await group.database.query(`delete from gateway_rbac_users where name like 'many-%'`)
+    await stream.ended()
+    expect(stream.text).not.to.contain('"operation":"delete"')
+  })
+
+  it('expires everywhere with its streams, and leaves its name free', async () => {
+    const token = await addUser(nodes[0], 'job', 'admin', { ttl: 1000 })
+    const stream = await EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(token))
+    await revoke('PATCH /rbac/users/job', { ttl: 1 })
+    await stream.ended()
+    expect(statusesOf([...(await everywhere(token)), await root('GET /rbac/users/job')])).to.deep.equal([
+      401, 401, 401, 404,
+    ])
+    await addUser(nodes[0], 'job', 'admin')
+    expect((await root('POST /rbac/users', { name: 'job' })).body.fields).to.deep.equal({ name: 'job' })
+  })
+
+  it('can remove, disable and demote itself', async () => {
+    const answers: Answer[] = []
+    for (const [name, method, body] of [
+      ['removed', 'DELETE', undefined],
+      ['disabled', 'PATCH', { enabled: false }],
+      ['demoted', 'PATCH', { roles: ['admin'] }],
+    ] as const) {
+      const self = asking(nodes[1], await addUser(nodes[0], name, 'super-admin'))
+      answers.push(await self(`${method} /rbac/users/${name}`, body), await self('GET /rbac/users'))
+    }
+    expect(statusesOf(answers)).to.deep.equal([204, 401, 200, 401, 200, 403])
+  })
+
+  it('wins or loses if it and another user remove each other', async () => {
+    for (let i = 0; i < 10; i++) {
+      const [a, b] = [
+        await addUser(nodes[0], `a${i}`, 'super-admin'),
+        await addUser(nodes[0], `b${i}`, 'super-admin'),
+      ]
+      const answers = await Promise.all([
+        asking(nodes[1], a)(`DELETE /rbac/users/b${i}`),
+        asking(nodes[2], b)(`DELETE /rbac/users/a${i}`),
+      ])
+      expect(statusesOf(answers).sort()).to.deep.equal([204, 401])
+    }
+  })
+
+  it('reads without Postgres, also at a node that it has not used, and stays revoked', async () => {
+    const [reader, revoked] = [
+      await addUser(nodes[0], 'oncall', 'admin'),
+      await addUser(nodes[0], 'former', 'admin'),
+    ]
+    await revoke('DELETE /rbac/users/former')
+    for (const node of nodes) await asking(node, emergencyToken)('DELETE /cache')
+    await wire.stop()
+    expect(statusesOf(await everywhere(reader))).to.deep.equal([200, 200, 200])
+    expect(statusesOf(await everywhere(revoked))).to.deep.equal([401, 401, 401])
+    expect(statusesOf(await everywhere(emergencyToken, 'GET /rbac/users/oncall'))).to.deep.equal([
+      200, 200, 200,
+    ])
+    expect((await asking(nodes[1], reader)('POST /consumers', { username: 'later' })).status).to.equal(503)
+  })
+})
+
+describe('a user on one node', () => {
+  let group: NodeGroup
+  beforeEach(async () => {
+    group = await NodeGroup.make()
+  })
+  afterEach(() => group?.remove())
+
+  it('commits nothing by any path if the node lacks its revocation', async () => {
+    const custom_plugins = [fileURLToPath(new URL('../../../support/plugins/guest-book.ts', import.meta.url))]
+    const node = await group.start({ ...withUsers, custom_plugins, cluster: { heartbeat_interval: '5m' } })
+    const token = await addUser(node, 'former', 'super-admin')
+    const former = asking(node, token)
+    const created = await former('POST /consumers', { username: 'known' })
+    expect((await former('POST /guest-book', { consumer: created.body.id })).status).to.equal(201)
+    await group.database.query('delete from visits')
+    const { node: name } = (await former('GET /cluster')).body
+    await group.silence()
+    await group.database.query('delete from gateway_rbac_users')
+    const count = async () => (await group.database.query('select from events')).length
+    const before = await count()
+
+    const answers = [
+      await former('PATCH /consumers/known', { custom_id: '7' }),
+      await former('POST /rbac/users', { name: 'heir', roles: 'super-admin' }),
+      await former('POST /config/apply', filesOf(consumers('file', 3))),
+      await former('POST /config/undo', { position: Number(created.headers.get('x-troop-position')) }),
+      await former('POST /guest-book', { consumer: created.body.id }),
+      await former(`DELETE /cluster/nodes/${encodeURIComponent(name)}`),
+      await asking(node, token, 'ask')('POST /consumers', { username: 'old' }),
+    ]
+    expect(statusesOf(answers)).to.deep.equal(Array(7).fill(401))
+    expect(await count()).to.equal(before)
+    expect((await former('GET /userinfo')).status, 'the node still lacks the event').to.equal(200)
+  })
+
+  it('gets 503 while the node refuses stale data, and the emergency token works', async () => {
+    await using releases = new AsyncDisposableStack()
+    const wire = await TcpProxy.to(group.database.host, group.database.port)
+    releases.defer(() => wire.stop())
+    const cluster = { on_stale: 'refuse', max_staleness: '3s' }
+    const node = await NodeProcess.start({ ...group.database, port: wire.port }, { ...withUsers, cluster })
+    group.nodes.push(node)
+    const user = asking(node, await addUser(node, 'oncall', 'admin'))
+    await wire.stop()
+    await eventually(async () => expect((await user('GET /status')).status).to.equal(503))
+    expect(
+      statusesOf([await user('GET /health'), await asking(node, emergencyToken)('GET /status')]),
+    ).to.deep.equal([200, 200])
+  })
+
+  it('is refused, and loses its stream, once the setting is off', async () => {
+    const node = await group.start(withUsers)
+    const token = await addUser(node, 'mira', 'admin')
+    const stream = await EventClient.open(`${node.gatewayAdmin}/cluster/events`, tokenHeader(token))
+    await node.configure({ enforce_rbac: false })
+    node.signal('SIGHUP')
+    await stream.ended()
+    const headers = { ...tokenHeader(token), connection: 'close' }
+    await eventually(async () =>
+      expect((await node.askGateway('GET', '/', undefined, headers)).status).to.equal(401),
+    )
+    expect((await asking(node, emergencyToken)('GET /rbac/users')).status).to.equal(404)
+  })
+})
