@@ -2,27 +2,30 @@
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { readCredentialEntities } from './forms/schema.ts'
-import { credentials, kindOfPath, setCredentials, upstreams } from './kinds.ts'
+import { credentials, kindOfPath, kindOfView, setCredentials, upstreams } from './kinds.ts'
 import { Bar, Notices } from './parts/bar.tsx'
 import { Bones, Reading } from './parts/reading.tsx'
 import { denial, token } from './state/admin-client.ts'
-import { signOut } from './state/caller.ts'
+import { caller, canManageUsers, signOut } from './state/caller.ts'
 import { cutOffSince } from './state/cluster.ts'
 import { hasSingleKeys, setSingleKeys } from './state/keyboard.ts'
 import { useLoad } from './state/loading.ts'
 import { href, place } from './state/page-location.ts'
-import { canWrite } from './state/rights.ts'
+import { canRead, canWriteKind, right } from './state/rights.ts'
 import { ClusterView } from './views/cluster.tsx'
 import { EditView } from './views/edit.tsx'
 import { ExplainView } from './views/explain.tsx'
 import { acceptDroppedFiles, FileView } from './views/file.tsx'
 import { HistoryView } from './views/history.tsx'
 import { ListView } from './views/list.tsx'
+import { RefusedView } from './views/refused.tsx'
 import { SearchView } from './views/search.tsx'
 import { SignInView } from './views/sign-in.tsx'
 import { HomeView, StartView } from './views/start.tsx'
 import { UndoView } from './views/undo.tsx'
 import { UpstreamView } from './views/upstream.tsx'
+import { UserView } from './views/user.tsx'
+import { UsersView } from './views/users.tsx'
 
 const views = new Map([
   ['/', HomeView],
@@ -41,7 +44,7 @@ export function App() {
   const shownPath = useRef(path)
   // Most views name or link credentials, so they wait until the page knows their kinds. After an error they
   // do without.
-  const kinds = useLoad(learnCredentials, [])
+  const kinds = useLoad(learnCredentials, [canRead.value])
   useEffect(acceptDroppedFiles, [])
   // As after the load of another document, except while someone types into the search field.
   useLayoutEffect(() => {
@@ -72,15 +75,18 @@ export function App() {
  * Another sign-in calls this again. The kinds must stay the same objects then, since open forms have them.
  */
 async function learnCredentials(): Promise<true> {
-  if (credentials.peek().length === 0) setCredentials((await readCredentialEntities()).data)
+  if (canRead.peek() && credentials.peek().length === 0) setCredentials((await readCredentialEntities()).data)
   return true
 }
 
 function View({ path }: { readonly path: string }) {
-  if (!canWrite.value && /^\/(start|undo)$|\/new$/.test(path)) return <OnlyReading />
+  const [, list, key, inner, innerKey] = path.split('/')
+  if (list === 'users' && canRead.value) return <UserViews item={key} />
+  const isForWriters = /^\/(start|undo)$|\/new$/.test(path)
+  if (!canRead.value || (isForWriters && !canWriteKind(kindOfView(path))))
+    return <RefusedView needs="admin" />
   const Fixed = views.get(path)
   if (Fixed) return <Fixed />
-  const [, list, key, inner, innerKey] = path.split('/')
   const kind = kindOfPath(list)
   const innerKind = kind && kindOfPath(inner, kind)
   if (kind && !key) return <ListView kind={kind} />
@@ -96,18 +102,22 @@ function View({ path }: { readonly path: string }) {
   )
 }
 
-function OnlyReading() {
-  return (
-    <Reading sentence="This token can only read">
-      To change something, sign in with another one. <a href={href('/')}>See the cluster</a>
-    </Reading>
-  )
+function UserViews({ item }: { readonly item: string | undefined }) {
+  if (caller.value === undefined) return <Bones what="The view" />
+  if (caller.value === null)
+    return (
+      <Reading sentence="This node has no users">
+        The setting <code>enforce_rbac</code> turns them on. <a href={href('/')}>See the cluster</a>
+      </Reading>
+    )
+  if (!canManageUsers.value) return <RefusedView needs="super-admin" />
+  return item ? <UserView item={item} /> : <UsersView />
 }
 
 function Footer() {
   return (
     <footer>
-      <label class="wide">
+      <label class="wide" hidden={!canRead.value}>
         <input
           type="checkbox"
           checked={hasSingleKeys.value}
@@ -120,7 +130,7 @@ function Footer() {
       </label>
       {token.value !== '' && !denial.value && (
         <button type="button" class="plain" onClick={signOut}>
-          {canWrite.value ? 'Sign out' : 'Reading only. Sign out'}
+          {right.value === 'read' ? 'Reading only. Sign out' : 'Sign out'}
         </button>
       )}
     </footer>

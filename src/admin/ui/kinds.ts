@@ -306,6 +306,13 @@ export function kindOfPath(path: string | undefined, owner?: Kind): Kind | undef
   return allKinds().find((kind) => kind.path === path && referencedKinds[kind.owner ?? ''] === owner)
 }
 
+/** Returns the kind of the row that a view has, such as that of a key for `/consumers/mira/key-auth/new`. */
+export function kindOfView(path: string): Kind | undefined {
+  const [, list, , inner] = path.split(/[/?]/)
+  const kind = kindOfPath(list)
+  return (kind && kindOfPath(inner, kind)) ?? kind
+}
+
 /** The Admin API shows a reference as an object, an event as the id. */
 export function idOf(reference: Json | undefined): string | undefined {
   const id = isObject(reference) ? reference.id : reference

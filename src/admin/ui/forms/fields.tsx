@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
-import { canWrite } from '../state/rights.ts'
+import { canWriteKind } from '../state/rights.ts'
 import { isSame } from '../words/differences.ts'
 import { counted } from '../words/numbers.ts'
 import type { Draft } from './draft.ts'
@@ -18,7 +18,7 @@ export function Fields({ draft, isInner = false }: { readonly draft: Draft; read
   const needsOthers = others.some((field) => isTouched(draft, field))
   if (needsOthers && !isOpened) setOpened(true)
   const whole = draft.errors.value['']
-  const FieldRow = canWrite.value ? Field : ShownField
+  const FieldRow = canWriteKind(draft.kind) ? Field : ShownField
   return (
     <>
       {[...main, ...(isOpened ? others : [])].map((field, i, shown) => (

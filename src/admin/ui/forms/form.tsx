@@ -10,7 +10,7 @@ import { DiffTable } from '../parts/diff.tsx'
 import { read } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
-import { canWrite } from '../state/rights.ts'
+import { canWriteKind } from '../state/rights.ts'
 import { signInStep } from '../state/sign-in.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { ago, counted, listed } from '../words/numbers.ts'
@@ -27,7 +27,7 @@ interface FormProps {
 }
 
 export function Form(props: FormProps) {
-  if (canWrite.value) return <EditingForm {...props} />
+  if (canWriteKind(props.editor.main.kind)) return <EditingForm {...props} />
   return (
     <section class="form" aria-label="Fields">
       <Fields draft={props.editor.main} />

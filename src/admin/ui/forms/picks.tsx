@@ -1,6 +1,7 @@
 // A form control for choosing several known values.
 import type { Json } from '../../../base/json.ts'
 import { caCertificates, plugins, routes } from '../kinds.ts'
+import { ForWriters } from '../parts/for-writers.tsx'
 import { Failure } from '../parts/reading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { revision } from '../state/cluster.ts'
@@ -87,9 +88,11 @@ export function AuthorityPicks(props: ControlProps) {
     <>
       <Picks {...props} choices={withStored(props.draft, props.field, ids)} labelOf={authorityLabel} />
       <Failure error={error} />
-      <p class="note">
-        <a href={href(`${path}/new`)}>Add a CA certificate</a>
-      </p>
+      <ForWriters>
+        <p class="note">
+          <a href={href(`${path}/new`)}>Add a CA certificate</a>
+        </p>
+      </ForWriters>
     </>
   )
 }

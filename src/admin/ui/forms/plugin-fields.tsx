@@ -11,6 +11,7 @@ import { Failure } from '../parts/reading.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { href } from '../state/page-location.ts'
 import { readOwnPlugins, readPluginsFor } from '../state/related-rows.ts'
+import { canWrite } from '../state/rights.ts'
 import { isSame } from '../words/differences.ts'
 import { Draft } from './draft.ts'
 import type { Editor } from './editor.ts'
@@ -28,6 +29,8 @@ export interface PluginChoices {
    */
   readonly others: readonly Row[]
   readonly offered: readonly OfferedPlugin[]
+  /** True if deleting the row would delete a plugin. */
+  readonly hasPlugins: boolean
 }
 
 /** @param row  undefined for a new one */
@@ -47,7 +50,12 @@ export async function readPluginChoices(kind: Kind, row: Row | undefined): Promi
   }))
   const isOwn = ({ id }: Row) => mine.some((plugin) => plugin.id === id)
   const others = [...naming.data.filter((plugin) => !isOwn(plugin)), ...inherited.flat()]
-  return { own: await Promise.all(own), others: await inRunOrder(others), offered }
+  return {
+    own: await Promise.all(own),
+    others: await inRunOrder(others),
+    offered,
+    hasPlugins: naming.data.length > 0,
+  }
 }
 
 /** Lists the settings that differ from their defaults, without secrets. */
@@ -128,6 +136,7 @@ export function PluginFields({
             onAdd={() => run(() => editor.addChosenPlugin())}
           />
         </ForWriters>
+        {!canWrite.value && stored.length === 0 && <p class="shown soft">none</p>}
         <Failure error={error} />
         <OtherPlugins rows={choices.others} />
       </div>

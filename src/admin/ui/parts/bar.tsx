@@ -1,7 +1,9 @@
 // The bar above all views, and the notices about what does not answer.
 import { useRef, useState } from 'preact/hooks'
+import { rightOf, roleNames, roles } from '../../../reports/users.ts'
 import { kindOfPath, pluralOf } from '../kinds.ts'
 import { copyPosition, denial } from '../state/admin-client.ts'
+import { caller, canManageUsers } from '../state/caller.ts'
 import {
   agreeing,
   cluster,
@@ -15,10 +17,12 @@ import {
 } from '../state/cluster.ts'
 import { focusRow } from '../state/keyboard.ts'
 import { go, href, hrefWith, place } from '../state/page-location.ts'
+import { canRead } from '../state/rights.ts'
 import { rememberRequest } from '../state/typed-request.ts'
 import { parseRequest, withoutSecrets } from '../words/curl.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, capitalized, secondOf } from '../words/numbers.ts'
+import { bareName } from '../words/user-change.ts'
 import { Time } from './reading.tsx'
 
 export const barViews = [
@@ -41,15 +45,17 @@ const urlWithSecrets = /\?[^\s=]+=|:\/\/[^/\s]*@/
 export function Bar() {
   const [, first = ''] = place.value.path.split('/')
   const current = shownAs.get(first) ?? first
+  const views = canManageUsers.value && !denial.value ? [...barViews, 'users'] : barViews
+  const hasNoRole = !canRead.value && !denial.value
   return (
     <header class="bar">
       <div>
         <a class="name" href={href('/')}>
           Troop
         </a>
-        <nav aria-label="Views">
+        <nav aria-label="Views" hidden={hasNoRole}>
           <ul>
-            {barViews.map((view) => (
+            {views.map((view) => (
               <li key={view}>
                 <a href={href(`/${view}`)} aria-current={view === current ? 'page' : undefined}>
                   {capitalized(view)}
@@ -58,10 +64,11 @@ export function Bar() {
             ))}
           </ul>
         </nav>
-        <SearchField />
+        {!hasNoRole && <SearchField />}
         <div role="status" class="state">
-          {!denial.value && <State />}
+          {!denial.value && !hasNoRole && <State />}
         </div>
+        {!denial.value && <Caller />}
       </div>
     </header>
   )
@@ -132,6 +139,19 @@ function SearchField() {
         <kbd>/</kbd>
       </form>
     </search>
+  )
+}
+
+function Caller() {
+  if (!caller.value) return null
+  const { name, kind, roles: held } = caller.value
+  const shown = name === null ? 'a token' : kind === 'token' ? `token ${name}` : bareName(name)
+  const highest = roleNames.find((role) => roles[role].right === rightOf(held))
+  return (
+    <p class="caller" title={shown}>
+      <span class="hidden">You are </span>
+      <b>{shown}</b> <span class="soft">{highest ?? 'no role'}</span>
+    </p>
   )
 }
 

@@ -1,7 +1,14 @@
-// Shows links and buttons that change something, unless the token can only read.
+// Shows links and buttons that change something, unless the token may not.
 import type { ComponentChildren } from 'preact'
-import { canWrite } from '../state/rights.ts'
+import type { Kind } from '../kinds.ts'
+import { canWriteKind } from '../state/rights.ts'
 
-export function ForWriters({ children }: { readonly children: ComponentChildren }) {
-  return canWrite.value ? children : null
+interface ForWritersProps {
+  /** Of the rows that would change. Default: any. */
+  readonly kind?: Kind
+  readonly children: ComponentChildren
+}
+
+export function ForWriters({ kind, children }: ForWritersProps) {
+  return canWriteKind(kind) ? children : null
 }

@@ -37,7 +37,7 @@ import { live, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href, hrefWith, place } from '../state/page-location.ts'
 import { type RelatedRows, readRelatedRows } from '../state/related-rows.ts'
-import { canWrite } from '../state/rights.ts'
+import { canWrite, canWriteKind } from '../state/rights.ts'
 import { authorOf } from '../words/change-summary.ts'
 import { momentOf } from '../words/numbers.ts'
 import { explainLinkOf } from './columns.tsx'
@@ -67,7 +67,7 @@ async function openEditor(
   query: Readonly<Record<string, string>>,
 ): Promise<Editor> {
   const draft = await Draft.open(kind, list, item === 'new' ? undefined : item, query.name)
-  for (const { path } of canWrite.peek() ? draft.fields : [])
+  for (const { path } of canWriteKind(kind) ? draft.fields : [])
     if (query[path] !== undefined) draft.set(path, { text: query[path] })
   return new Editor(draft)
 }
@@ -156,11 +156,12 @@ function RowView(props: EditProps) {
       {row && kind === consumers && <Credentials consumer={row} />}
       {row && kind === consumerGroups && <GroupMembers group={row} />}
       {row && kind === keySets && <KeysOfSet set={row} />}
-      {row && canWrite.value && (
+      {row && canWriteKind(kind) && (
         <Deletion
           kind={kind}
           row={row}
           related={related}
+          hasPlugins={choices?.hasPlugins ?? false}
           remove={remove}
           startsAsking={query.remove === 'true'}
         />
@@ -206,11 +207,20 @@ interface DeletionProps {
   readonly kind: Kind
   readonly row: Row
   readonly related: RelatedRows
+  readonly hasPlugins: boolean
   readonly startsAsking: boolean
   readonly remove: () => Promise<void>
 }
 
-function Deletion({ kind, row, related, startsAsking, remove }: DeletionProps) {
+function Deletion({ kind, row, related, hasPlugins, startsAsking, remove }: DeletionProps) {
+  if (hasPlugins && !canWrite.value)
+    return (
+      <section aria-label="Delete">
+        <p class={startsAsking ? 'fail' : 'soft'}>
+          This {kind.noun} has plugins, so deleting it needs the role admin.
+        </p>
+      </section>
+    )
   if (kind === services && related.routes.length > 0)
     return (
       <section aria-label="Delete">

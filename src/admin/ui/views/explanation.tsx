@@ -11,9 +11,11 @@ import type {
   RequestExplanation,
 } from '../../../reports/request-explanation.ts'
 import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
+import { consumers } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { Reading, Section, Time } from '../parts/reading.tsx'
 import { href, place } from '../state/page-location.ts'
+import { canWrite } from '../state/rights.ts'
 import { ago, capitalized, listed, percent } from '../words/numbers.ts'
 import { endAsReal, type RealRequest, tookSameWay } from './real-request.ts'
 import { FailureNote, type RouteFailures, useRouteFailures } from './route-failures.tsx'
@@ -149,13 +151,13 @@ function Advice({ told }: Told) {
   const [group] = (stopper?.name === 'acl' ? (stopper.config.allow ?? []) : []) as string[]
   const { hostname, pathname } = URL.canParse(url) ? new URL(url) : { hostname: '', pathname: '/' }
   return (
-    <ForWriters>
+    <ForWriters kind={consumers}>
       {group && told.consumer && (
         <a href={href(`/consumers/${told.consumer.id}/acls/new`, { group })}>
           Add {nameIn(told.consumer)} to {group}
         </a>
       )}
-      {told.outcome === 'unmatched' && (
+      {told.outcome === 'unmatched' && canWrite.value && (
         <a href={href('/routes/new', { hosts: hostname, paths: pathname })}>Add a route for it</a>
       )}
     </ForWriters>

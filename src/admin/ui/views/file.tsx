@@ -102,7 +102,7 @@ export function FileView() {
         Drop files of Kong or decK anywhere on this page.{' '}
         {canWrite.value
           ? 'They become one change, and nothing is written before you agree.'
-          : 'This token can only read, so you see what they would change, apart from secrets.'}
+          : 'This token cannot apply files, so you see what they would change, apart from secrets.'}
       </Reading>
       <OptionFields options={options} variables={plan?.variables ?? []} onChange={setOptions} />
       <Failure error={error} />

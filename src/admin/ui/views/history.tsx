@@ -33,6 +33,7 @@ import { differencesOf, isSame, labelOf } from '../words/differences.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
 import { ago, counted, dayOf, duration, whole } from '../words/numbers.ts'
+import { changedUser, userDifferences, usersTable } from '../words/user-change.ts'
 import { ChangeCounts } from './change-counts.tsx'
 
 const pageChanges = 100
@@ -185,6 +186,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
             <h2>Change {position}</h2>
             <span class="soft">
               {first === position ? noun : counted(position - first + 1, 'entity')}, <Time at={event.at} />
+              {/^(user|oidc):/.test(event.actor ?? '') && `, by ${event.actor}`}
               {writer && `, through ${nodeName(writer)}`}
             </span>
             {events.some(isConfiguration) && (
@@ -235,12 +237,12 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
 }
 
 /**
- * Nodes, migrations, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be taken
- * back.
+ * Nodes, migrations, users, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be
+ * taken back.
  */
 function isConfiguration({ entity, actor }: ShownEvent): boolean {
   if (kindOfTable(entity)) return true
-  return entity.startsWith('gateway_') && !automaticActors.includes(actor ?? '')
+  return entity.startsWith('gateway_') && entity !== usersTable && !automaticActors.includes(actor ?? '')
 }
 
 function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasHead: boolean }) {
@@ -248,12 +250,17 @@ function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasH
   const kind = kindOfTable(event.entity)
   const link = kind && event.new && href(pathOf(kind, event.new))
   const isUpdate = event.operation === 'update'
-  const differences = differencesOf(event.old, event.new, event.changed).filter(
-    ({ label }) => !event.defaults.includes(label),
-  )
+  const isOfUser = event.entity === usersTable
+  const differences = (
+    isOfUser ? userDifferences(event) : differencesOf(event.old, event.new, event.changed)
+  ).filter(({ label }) => !event.defaults.includes(label))
   const fields = (
     <>
-      <DiffTable differences={differences} />
+      {isOfUser && !changedUser(event) ? (
+        <p class="soft">Only a super-admin sees which user it is.</p>
+      ) : (
+        <DiffTable differences={differences} />
+      )}
       {link && (
         <p class="acts">
           <a class="button" href={link}>

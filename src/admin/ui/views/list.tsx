@@ -264,7 +264,7 @@ function TagLinks({
           {showsAll ? 'Fewer tags' : 'More tags'}
         </button>
       )}
-      <ForWriters>
+      <ForWriters kind={kind}>
         <a class="link end" href={href(`/${kind.path}/new`)}>
           New {kind.noun}
         </a>
@@ -337,7 +337,7 @@ function NothingFound({ kind, text }: { readonly kind: Kind; readonly text: stri
             Explain the request
           </a>
         )}
-        <ForWriters>
+        <ForWriters kind={kind}>
           <a class="button" href={href(`/${kind.path}/new`, { paths: isPath ? text : null })}>
             Add {kind === upstreams ? 'an' : 'a'} {kind.noun}
           </a>

@@ -110,7 +110,7 @@ export function Credentials({ consumer }: { readonly consumer: Row }) {
           />
         ))}
       </ul>
-      <ForWriters>
+      <ForWriters kind={consumers}>
         <p class="acts">
           {credentials.value.map((kind) => (
             <a key={kind.path} class="button" href={href(`${path}/${kind.path}/new`)}>

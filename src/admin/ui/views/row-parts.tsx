@@ -67,7 +67,7 @@ function Parts({ title, kind, list, noun, nameOf, addition }: PartsProps) {
         ))}
       </ul>
       <p class="acts">
-        <ForWriters>
+        <ForWriters kind={kind}>
           <a class="button" href={addition.link}>
             {addition.text}
           </a>

@@ -12,6 +12,7 @@ import {
   type Kind,
   keySets,
   keys,
+  kindOfView,
   listedKinds,
   pathOf,
   pluginOwners,
@@ -27,12 +28,13 @@ import { explainLink, readRefusals } from '../parts/refusals.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
 import { failedNodes, isDatastoreAway, nodes } from '../state/cluster.ts'
 import { href } from '../state/page-location.ts'
-import { canWrite } from '../state/rights.ts'
+import { canWriteKind } from '../state/rights.ts'
 import { authorOf, summarize } from '../words/change-summary.ts'
 import { parseRequest } from '../words/curl.ts'
 import { parseFilter } from '../words/filter.ts'
 import { nodeName } from '../words/node-name.ts'
 import { capitalized, momentOf, secondOf } from '../words/numbers.ts'
+import { usersTable } from '../words/user-change.ts'
 import { detailOf, explainLinkOf } from './columns.tsx'
 
 export interface Result {
@@ -67,8 +69,8 @@ const verbs = ['add', 'explain', 'drain', 'remove']
 
 export async function findResults(text: string): Promise<Results> {
   const results = await findAll(text)
-  if (canWrite.peek()) return results
-  return { ...results, commands: results.commands.filter(({ kind }) => kind === 'explain') }
+  const isAllowed = ({ kind, link }: Result) => kind === 'explain' || canWriteKind(kindOfView(link))
+  return { ...results, commands: results.commands.filter(isAllowed).slice(0, commandsMax) }
 }
 
 async function findAll(text: string): Promise<Results> {
@@ -98,7 +100,7 @@ async function findAll(text: string): Promise<Results> {
   const verb = verbs.find((one) => one === typed[0])
   const rest = typed.slice(verb ? 1 : 0)
   const named = verb === 'add' ? await findNamedAdditions(rest) : []
-  if (named.length > 0) return { words: rest, found: [], commands: named.slice(0, commandsMax) }
+  if (named.length > 0) return { words: rest, found: [], commands: named }
   const noun = verb && [...listedKinds, targets].find((kind) => kind.noun === rest[0])
   const words = rest.slice(noun ? 1 : 0)
   const [rows, others] = await Promise.all([findRows(words), findOthers(verb ? '' : words.join(' '))])
@@ -115,7 +117,7 @@ async function findAll(text: string): Promise<Results> {
   return {
     words,
     found: verb ? [] : [...others.exact, ...rows.map(rowResult), ...others.changes],
-    commands: commands.filter(({ kind }) => !verb || kind === verb).slice(0, commandsMax),
+    commands: commands.filter(({ kind }) => !verb || kind === verb),
   }
 }
 
@@ -150,7 +152,7 @@ async function findNamedAdditions([first = '', ...others]: readonly string[]): P
 
 async function findUndo(position: number): Promise<readonly Result[]> {
   const change = await readChange(position)
-  if (!change) return []
+  if (!change || change.event.entity === usersTable) return []
   return [{ ...changeResult(change), kind: 'undo', link: href('/undo', { change: change.position }) }]
 }
 

@@ -6,7 +6,6 @@ import { asFailure, offersSignIn, RequestFailed, request, setToken, token } from
 import { caller } from '../state/caller.ts'
 import { rightsHeader } from '../state/rights.ts'
 import { beginSignIn, signInFailure, signInStep } from '../state/sign-in.ts'
-import { capitalized } from '../words/numbers.ts'
 
 export function SignInView({ denial }: { readonly denial: RequestFailed }) {
   if (signInStep.value === 'returning') return <Reading title="Sign in" sentence="Signing you in" />
@@ -46,7 +45,7 @@ function IssuerButton() {
       </button>
       {signInFailure.value && (
         <p class="under fail" role="alert">
-          × {capitalized(signInFailure.value)}.
+          × {signInFailure.value}.
         </p>
       )}
     </div>

@@ -1,12 +1,13 @@
 // A change in a few words.
 
 import type { Row } from '../../../base/json.ts'
-import type { Change, ShownEvent } from '../../../reports/cluster-activity.ts'
+import { automaticActors, type Change, type ShownEvent } from '../../../reports/cluster-activity.ts'
 import { type Kind, kindOfTable, nounOfEntity, plugins, referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { differencesOf } from './differences.ts'
 import { nodeName } from './node-name.ts'
 import { counted } from './numbers.ts'
+import { bareName, changedUser, userDifferences, usersTable } from './user-change.ts'
 
 export interface ChangeSummary {
   /** `orders-write`, `cors on search`. */
@@ -56,6 +57,7 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
       'Postgres',
       operation === 'genesis' ? 'was set up' : 'was migrated or restored',
     )
+  if (entity === usersTable) return summarizeUser(event)
   const noun = nounOfTable(entity)
   const subject = subjectOf(entity, row)
   const fields = differencesOf(old, next, changed).map(({ label }) => label.toLowerCase())
@@ -64,13 +66,30 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
   return { subject, noun, detail, sentence: `${actorOf(event)} ${verb} ${subject}` }
 }
 
+function summarizeUser(event: ShownEvent): ChangeSummary {
+  const { operation, actor } = event
+  const [user, verb] = [changedUser(event), verbs[operation] as string]
+  const isAutomatic = automaticActors.includes(actor ?? '')
+  if (!user && isAutomatic) return own('A user', 'user', operation === 'create' ? 'signed in' : 'left')
+  if (!user)
+    return { subject: 'A user', noun: 'user', detail: verb, sentence: `${actorOf(event)} ${verb} a user` }
+  const noun = user.isSignIn ? 'sign-in' : 'user'
+  const subject = user.isSignIn ? `sign-in of ${user.name}` : `user ${user.name}`
+  if (actor === 'expiry') return { ...own(`The ${subject}`, noun, 'expired'), subject: user.name }
+  if (isAutomatic) return own(user.name, noun, operation === 'create' ? 'signed in' : 'signed out')
+  const fields = userDifferences(event).map(({ label }) => label.toLowerCase())
+  const detail = operation === 'update' ? fields.join(', ') || 'saved as it was' : verb
+  return { subject: user.name, noun, detail, sentence: `${actorOf(event)} ${verb} the ${subject}` }
+}
+
 export function nounOfTable(table: string): string {
+  if (table === usersTable) return 'user'
   return kindOfTable(table)?.noun ?? nounOfEntity(table.replace(/^gateway_/, ''))
 }
 
 /** Without a named token, the author is the address of the client. */
 export function authorOf({ actor }: Pick<ShownEvent, 'actor'>): string | undefined {
-  return actor?.replace(/^admin-api (::ffff:)?/, '')
+  return actor ? bareName(actor).replace(/^admin-api (::ffff:)?/, '') : undefined
 }
 
 /** An address as the subject of a sentence would read like a target. */

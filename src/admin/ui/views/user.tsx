@@ -1,0 +1,106 @@
+// One user or sign-in, and after a write the nodes that have it.
+import { useEffect, useState } from 'preact/hooks'
+import type { CreatedUser, User } from '../../../reports/users.ts'
+import { UserForm } from '../forms/user-form.tsx'
+import { Code, EndButton } from '../parts/buttons.tsx'
+import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
+import { Failure, Pending, Reading, Section } from '../parts/reading.tsx'
+import { type Reply, read, request } from '../state/admin-client.ts'
+import { caller } from '../state/caller.ts'
+import { revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { href } from '../state/page-location.ts'
+import { duration, listed } from '../words/numbers.ts'
+import { bareName } from '../words/user-change.ts'
+
+interface Written {
+  readonly delivery: Delivery
+  readonly user: CreatedUser
+  /** Follows the name: "is saved". */
+  readonly outcome: string
+}
+
+/** @param item  its id or name, or `new` */
+export function UserView({ item }: { readonly item: string }) {
+  const [written, setWritten] = useState<Written>()
+  const isWanted = item !== 'new' && !written
+  const { data: user, error } = useLoad(
+    async () => (isWanted ? read<User>(`/rbac/users/${item}`) : undefined),
+    [revision.value],
+  )
+  if (written) return <WrittenView {...written} />
+  const onSaved = async ({ body, headers }: Reply<CreatedUser>) =>
+    setWritten({ delivery: await deliveryOf(headers), user: body, outcome: 'is saved' })
+  if (item === 'new')
+    return (
+      <>
+        <Reading sentence="New user">Troop makes its token, and shows it once.</Reading>
+        <UserForm user={undefined} onSaved={onSaved} />
+      </>
+    )
+  if (!user || error?.status === 404) return <Pending error={error} what="The user" />
+  const remove = (key: string, outcome: string) => async () => {
+    const { headers } = await request('DELETE', `/rbac/users/${encodeURIComponent(key)}`)
+    setWritten({ delivery: await deliveryOf(headers), user, outcome })
+  }
+  const name = bareName(user.name)
+  return (
+    <>
+      <UserReading user={user} />
+      <Failure error={error} />
+      {user.subject === null ? (
+        <>
+          <UserForm user={user} onSaved={onSaved} />
+          <section aria-label="Remove">
+            <EndButton label={`Remove ${name}`} verb="Remove" act={remove(user.id, 'is removed')}>
+              <b class="fail">Remove {name} for good?</b> No node accepts the token from then on, and no undo
+              brings it back.
+            </EndButton>
+          </section>
+        </>
+      ) : (
+        <section aria-label="Sign out">
+          <EndButton label={`Sign ${name} out`} verb="Sign out" act={remove(user.name, 'is signed out')}>
+            <b class="fail">End all sign-ins of {name}?</b> Only the issuer can prevent a new one.
+          </EndButton>
+        </section>
+      )}
+    </>
+  )
+}
+
+function UserReading({ user: { name, enabled, roles, ttl, issuer } }: { readonly user: User }) {
+  const held = roles.length === 0 ? 'has no role' : `is ${listed(roles, roles.length)}`
+  const isCaller = caller.value?.kind !== 'token' && caller.value?.name === name
+  return (
+    <Reading title={bareName(name)} sentence={`${bareName(name)} ${enabled ? held : 'is disabled'}`}>
+      {issuer !== null && `This is a sign-in, with roles from ${issuer}. `}
+      {ttl === null ? 'The token never expires.' : `The token expires in ${duration(ttl * 1000)}.`}
+      {isCaller && <b class="warn"> ! This is you, so a change here can lock you out.</b>}
+    </Reading>
+  )
+}
+
+function WrittenView({ delivery, user, outcome }: Written) {
+  useEffect(() => {
+    scrollTo(0, 0)
+    document.querySelector('main')?.focus({ preventScroll: true })
+  }, [])
+  return (
+    <>
+      <Delivered delivery={delivery}>
+        <b>{bareName(user.name)}</b> {outcome}
+      </Delivered>
+      {user.user_token && (
+        <Section title="The token" note="Copy it now. Troop keeps only its hash, and cannot show it again.">
+          <Code text={user.user_token} />
+        </Section>
+      )}
+      <p class="acts">
+        <a class="button" href={href('/users')}>
+          All users
+        </a>
+      </p>
+    </>
+  )
+}

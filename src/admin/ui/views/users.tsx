@@ -1,0 +1,92 @@
+// The users of the Admin API, and the people who are signed in.
+import type { User } from '../../../reports/users.ts'
+import { Failure, Pending, Reading, Section } from '../parts/reading.tsx'
+import { Shortened } from '../parts/shortened.tsx'
+import { TableHead } from '../parts/table-head.tsx'
+import { read } from '../state/admin-client.ts'
+import { revision } from '../state/cluster.ts'
+import { useLoad } from '../state/loading.ts'
+import { href } from '../state/page-location.ts'
+import { counted, duration } from '../words/numbers.ts'
+import { bareName } from '../words/user-change.ts'
+
+/** The largest page of the Admin API. */
+const size = 1000
+
+/** No event tells that time runs out, and the list counts it in minutes. */
+const reloadMs = 30_000
+
+export function UsersView() {
+  const { data, error } = useLoad(readUsers, [revision.value], () => reloadMs)
+  if (!data) return <Pending error={error} what="The list of users" />
+  const users = data.filter(({ subject }) => subject === null)
+  const signIns = data.filter(({ subject }) => subject !== null)
+  const disabled = users.filter(({ enabled }) => !enabled).length
+  const sentence = [
+    users.length === 0 ? 'No user yet' : counted(users.length, 'user'),
+    disabled > 0 && `${disabled} disabled`,
+    signIns.length > 0 && counted(signIns.length, 'sign-in'),
+  ]
+  const add = (
+    <a class="button first" href={href('/users/new')}>
+      Add a user
+    </a>
+  )
+  return (
+    <>
+      <Reading title="Users" sentence={sentence.filter((part) => part).join(', ')}>
+        Each user has a token and roles. The tokens in the settings of the nodes work too, and are not listed.
+      </Reading>
+      <Failure error={error} />
+      <Section title="Users" end={add}>
+        {users.length > 0 && <UserTable users={users} lastHead="Comment" />}
+      </Section>
+      {signIns.length > 0 && (
+        <Section title="Sign-ins" note="one for each browser tab, with roles from the issuer">
+          <UserTable users={signIns} lastHead="Issuer" />
+        </Section>
+      )}
+    </>
+  )
+}
+
+/** Returns users and sign-ins by name. */
+async function readUsers(): Promise<readonly User[]> {
+  const users: User[] = []
+  let offset: string | undefined
+  do {
+    const page = await read<{ data: readonly User[]; offset?: string }>('/rbac/users', { size, offset })
+    users.push(...page.data)
+    offset = page.offset
+  } while (offset)
+  return users.sort((one, other) => one.name.localeCompare(other.name))
+}
+
+function UserTable({ users, lastHead }: { readonly users: readonly User[]; readonly lastHead: string }) {
+  return (
+    <table class="list fixed users">
+      <TableHead heads={{ Name: '', Roles: '', [lastHead]: 'wide c-scope', Expires: 'n c-time' }} />
+      <tbody>
+        {users.map(({ id, name, roles, enabled, ttl, comment, issuer }) => (
+          <tr key={id}>
+            <th scope="row">
+              <a data-row href={href(`/users/${id}`)} aria-label={bareName(name)}>
+                <Shortened text={bareName(name)} />
+              </a>
+            </th>
+            <td>
+              {!enabled && <b class="warn">! disabled </b>}
+              <span class={enabled && roles.length > 0 ? undefined : 'soft'}>
+                {roles.join(', ') || 'none'}
+              </span>
+            </td>
+            <td class="wide soft">{issuer ?? comment}</td>
+            <td class={ttl === null ? 'n soft' : 'n'}>
+              {ttl === null ? 'never' : `in ${duration(ttl * 1000)}`}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  )
+}

@@ -1,0 +1,239 @@
+// The page shows who you are, manages users, and offers what your role can do.
+import { expect } from 'chai'
+import type { Page } from 'playwright-core'
+import type { JsonObject } from '../../src/base/json.ts'
+import {
+  button,
+  field,
+  inspect,
+  link,
+  PageCluster,
+  reads,
+  readToken,
+  row,
+  signIn,
+  tokens,
+} from '../support/admin/page.ts'
+import { requireProgram } from '../support/programs/program.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
+declare const window: any
+
+describe('page with users', () => {
+  let cluster: PageCluster
+
+  const addUser = async (name: string, roles: readonly string[], more: JsonObject = {}): Promise<string> =>
+    (await cluster.ask('POST /rbac/users', { name, roles, ...more })).body.user_token
+  const statusWith = async (token: string) =>
+    (await cluster.nodes[2].askGateway('GET', '/routes', undefined, { 'kong-admin-token': token })).status
+  const goTo = (page: Page, view: string) => page.goto(`${cluster.nodes[0].gatewayAdmin}/#${view}`)
+  const save = async (page: Page) => {
+    await button(page, 'Save on 3 nodes').click()
+    await reads(page, /^On 3 of 3 nodes/)
+  }
+
+  before(async function () {
+    const program = requireProgram(this, 'chromium-headless-shell')
+    cluster = await PageCluster.start(program, { enforce_rbac: true })
+    const limit = { name: 'rate-limiting', config: { year: 9 } }
+    const plugins = [{ name: 'key-auth' }, { name: 'acl', config: { allow: ['partners'] } }]
+    await cluster.apply({
+      services: [{ name: 'shop', host: 'pool', routes: [{ name: 'orders', paths: ['/orders'], plugins }] }],
+      upstreams: [{ name: 'pool', targets: [{ target: '127.0.0.1:1' }] }],
+      consumer_groups: [{ name: 'gold' }],
+      key_sets: [{ name: 'signing' }],
+      consumers: [{ username: 'acme' }, { username: 'limited', plugins: [limit] }],
+    })
+  })
+  afterEach(() => cluster.closeTabs())
+  after(() => cluster?.stop())
+
+  it('adds a user, shows the token once, and changes, disables and removes the user', async () => {
+    const comment = '<img src=x onerror=alert(1)> of the shop'
+    const page = await cluster.open('/cluster')
+    await page.getByText('You are token editor super-admin').waitFor()
+    await link(page, 'Users').click()
+    await reads(page, 'No user yet')
+    await link(page, 'Add a user').click()
+    await field(page, 'Name').fill('no blanks')
+    await button(page, 'Save on 3 nodes').click()
+    await page.getByText('× Must begin with a letter').waitFor()
+    await field(page, 'Name').fill(" o'neil+ci ")
+    await page.getByText('× Must begin').waitFor({ state: 'detached' })
+    await field(page, 'Comment').fill(comment)
+    await field(page, 'Expires').selectOption('30 days after the save')
+    await inspect(page, 'user-new')
+    await save(page)
+    const token = await page.locator('.code pre').innerText()
+    expect(await statusWith(token)).to.equal(200)
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    await button(page, 'Copy').click()
+    await button(page, 'Copied').waitFor()
+    expect(await page.evaluate(() => window.navigator.clipboard.readText())).to.equal(token)
+    await inspect(page, 'user-token')
+
+    await link(page, 'All users').click()
+    await row(page, comment)
+      .getByText(/^in (29|30).d$/)
+      .waitFor()
+    await link(page, "o'neil+ci").click()
+    await reads(page, "o'neil+ci is read-only")
+    expect(await page.content()).not.to.contain(token)
+    await field(page, 'read-only').uncheck()
+    await field(page, 'admin').check()
+    await field(page, 'Enabled').uncheck()
+    await cluster.ask("PATCH /rbac/users/o'neil+ci", { comment: 'changed meanwhile' })
+    await inspect(page, 'user')
+    await save(page)
+    const { body } = await cluster.ask("GET /rbac/users/o'neil+ci")
+    expect(body).to.deep.include({ roles: ['admin'], enabled: false, comment: 'changed meanwhile' })
+    expect(body.ttl).to.be.above(29 * 86_400)
+    expect(await statusWith(token)).to.equal(401)
+
+    await addUser(`${'a-long-name-'.repeat(12)}7`, ['consumer-admin', 'read-only'])
+    await link(page, 'All users').click()
+    await reads(page, '2 users, 1 disabled')
+    await row(page, "o'neil+ci").getByText('! disabled').waitFor()
+    await inspect(page, 'users')
+    await link(page, "o'neil+ci").click()
+    await button(page, "Remove o'neil+ci").click()
+    await button(page, /^Remove$/).click()
+    await reads(page, /^On 3 of 3 nodes/)
+    await link(page, 'All users').click()
+    await reads(page, /^1 user$/)
+  })
+
+  it('names a taken name at its field', async () => {
+    await addUser('taken', [])
+    const page = await cluster.open('/users/new')
+    await field(page, 'Name').fill('taken')
+    await page.keyboard.press('Control+s')
+    await page.getByText('× Another user has this name').waitFor()
+  })
+
+  /** By view: a text that shows that it has loaded, and the actions of `consumer-admin` and of `admin`. */
+  const views: Readonly<Record<string, readonly [string | RegExp, (RegExp | null)?, RegExp?]>> = {
+    '/routes': ['/orders', null, /New route/],
+    '/routes/orders?remove=true': ['Last changed', null, /Save on/],
+    '/routes/new': [/^(New route|This needs the role admin|This token can only read)$/, null, /Save on/],
+    '/consumers': ['limited', /^New consumer$/],
+    '/consumers/acme': ['Last changed', /^Discard\nSave on 3 nodes\n(Add an? .*\n)+Delete this consumer$/],
+    '/consumers/limited': ['1. rate-limiting', /^Discard\nSave on 3 nodes(\nAdd an? .*)+$/, /Delete this/],
+    '/consumers/acme/key-auth/new': [/^(New key|This token can only read)$/, /^Discard\nSave on 3 nodes$/],
+    '/consumer_groups/gold': ['0 members', /^Add a member$/, /Delete this consumer group/],
+    '/key-sets/signing': ['0 keys', null, /Add a key/],
+    '/plugins': ['rate-limiting', null, /New plugin/],
+    '/vaults': ['There is no vault yet', null, /Add a vault/],
+    '/upstreams/pool': ['How targets are checked', null, /Add a target/],
+    '/search?q=acme': [/^consumer$/, null],
+    '/search?q=add': [/./, /^add a consumer add consumer$/, /a route/],
+    '/search?q=shop': [/^service$/, null, /a route to shop/],
+    '/explain?url=http://a.test/nothing': [/^No route/, null, /Add a route for it/],
+    '/history?q=orders': ['deploy', null, /Undo this change/],
+  }
+  const writing = /^(Add|New|Save|Delete|Discard|Apply|Change(?! \d)|Turn|Undo|add|remove|drain)\b|delete it/
+
+  for (const role of ['read-only', 'consumer-admin', 'admin', 'super-admin'])
+    it(`offers ${role} its actions and no others, and sends nothing that is refused`, async () => {
+      const page = await cluster.open('/cluster', await addUser(`the-${role}`, [role]))
+      await page.getByText(`You are the-${role} ${role}`).waitFor()
+      const refused: string[] = []
+      page.on('response', (response) => void (response.status() >= 401 && refused.push(response.url())))
+      for (const [view, [text, ofConsumerAdmin, ofAdmin]] of Object.entries(views)) {
+        await goTo(page, view)
+        const main = page.getByRole('main')
+        await main.getByText(text).locator('visible=true').first().waitFor()
+        const expected = { 'read-only': /^$/, 'consumer-admin': ofConsumerAdmin ?? /^$/ }[role]
+        const readActs = async () =>
+          (await main.locator('a, button').allInnerTexts())
+            .map((act) => act.replace(/\s+/g, ' '))
+            .filter((act) => writing.test(act))
+            .join('\n')
+        const wanted = expected ?? ofAdmin ?? (ofConsumerAdmin ? /./ : /^/)
+        if (!wanted.test(''))
+          await main
+            .locator('a, button')
+            .filter({ hasText: /^(add|New|Save|Undo)/i })
+            .first()
+            .waitFor()
+        expect(await readActs(), view).to.match(wanted)
+        if (role === 'consumer-admin' && view === '/consumers/limited')
+          await inspect(page, 'consumer-of-portal')
+      }
+      expect(await link(page, 'Users').count()).to.equal(role === 'super-admin' ? 1 : 0)
+      await goTo(page, '/users/new')
+      await reads(page, role === 'super-admin' ? 'New user' : 'This needs the role super-admin')
+      expect(refused).to.deep.equal([])
+    })
+
+  it('lets consumer-admin add a consumer, a key and a member, and names it in the history', async () => {
+    const page = await cluster.open('/consumers/new', await addUser('portal', ['consumer-admin']))
+    await field(page, 'Username').fill('acme')
+    await button(page, 'Save on 3 nodes').click()
+    await button(page, '× Username has an error').waitFor()
+    await field(page, 'Username').fill('initech')
+    await save(page)
+    await goTo(page, '/consumers/initech/key-auth/new')
+    await save(page)
+    const [{ key }] = (await cluster.ask('GET /consumers/initech/key-auth')).body.data
+    await page.locator('.code pre').getByText(key, { exact: true }).waitFor()
+    await goTo(page, '/consumer_groups/gold')
+    await link(page, 'Add a member').click()
+    await field(page, 'Consumer').fill('initech')
+    await save(page)
+    await goTo(page, '/history?q=by:portal')
+    await reads(page, /^portal created membership/)
+    await page.getByText(', by user:portal').waitFor()
+  })
+
+  it('shows changes of users without an undo, and their names to super-admin alone', async () => {
+    const token = await addUser('operator', ['admin'])
+    await addUser('intern', ['read-only'])
+    const { headers } = await cluster.ask('PATCH /rbac/users/intern', { roles: ['admin'], ttl: 86_400 * 9 })
+    const [page, other] = [await cluster.open('/history'), await cluster.open('/history', token)]
+    await reads(page, 'deploy changed the user intern')
+    expect(await page.locator('.diff th').allInnerTexts()).to.have.members(['Roles', 'Expires'])
+    await inspect(page, 'history-user')
+    await reads(other, 'deploy changed a user')
+    expect(await other.getByRole('main').innerText()).not.to.contain('intern')
+    await inspect(other, 'history-user-hidden')
+    for (const one of [page, other]) expect(await link(one, 'Undo this change').count()).to.equal(0)
+    await goTo(page, `/search?q=undo ${headers.get('X-Troop-Position')}`)
+    await page.getByText(/^Nothing/).waitFor()
+    await goTo(page, '/cluster')
+    await page.locator('th.now', { hasText: /intern.*roles.*deploy/ }).waitFor()
+    await page.setViewportSize({ width: 910, height: 700 })
+    expect((await page.locator('#find').boundingBox())?.width).to.be.above(200)
+  })
+
+  it('follows the roles of an open page, and asks for a token once the user is removed', async () => {
+    const page = await cluster.open('/routes/orders', await addUser('newcomer', []))
+    await reads(page, 'You have no role')
+    await page.getByText('You are newcomer no role').waitFor()
+    await inspect(page, 'no-role')
+    await cluster.ask('PATCH /rbac/users/newcomer', { roles: ['admin'] }, cluster.nodes[1])
+    await field(page, 'Hosts').fill('typed.test')
+    await cluster.ask('PATCH /rbac/users/newcomer', { roles: ['read-only'] }, cluster.nodes[1])
+    await page.getByText('You are newcomer read-only').waitFor()
+    expect(await button(page, /^Save/).count()).to.equal(0)
+    await cluster.ask('DELETE /rbac/users/newcomer', undefined, cluster.nodes[1])
+    await reads(page, 'Your token is no longer valid')
+    await signIn(page, tokens.editor)
+    await page.getByText('You are token editor super-admin').waitFor()
+    expect(await field(page, 'Hosts').inputValue()).to.equal('typed.test')
+  })
+
+  it('asks nothing about users of a node without enforce_rbac', async () => {
+    const node = await cluster.group.start({
+      admin_api_token: tokens.editor,
+      admin_api_read_tokens: [readToken],
+    })
+    const page = await cluster.visit(`${node.gatewayAdmin}/#/users`)
+    const failed: string[] = []
+    page.on('response', (response) => void (response.status() > 401 && failed.push(response.url())))
+    await signIn(page, tokens.editor)
+    await reads(page, 'This node has no users')
+    expect(await page.getByRole('banner').innerText()).not.to.match(/Users|super-admin/)
+    expect(failed).to.deep.equal([])
+  })
+})
