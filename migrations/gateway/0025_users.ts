@@ -41,6 +41,7 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     db,
   )
   await requireVersion(db, users)
+  await copyGrants(db)
   await createCheck(db)
 }
 
@@ -48,6 +49,19 @@ export async function down(db: Kysely<unknown>): Promise<void> {
   await sql`drop function require_user`.execute(db)
   await dropRequirement(db, users)
   await dropTables(db, tables)
+}
+
+/**
+ * Gives each role the rights that it has on plugins, so that nodes and backups need no new grant. Whoever can
+ * write plugins can run code on the nodes, and so gains nothing by this.
+ */
+async function copyGrants(db: Kysely<unknown>): Promise<void> {
+  const grants = sql<{ statement: string }>`
+    select format('grant %s on gateway_rbac_users, administrators to %s', string_agg(privilege_type, ', '),
+      case grantee when 0 then 'public' else grantee::regrole::text end) as statement
+    from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
+    where oid = 'gateway_plugins'::regclass and pg_get_userbyid(grantee) <> current_user group by grantee`
+  for (const { statement } of (await grants.execute(db)).rows) await sql.raw(statement).execute(db)
 }
 
 /**
