@@ -43,7 +43,7 @@ export class UsersAdd extends UsersCommand {
   }
 }
 
-/** Returns whole seconds. The Admin API takes 0 for "never", which nobody means by `--ttl 0s`. */
+/** Returns whole seconds. */
 function parseTtl(text: string): number {
   const ms = parseDuration(text)
   if (!ms) throw new Errors.CLIError(`--ttl: expected a duration such as 12h or 90d, got "${text}"`)

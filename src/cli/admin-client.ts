@@ -33,7 +33,12 @@ export interface Reply {
 /** With the token of TROOP_ADMIN_TOKEN. That of a node's own settings never leaves its machine. */
 export function namedAdmin(given: string): AdminAccess {
   const url = /^https?:/i.test(given) ? given : `http://${given}`
-  return { url: url.replace(/\/$/, ''), token: process.env.TROOP_ADMIN_TOKEN }
+  // This also removes the BOM of a file.
+  const token = process.env.TROOP_ADMIN_TOKEN?.trim()
+  // The error of `fetch` would print the token.
+  if (token && /[\r\n]/.test(token))
+    throw new AdminFailed(url, 'TROOP_ADMIN_TOKEN has several lines, and must have the token alone')
+  return { url: url.replace(/\/$/, ''), token }
 }
 
 /** @throws {AdminFailed} if the node has no such listener */

@@ -92,6 +92,13 @@ describe('commands with users', () => {
     expect(await succeed(admin, 'undo --by anna --since 1h --yes')).to.include('- consumer acme')
   })
 
+  it('takes a token from a file with a BOM, and does not print one of several lines', async () => {
+    expect(await succeed(`\ufeff${emergency}\r`, 'users list')).to.include('anna')
+    expect(await fail(`Added anna.\n${admin}`, 'history'))
+      .to.include('TROOP_ADMIN_TOKEN has several lines')
+      .and.not.include(admin)
+  })
+
   it('lists a user in one line, whatever its comment has', async () => {
     const user = { name: 'ben', roles: ['admin'], enabled: false, ttl: 100, comment: 'one\ntwo' }
     expect((await node.askGateway('POST', '/rbac/users', user, asEmergency)).status).to.equal(201)
