@@ -21,6 +21,6 @@ export class UsersRemove extends UsersCommand {
     const delivery = this.takeDelivery(reply)
     if (flags.json) return this.printJson({ name, ...delivery, errors: [] })
     this.output.plain(`Removed ${name}. ${delivery.applied} of ${delivery.nodes} nodes refuse the token.`)
-    this.printLagging(delivery, 'The user can change nothing there, but may read until the change arrives.')
+    this.printLagging(delivery, 'The user can store nothing there, but may read until the change arrives.')
   }
 }

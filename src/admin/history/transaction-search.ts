@@ -4,6 +4,7 @@ import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
+import { usersTable } from '../../model/stored.ts'
 import type { EventCount } from '../../reports/cluster-activity.ts'
 
 export interface TransactionRequest {
@@ -12,6 +13,8 @@ export interface TransactionRequest {
   readonly size: number
   /** One event of the transaction must have all of them, in any letter case. */
   readonly words: readonly string[]
+  /** True if the caller may not see users. No word then matches their columns. */
+  readonly hidesUsers?: boolean
   /** A part of the actor. */
   readonly actor: string | undefined
   /** Adds `counts` to each transaction. Postgres must parse its events for that. */
@@ -108,11 +111,13 @@ async function countEvents(database: Database, first: Position, last: Position):
   return (await query.execute(database.primary)).rows
 }
 
-function matches({ words, actor }: TransactionRequest): RawBuilder<unknown> {
+function matches({ words, actor, hidesUsers }: TransactionRequest): RawBuilder<unknown> {
+  const isHidden = hidesUsers ? sql`event ->> 'entity' = ${usersTable.name}` : sql`false`
   const columns = searchedColumns.map((column) => sql`image ->> ${sql.lit(column)}`)
   const names = sql`(
     select string_agg(concat_ws(' ', event ->> 'entity', event ->> 'actor', ${sql.join(columns)}), ' ')
-    from (select body::jsonb as event) parsed, lateral (values (event -> 'old'), (event -> 'new')) images(image))`
+    from (select body::jsonb as event) parsed
+    left join lateral (values (event -> 'old'), (event -> 'new')) images(image) on not (${isHidden}))`
   const conditions = [
     ...words.map((word) => contains(names, word)),
     ...(actor === undefined ? [] : [contains(sql`body::jsonb ->> 'actor'`, actor)]),

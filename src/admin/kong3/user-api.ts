@@ -74,7 +74,7 @@ export class UserApi {
   async change(
     ctx: RouterContext,
     key: string,
-    changeOf: (user: User) => UserChange | Promise<UserChange>,
+    changeOf: (user: User, tokenHash: string) => UserChange | Promise<UserChange>,
   ): Promise<User> {
     const changed = await this.#write(ctx, actorOf(ctx), async (rows) => {
       const [{ id, subject }] = await this.#find(rows, key)
@@ -82,7 +82,7 @@ export class UserApi {
         throw badRequest('A sign-in has its roles from the issuer, and can only be deleted')
       return rows.update(usersTable, { id }, async (current) => ({
         ...current,
-        ...this.#columnsOf(await changeOf(this.#show(current as UserRow))),
+        ...this.#columnsOf(await changeOf(this.#show(current as UserRow), current.token_hash as string)),
       }))
     })
     if (!changed) throw notFound()

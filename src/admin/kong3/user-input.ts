@@ -1,6 +1,7 @@
 // Checks the bodies of requests about users, with the error bodies of other entities.
 import type { Json, JsonObject } from '../../base/json.ts'
 import { splitList } from '../../base/list.ts'
+import { hashToken } from '../../model/entities/users.ts'
 import { schemaViolation } from '../../model/errors.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
 import { flag, integer, required, set, text } from '../../model/fields.ts'
@@ -35,25 +36,31 @@ export async function parseNewUser(model: GatewayModel, given: Input): Promise<N
 }
 
 /** Members that cannot change may be sent back as they are. */
-export async function parseChange(model: GatewayModel, given: Input, user: User): Promise<UserChange> {
+export async function parseChange(
+  model: GatewayModel,
+  given: Input,
+  user: User,
+  tokenHash: string,
+): Promise<UserChange> {
+  const stays = (name: string, value: Json) =>
+    name === 'user_token' ? hashToken(String(value)) === tokenHash : value === user[name as keyof User]
   const input: Record<string, Json> = {}
   for (const [name, value] of Object.entries(given.input)) {
     const isFixed = name === 'user_token' || (Object.hasOwn(user, name) && !Object.hasOwn(changeable, name))
     if (!isFixed) input[name] = value
-    else if (value !== user[name as keyof User])
-      refuse(
-        schemaViolation(
-          RecordFaults.of({ [name]: fault('cannot change: add a second user, then delete this one') }),
-        ),
-      )
+    else if (!stays(name, value)) refuseMember(name, 'cannot change: add a second user, then delete this one')
   }
   const row = await parse(model, changeable, { ...given, input })
   return Object.fromEntries(Object.entries(row).filter(([name]) => name in input))
 }
 
-export async function parseRoles(model: GatewayModel, given: Input): Promise<readonly Role[]> {
+/** Kong's Go client repeats the user of the path in `name_or_id`. */
+export async function parseRoles(model: GatewayModel, given: Input, user: User): Promise<readonly Role[]> {
+  const { name_or_id: key = user.id, ...input } = given.input
+  if (key !== user.name && String(key).toLowerCase() !== user.id)
+    refuseMember('name_or_id', 'must be the user in the path')
   const fields = { roles: { ...roles, default: null, len_min: 1 } }
-  return (await parse(model, fields, given)).roles as readonly Role[]
+  return (await parse(model, fields, { ...given, input })).roles as readonly Role[]
 }
 
 async function parse(model: GatewayModel, fields: Fields, { input, isForm }: Input): Promise<JsonObject> {
@@ -73,6 +80,10 @@ function checkName(name: string): Fault | undefined {
 function checkToken(token: string): Fault | undefined {
   if (isMeantAsReference(token)) return fault('cannot be a vault reference: give the token itself')
   return /^[\x21-\x7e]+$/.test(token) ? undefined : fault('must have only visible ASCII characters')
+}
+
+function refuseMember(name: string, text: string): never {
+  return refuse(schemaViolation(RecordFaults.of({ [name]: fault(text) })))
 }
 
 function fault(text: string): Fault {

@@ -99,6 +99,7 @@ export function createGuard(options: GuardOptions): Middleware {
     checkOrigin(ctx, host)
     if (!key && !user && !isOpen) throw unauthorized()
     await actAs(actorOf(ctx), next)
+    request?.checkResponse()
   }
 }
 

@@ -41,6 +41,10 @@ export class KnownTokens {
     return this.#tokens.length === 0 ? undefined : this.#findByDigest(digestOf(presentedToken(request)))
   }
 
+  includes(token: string): boolean {
+    return this.#findByDigest(digestOf(token)) !== undefined
+  }
+
   /** Whether a token of an earlier list has the same rights in this one. */
   has({ digest, isReader }: KnownToken): boolean {
     return this.#findByDigest(digest)?.isReader === isReader

@@ -1,11 +1,12 @@
 // A request with the token of a user. The guard admits a request when it begins, but a client can hold its
 // body back, and an event stream does not end. Such a request loses its connection when the user is revoked.
-// Any other one ends by itself, and its commit is checked by the datastore (base/actor.ts).
+// Any other read is checked again before its response, and a write at its commit (base/actor.ts).
 import type { ParameterizedContext } from 'koa'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import { hasExpired, hashToken, type UserRow } from '../../model/entities/users.ts'
 import { usersTable } from '../../model/stored.ts'
+import { unauthorized } from './errors.ts'
 import type { LogView } from './log-view.ts'
 
 /** The users as this node has applied them. */
@@ -27,6 +28,7 @@ export class UserRequest implements Disposable {
   /** Counts changes of the user, so that a lookup notices one that overtakes it. */
   #changes = 0
   #expiry: Timer | undefined
+  #isRevoked = false
 
   constructor(ctx: ParameterizedContext, token: string, users: UserSource, clock: Clock) {
     this.#ctx = ctx
@@ -43,6 +45,17 @@ export class UserRequest implements Disposable {
     this.#user = user
     this.#check(user)
     return user
+  }
+
+  /**
+   * A read that has waited could show secrets that were replaced after the revocation.
+   * @throws {AdminError} 401 if the user was revoked while the handler of a GET ran
+   */
+  checkResponse(): void {
+    if (!this.#isRevoked || this.#ctx.method !== 'GET') return
+    // The handler may have opened a stream since the revocation.
+    this.#disconnect()
+    throw unauthorized()
   }
 
   /** An event stream outlasts its handler, and is watched until it closes. */
@@ -73,8 +86,8 @@ export class UserRequest implements Disposable {
     const { socket } = this.#ctx.req
     socket.cork()
     void this.#find()
-      .catch(() => null)
       .then((user) => this.#check(user))
+      .catch(() => this.#disconnect())
       .finally(() => socket.uncork())
   }
 
@@ -90,8 +103,14 @@ export class UserRequest implements Disposable {
   }
 
   #revoke(): void {
+    this.#isRevoked = true
+    this.#disconnect()
+  }
+
+  /** Ends a request that would not end by itself. */
+  #disconnect(): void {
     const { req, respond } = this.#ctx
-    if (!req.complete || respond === false) req.socket.destroy()
+    if (this.#user && (!req.complete || respond === false)) req.socket.destroy()
   }
 
   #stop(): void {

@@ -15,6 +15,8 @@ import {
   type Schema,
   text,
 } from '../../server/admin-operation.ts'
+import { AdminError } from '../../server/errors.ts'
+import { KnownTokens, type TokenOptions } from '../../server/known-tokens.ts'
 import { send } from '../../server/reply.ts'
 import { userOf } from '../../server/request.ts'
 import { isReader } from '../../server/rights.ts'
@@ -59,7 +61,13 @@ const refusals = {
   503: 'The datastore is away or busy',
 }
 
-export function userRoutes(options: UserApiOptions, model: GatewayModel): readonly AdminOperation[] {
+const tokenOfSettings =
+  'The settings of this node have this token, so neither the roles of the user nor its removal would count. Use another token'
+
+export function userRoutes(
+  options: UserApiOptions & TokenOptions,
+  model: GatewayModel,
+): readonly AdminOperation[] {
   const api = new UserApi(options)
   const token = { ...text, minLength: 32, description: 'by default Troop makes one' }
   return [
@@ -86,7 +94,10 @@ export function userRoutes(options: UserApiOptions, model: GatewayModel): readon
       },
       async handle(ctx) {
         ctx.set('Cache-Control', 'no-store')
-        send(ctx, 201, await api.create(ctx, await parseNewUser(model, await readInput(ctx))))
+        const user = await parseNewUser(model, await readInput(ctx))
+        if (user.user_token && new KnownTokens(options).includes(user.user_token))
+          throw new AdminError(409, tokenOfSettings)
+        send(ctx, 201, await api.create(ctx, user))
       },
     },
     {
@@ -104,7 +115,11 @@ export function userRoutes(options: UserApiOptions, model: GatewayModel): readon
       responses: { 200: jsonResponse('The user as it is now', userSchema, writeHeaders), ...refusals },
       async handle(ctx) {
         const given = await readInput(ctx)
-        send(ctx, 200, await api.change(ctx, keyOf(ctx), (user) => parseChange(model, given, user)))
+        send(
+          ctx,
+          200,
+          await api.change(ctx, keyOf(ctx), (user, tokenHash) => parseChange(model, given, user, tokenHash)),
+        )
       },
     },
     {
@@ -128,8 +143,10 @@ function roleRoutes(api: UserApi, model: GatewayModel): readonly AdminOperation[
     ctx: RouterContext,
     combine: (held: readonly Role[], given: readonly Role[]) => readonly Role[],
   ) => {
-    const given = await parseRoles(model, await readInput(ctx))
-    return api.change(ctx, keyOf(ctx), (user) => ({ roles: combine(user.roles, given) }))
+    const given = await readInput(ctx)
+    return api.change(ctx, keyOf(ctx), async (user) => ({
+      roles: combine(user.roles, await parseRoles(model, given, user)),
+    }))
   }
   return [
     {

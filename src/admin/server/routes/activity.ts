@@ -35,7 +35,7 @@ import { parseWords } from '../parameters.ts'
 import type { Redaction } from '../redaction.ts'
 import { send } from '../reply.ts'
 import { parametersOf } from '../request.ts'
-import { isReader, notBySecret, rightOfCaller } from '../rights.ts'
+import { hasRight, isReader, notBySecret, rightOfCaller } from '../rights.ts'
 
 export interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
   readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
@@ -112,6 +112,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
           before: before === undefined ? undefined : parsePosition('before', before),
           size: Math.max(1, parseInteger('size', size, changesMax)),
           words: parseWords(String(search)),
+          hidesUsers: !hasRight(ctx, 'users'),
           actor: actor === undefined ? undefined : String(actor),
           withCounts: parseFlag('counts', counts),
         })

@@ -159,6 +159,27 @@ describe('a user on three nodes', () => {
     kept.cut()
   })
 
+  it('gets nothing of a read that waits during its revocation', async () => {
+    const token = await addUser(nodes[0], 'patient', 'admin')
+    const stream = await EventClient.open(`${nodes[1].gatewayAdmin}/cluster/events`, tokenHeader(token))
+    await using releases = new AsyncDisposableStack()
+    const holder = releases.adopt(new pg.Client({ ...group.database }), (client) => client.end())
+    await holder.connect()
+    await holder.query('begin; lock table gateway_consumers')
+    const read = asking(nodes[1], token)('GET /consumers/newcomer')
+    const waiting = `select from pg_locks where relation = 'gateway_consumers'::regclass and not granted`
+    await askUntil(
+      () => group.database.query(waiting),
+      ({ length }) => length > 0,
+    )
+    // The lock holds back all writes of the Admin API.
+    await group.database.query(`delete from gateway_rbac_users where name = 'patient'`)
+    await stream.ended()
+    await holder.query(`insert into gateway_consumers (username) values ('newcomer'); commit`)
+    const { status, text } = await read
+    expect([status, text.includes('newcomer')]).to.deep.equal([401, false])
+  })
+
   it('loses its stream if SQL deletes it among many', async () => {
     const token = await addUser(nodes[0], 'many-0', 'read-only')
     await group.database.query(
@@ -259,6 +280,17 @@ describe('a user on one node', () => {
     expect(statusesOf(answers)).to.deep.equal(Array(7).fill(401))
     expect(await count()).to.equal(before)
     expect((await former('GET /userinfo')).status, 'the node still lacks the event').to.equal(200)
+  })
+
+  it('cannot have a token of the settings, which would outlast its removal', async () => {
+    const user_token = 'a-token-that-the-settings-have-too'
+    const node = await group.start({ ...withUsers, admin_api_tokens: [`ci:${user_token}`] })
+    const { status, body } = await asking(node, emergencyToken)('POST /rbac/users', {
+      name: 'ci',
+      user_token,
+    })
+    expect(status).to.equal(409)
+    expect(body.message).to.contain('settings')
   })
 
   it('gets 503 while the node refuses stale data, and the emergency token works', async () => {

@@ -178,6 +178,27 @@ describe('the roles of users', () => {
     }
   })
 
+  it('let super-admin alone find the changes of a user by a part of its name', async () => {
+    const found: number[] = []
+    for (const role of roles.slice(1))
+      found.push((await as(role)('GET /cluster/changes?search=a-read-on')).body.data.length)
+    expect(found).to.deep.equal([0, 0, 0, 1])
+  })
+
+  it("are given and taken with the bodies of Kong's Go client", async () => {
+    const { id, name, created_at, user_token } = (await root('POST /rbac/users', { name: 'by-go' })).body
+    const path = `/rbac/users/${id}`
+    const answers = [
+      await root(`POST ${path}/roles`, { name_or_id: id, roles: 'admin,read-only' }),
+      await root(`DELETE ${path}/roles`, { name_or_id: name, roles: 'admin' }),
+      await root(`PATCH ${path}`, { id, name, created_at, user_token, comment: 'sent back' }),
+      await root(`PATCH ${path}`, { user_token: 'x'.repeat(32) }),
+      await root(`DELETE ${path}/roles`, { name_or_id: 'a-read-only', roles: 'read-only' }),
+    ]
+    expect(answers.map(({ status }) => status)).to.deep.equal([201, 204, 200, 400, 400])
+    expect((await root(`GET ${path}`)).body).to.deep.include({ roles: ['read-only'], comment: 'sent back' })
+  })
+
   it('name the user in the history, and undo by the bare name', async () => {
     const ci = asking(node, await addUser(node, 'ci', 'admin'))
     const lucia = asking(node, await addUser(node, 'lucia', 'admin'))
