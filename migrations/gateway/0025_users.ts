@@ -1,6 +1,7 @@
 // The administrators of a gateway, and the check that keeps a revoked one from committing.
 import { type Kysely, sql } from 'kysely'
 import { createTables, dropTables, type Tables, unique } from './0001_entities.ts'
+import { followTable } from './0003_bulk_changes.ts'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
 const tables: Tables = [
@@ -35,6 +36,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   // them.
   await sql`drop table if exists gateway_rbac_users cascade; drop function if exists require_user`.execute(db)
   await createTables(db, tables)
+  await sql`insert into required_versions values (${users.table}, '0.2.0')`.execute(db)
+  await followTable(db, users.table)
   // A person has one sign-in for each browser tab.
   await sql`
     create unique index gateway_rbac_users_name_key on gateway_rbac_users (name) where subject is null`.execute(
@@ -48,6 +51,7 @@ export async function up(db: Kysely<unknown>): Promise<void> {
 export async function down(db: Kysely<unknown>): Promise<void> {
   await sql`drop function require_user`.execute(db)
   await dropRequirement(db, users)
+  await sql`delete from required_versions where name = ${users.table}`.execute(db)
   await dropTables(db, tables)
 }
 

@@ -29,6 +29,7 @@ describe('stored rows of the gateway model', () => {
       'gateway_certificates.key_alt',
       'gateway_keys.jwk',
       'gateway_keys.pem',
+      'gateway_rbac_users.token_hash',
       'gateway_keyauth_credentials.key',
       'gateway_basicauth_credentials.password',
       'gateway_hmacauth_credentials.secret',

@@ -28,7 +28,7 @@ describe('plain fields', () => {
   })
 
   it('are listed for each shipped entity, so that only its secrets are masked', () => {
-    expect([...plainEntityFields.keys()]).to.have.members([...model.entities.keys()])
+    expect([...plainEntityFields.keys()]).to.have.members([...model.entities.keys(), 'rbac_users'])
     const undeclared = [...model.entities.values()].flatMap((entity) =>
       Object.keys(entity.fields)
         .filter((name) => isHiddenField(entity, name) && !isSecretField(entity, name))
