@@ -168,6 +168,9 @@ describe('page with users', () => {
 
   it('lets consumer-admin add a consumer, a key and a member, and names it in the history', async () => {
     const page = await cluster.open('/consumers/new', await addUser('portal', ['consumer-admin']))
+    await field(page, 'Tags').fill('a/b')
+    await button(page, '× Tags has an error').waitFor()
+    await field(page, 'Tags').fill('')
     await field(page, 'Username').fill('acme')
     await button(page, 'Save on 3 nodes').click()
     await button(page, '× Username has an error').waitFor()

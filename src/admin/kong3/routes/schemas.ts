@@ -9,8 +9,8 @@ import { tableOf } from '../../../model/stored.ts'
 import type { CredentialEntity } from '../../../reports/credential-entities.ts'
 import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
-import { hasRight } from '../../server/rights.ts'
-import { isCredential } from '../consumer-rows.ts'
+import { hasRight, requireRight } from '../../server/rights.ts'
+import { isCredential, rightToWrite } from '../consumer-rows.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
 import { refuse, requireValid } from '../refusal.ts'
@@ -22,6 +22,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
       method: 'post',
       path: '/schemas/:entity/validate',
       summary: 'Checks a row without looking at others',
+      right: 'consumers',
       parameters: [pathParameter('entity', 'e.g. `services`')],
       body: { json: { type: 'object' }, form: { type: 'object' } },
       responses: {
@@ -32,6 +33,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
       async handle(ctx) {
         const name = ctx.params.entity as string
         const entity = model.entities.get(name) ?? unknown('entity', name)
+        requireRight(ctx, rightToWrite(entity))
         const { input } = await readInput(ctx)
         requireValid(await model.prepare(entity, { input }), entity)
         send(ctx, 200, { message: 'schema validation successful' })

@@ -6,7 +6,6 @@ import type { FormHint } from '../../../reports/form-hints.ts'
 import type { Kind } from '../kinds.ts'
 import { asFailure, type Reply, request } from '../state/admin-client.ts'
 import { after } from '../state/clock.ts'
-import { canWrite } from '../state/rights.ts'
 import { type Difference, differenceOf, isSame, labelOf, mask } from '../words/differences.ts'
 import { type FieldErrors, fieldErrorsOf } from './field-errors.ts'
 import {
@@ -325,9 +324,7 @@ export class Draft {
       ...(this.kind.owner && { [this.kind.owner]: someReference }),
     }
     const body = { ...rowOf(values), ...fixed }
-    // The check needs the role admin. A consumer-admin learns of errors from the write.
-    const checked = canWrite.peek() && request('POST', `/schemas/${this.kind.entity}/validate`, { body })
-    const errors = await Promise.resolve(checked).then(
+    const errors = await request('POST', `/schemas/${this.kind.entity}/validate`, { body }).then(
       () => ({}),
       (error) => this.#errorsOf(error),
     )

@@ -45,12 +45,13 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
   ['3 get /upstreams/\\*/(health|targets/all)|3 post /(config/plan|explain)', 'read-only'],
   [`(3|0.8) get ${anyRows}`, 'read-only'],
   [`3 \\w+ ${rowsOf(ofConsumers)}`, 'consumer-admin'],
+  ['3 post /schemas/\\*/validate', 'consumer-admin'],
   // These paths lead to memberships, and to credentials.
   ['3 \\w+ /(consumers/\\*/consumer_groups|ca_certificates/\\*/mtls-auth)(/\\*)?', 'consumer-admin'],
   ['3 \\w+ /consumer_groups/\\*/(consumers|consumer_group_consumers)(/\\*)?', 'consumer-admin'],
   [`(3|0.8) \\w+ ${anyRows}`, 'admin'],
   ['(3|0.8) \\w+ /(cache(/\\*)?|cluster|cluster/nodes/\\*|cluster/events)', 'admin'],
-  ['3 \\w+ /(config(/apply|/undo|/undo/plan|/from-apis)?|end-requests|tags|schemas/\\*/validate)', 'admin'],
+  ['3 \\w+ /(config(/apply|/undo|/undo/plan|/from-apis)?|end-requests|tags)', 'admin'],
   ['3 put /(debug/node/log-level/\\*|upstreams/\\*/targets/\\*(/\\*)?/(un)?healthy)', 'admin'],
   ['3 \\w+ /(acme|proxy-cache|guest-book)(/.+)?', 'admin'],
 ]
@@ -116,6 +117,17 @@ describe('the roles of users', () => {
     ]
     expect(answers.map(({ status }) => status)).to.deep.equal([201, 201, 201, 200, 204])
     expect(answers[3]?.body.key).to.equal('key-of-guest')
+  })
+
+  it('let a portal check the rows that it may write, and no others', async () => {
+    const check = async (entity: string, row: JsonObject) =>
+      (await portal(`POST /schemas/${entity}/validate`, row)).status
+    expect([await check('consumers', { username: 'guest' }), await check('consumers', {})]).to.deep.equal([
+      200, 400,
+    ])
+    expect(await check('keyauth_credentials', { consumer: { id: unknownId } })).to.equal(200)
+    for (const entity of ['services', 'plugins', 'vaults'])
+      expect(await check(entity, {}), entity).to.equal(403)
   })
 
   it('show a portal no other secret', async () => {
