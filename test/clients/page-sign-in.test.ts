@@ -83,6 +83,17 @@ describe('page with a sign-in', () => {
     expect(await signIns()).to.deep.equal([])
   })
 
+  it('keeps sign-ins out of the timeline and the history, until somebody searches', async () => {
+    await cluster.ask('POST /consumers', { username: 'latest' })
+    const page = await cluster.visit(`${admin}/#/cluster`)
+    await signInAs(page, { ...ann, groups: ['default:super-admin'] })
+    expect(await page.locator('th.now').innerText()).to.contain('latest')
+    await link(page, 'History').click()
+    await reads(page, 'deploy created latest')
+    await page.locator('#find').fill('by:sign-on')
+    await reads(page, 'ann@example.com signed in')
+  })
+
   it('says why a sign-in has failed, and still takes a token', async () => {
     const page = await cluster.visit(`${admin}/#/services`)
     await page.goto(`${admin}${issuer.approve(await leave(page), ann)}-of-another-tab`)

@@ -5,7 +5,7 @@ import type { Database } from '../../datastore/postgres/database.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
 import { usersTable } from '../../model/stored.ts'
-import type { EventCount } from '../../reports/cluster-activity.ts'
+import { automaticActors, type EventCount } from '../../reports/cluster-activity.ts'
 
 export interface TransactionRequest {
   /** Only transactions that begin below it; undefined for the newest. */
@@ -17,6 +17,8 @@ export interface TransactionRequest {
   readonly hidesUsers?: boolean
   /** A part of the actor. */
   readonly actor: string | undefined
+  /** Leaves out that people sign in and out, and that their sign-ins expire. */
+  readonly hidesSignIns?: boolean
   /** Adds `counts` to each transaction. Postgres must parse its events for that. */
   readonly withCounts?: boolean
 }
@@ -111,7 +113,7 @@ async function countEvents(database: Database, first: Position, last: Position):
   return (await query.execute(database.primary)).rows
 }
 
-function matches({ words, actor, hidesUsers }: TransactionRequest): RawBuilder<unknown> {
+function matches({ words, actor, hidesUsers, hidesSignIns }: TransactionRequest): RawBuilder<unknown> {
   const isHidden = hidesUsers ? sql`event ->> 'entity' = ${usersTable.name}` : sql`false`
   const columns = searchedColumns.map((column) => sql`image ->> ${sql.lit(column)}`)
   const names = sql`(
@@ -121,8 +123,17 @@ function matches({ words, actor, hidesUsers }: TransactionRequest): RawBuilder<u
   const conditions = [
     ...words.map((word) => contains(names, word)),
     ...(actor === undefined ? [] : [contains(sql`body::jsonb ->> 'actor'`, actor)]),
+    ...(hidesSignIns ? [sql`not ${isSignIn()}`] : []),
   ]
   return sql.join([sql`true`, ...conditions], sql` and `)
+}
+
+/** It does not count that a super-admin ends a sign-in, which is a decision. */
+function isSignIn(): RawBuilder<unknown> {
+  return sql`case when strpos(body, ${usersTable.name}) = 0 then false else (
+    select event ->> 'entity' = ${usersTable.name} and event ->> 'actor' = any(${automaticActors}::text[])
+      and coalesce(event -> 'new' ->> 'subject', event -> 'old' ->> 'subject') is not null
+    from (select body::jsonb as event) parsed) is true end`
 }
 
 /** Only bodies that contain the word are parsed. */

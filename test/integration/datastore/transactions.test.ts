@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import { readTransactions, type TransactionRequest } from '../../../src/admin/history/transaction-search.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { signInActor } from '../../../src/reports/cluster-activity.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
@@ -76,5 +77,27 @@ describe('transactions of the log', () => {
       before = page.before
     }
     expect(firsts).to.deep.equal([5, 2, 1])
+  })
+
+  it('can leave out sign-ins and their expiry, but no other change of users', async () => {
+    const insert = (name: string, subject: string) =>
+      `insert into gateway_rbac_users (id, name, token_hash, enabled, roles, created_at, updated_at, issuer, subject)
+       values (gen_random_uuid(), '${name}', '${name}', true, '[]', 0, 0, ${subject}, ${subject})`
+    const remove = (name: string) => `delete from gateway_rbac_users where name = '${name}'`
+    for (const [actor, statement] of [
+      [signInActor, insert('oidc:ann', `'1'`)],
+      [signInActor, insert('oidc:kim', `'2'`)],
+      ['root', insert('job', 'null')],
+      ['root', remove('oidc:kim')],
+      ['expiry', remove('job')],
+      ['expiry', remove('oidc:ann')],
+    ])
+      await test.query(
+        `do $$ begin perform set_config('troop.actor', '${actor}', true); ${statement}; end $$`,
+      )
+    const firsts = async (hidesSignIns: boolean) =>
+      (await read({ hidesSignIns })).found.map(([first]) => first)
+    expect(await firsts(false)).to.deep.equal([12, 11, 10, 9])
+    expect(await firsts(true)).to.deep.equal([11, 10, 9, 6])
   })
 })

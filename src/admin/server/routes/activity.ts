@@ -86,6 +86,9 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
         }),
         queryParameter('search', 'words in the names or ids of a changed row', text),
         queryParameter('actor', 'a part of the author', text),
+        queryParameter('hide_sign_ins', 'leave out sign-ins, sign-outs and their expiry', {
+          type: 'boolean',
+        }),
         queryParameter('counts', 'also count the events of each by entity and operation', {
           type: 'boolean',
         }),
@@ -105,7 +108,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
         ),
         before: { ...nullable('integer'), description: 'for the next page; null at the end of the log' },
       },
-      async read({ before, size = changesDefault, search = '', actor, counts }, ctx) {
+      async read({ before, size = changesDefault, search = '', actor, hide_sign_ins, counts }, ctx) {
         const secret = isReader(ctx) && search !== '' && redaction.findSecret(activity.searchedColumns)
         if (secret) throw notBySecret(secret)
         const page = await activity.changes({
@@ -114,6 +117,7 @@ export function activityRoutes(activity: ActivityView, redaction: Redaction): re
           words: parseWords(String(search)),
           hidesUsers: !hasRight(ctx, 'users'),
           actor: actor === undefined ? undefined : String(actor),
+          hidesSignIns: parseFlag('hide_sign_ins', hide_sign_ins),
           withCounts: parseFlag('counts', counts),
         })
         const data = page.data.map(({ event, ...change }) => {

@@ -29,7 +29,7 @@ import { readTroubles, summarizeTroubles, TroubleList, type Troubles, toneOf } f
 
 export function ClusterView() {
   const changes = useLoad(
-    () => read<ChangeList>('/cluster/changes'),
+    () => read<ChangeList>('/cluster/changes', { hide_sign_ins: true }),
     [revision.value],
     ({ data }) => (isOnItsWay(data[0]) ? 200 : pollMs),
   )

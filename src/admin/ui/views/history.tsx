@@ -132,10 +132,15 @@ function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
   return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
 }
 
-/** One request searches a part of the log, which may have no match. */
+/** One request searches a part of the log, which may have no match. Only a search shows sign-ins. */
 async function readChanges(text: string, before: string | undefined): Promise<ChangeList> {
   const { words: search, named } = parseFilter(text, ['by'])
-  const query = { search, actor: named.by?.[0], size: pageChanges }
+  const query = {
+    search,
+    actor: named.by?.[0],
+    size: pageChanges,
+    hide_sign_ins: text.trim() === '' || undefined,
+  }
   let page = await read<ChangeList>('/cluster/changes', { ...query, before })
   while (page.data.length === 0 && page.before !== null && (place.peek().query.q ?? '') === text)
     page = await read<ChangeList>('/cluster/changes', { ...query, before: page.before })
