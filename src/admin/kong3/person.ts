@@ -28,7 +28,7 @@ const printable = /^(?! )[^\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]{1,
 
 /** A refusal is a sentence for the person. */
 export function personOf(claims: JsonObject, rules: ClaimRules): Person | { readonly refusal: string } {
-  const { adminClaim, groupsClaim } = rules
+  const { adminClaim } = rules
   const name = adminClaim === 'email' ? verifiedAddressOf(claims) : claimAt(claims, [adminClaim])
   const subject = claims.sub
   if (name === undefined) return { refusal: missingName(claims, adminClaim) }
@@ -37,9 +37,7 @@ export function personOf(claims: JsonObject, rules: ClaimRules): Person | { read
   const roles = rolesOf(claims, rules)
   if (roles.length > 0) return { name, subject, roles }
   const reason =
-    groupsOf(claims, rules).length > 0
-      ? 'none of the groups gives one'
-      : `the issuer has sent no groups in the claim ${groupsClaim.join('.')}`
+    groupsOf(claims, rules).length > 0 ? 'none of the groups gives one' : missingGroups(claims, rules)
   return { refusal: `${name} has no role on this gateway: ${reason}` }
 }
 
@@ -81,10 +79,20 @@ function isPrintable(value: Json | undefined): value is string {
   return typeof value === 'string' && printable.test(value)
 }
 
-function missingName({ email }: JsonObject, claim: string): string {
-  return claim === 'email' && typeof email === 'string'
-    ? 'The issuer has not verified your e-mail address. Verify it there, or have admin_claim name another claim'
-    : `The issuer has not sent the claim ${claim}: check scopes and admin_claim in admin_gui_auth_conf`
+function missingName({ email, email_verified: flag }: JsonObject, claim: string): string {
+  if (claim !== 'email' || typeof email !== 'string')
+    return `The issuer has not sent the claim ${claim}: check scopes and admin_claim in admin_gui_auth_conf`
+  return flag === undefined
+    ? 'The issuer does not say whether your e-mail address is verified. Have it send email_verified, or set admin_claim in admin_gui_auth_conf to a claim that people cannot edit, such as preferred_username at Entra ID'
+    : 'The issuer has not verified your e-mail address. Verify it there, and sign in again'
+}
+
+/** Other programs write a path with dots. Here a dot is a part of a name, as in the URLs that Auth0 wants. */
+function missingGroups(claims: JsonObject, { groupsClaim }: ClaimRules): string {
+  const steps = groupsClaim.flatMap((step) => step.split('.'))
+  return steps.length > groupsClaim.length && claimAt(claims, steps) !== undefined
+    ? `write authenticated_groups_claim as the list ${JSON.stringify(steps)}, without dots`
+    : `the issuer has sent no groups in the claim ${groupsClaim.join('.')}`
 }
 
 function unprintable(claim: string): string {

@@ -2,8 +2,9 @@
 // the first sign-in.
 import { isDeepStrictEqual } from 'node:util'
 import type { IssuerAnswer, SignInOptions } from '../../admin/kong3/routes/sign-in.ts'
+import type { JsonObject } from '../../base/json.ts'
 import { GrantRefused, IssuerAway } from '../../plugins/kit/openid/errors.ts'
-import type { IssuerClient } from '../../plugins/kit/openid/issuer-client.ts'
+import type { Grant, IssuerClient } from '../../plugins/kit/openid/issuer-client.ts'
 import type { IssuerSettings } from '../../plugins/kit/openid/issuer-settings.ts'
 import type { Issuers, IssuersHost } from '../../plugins/kit/openid/issuers.ts'
 import type { SignInConf } from '../../settings/sign-in-conf.ts'
@@ -33,7 +34,9 @@ export class SignInIssuer {
       rules: { adminClaim, groupsClaim, roles },
       begin: (attempt) => this.#ask(conf, (client) => client.signInUrl(attempt, redirectUri)),
       redeem: (attempt, search) =>
-        this.#ask(conf, async (client) => (await client.redeem(attempt, redirectUri, search)).claims),
+        this.#ask(conf, async (client, issuers) =>
+          claimsOf(await client.redeem(attempt, redirectUri, search), issuers),
+        ),
     }
   }
 
@@ -44,11 +47,12 @@ export class SignInIssuer {
 
   async #ask<Value>(
     conf: SignInConf,
-    call: (client: IssuerClient) => Promise<Value>,
+    call: (client: IssuerClient, issuers: Issuers) => Promise<Value>,
   ): Promise<IssuerAnswer<Value>> {
     const { IssuerClient } = await import('../../plugins/kit/openid/issuer-client.ts')
     try {
-      return { kind: 'given', value: await call(new IssuerClient(await this.#issuers(), settingsOf(conf))) }
+      const issuers = await this.#issuers()
+      return { kind: 'given', value: await call(new IssuerClient(issuers, settingsOf(conf)), issuers) }
     } catch (error) {
       if (error instanceof IssuerAway) return { kind: 'away' }
       if (error instanceof GrantRefused) return { kind: 'refused', reason: error.message }
@@ -64,6 +68,15 @@ export class SignInIssuer {
     this.#open ??= { network, issuers: new Issuers({ clock, logger, ...network }) }
     return this.#open.issuers
   }
+}
+
+/** The claims have three sources, and the flag of one must not vouch for the address of another. */
+function claimsOf({ claims, idToken, userInfo, accessToken }: Grant, issuers: Issuers): JsonObject {
+  const { email_verified: _, ...others } = claims
+  const sources = [issuers.read(idToken)?.claims, userInfo, issuers.read(accessToken)?.claims]
+  const isOfAddress = (source?: JsonObject) =>
+    source?.email === claims.email && source?.email_verified === claims.email_verified
+  return sources.some(isOfAddress) ? claims : others
 }
 
 function settingsOf({ issuer, clientId, clientSecret, scopes }: SignInConf): IssuerSettings {

@@ -1,4 +1,5 @@
 // /auth with a scripted issuer. test/clients/keycloak has the proofs with the page, real nodes and Keycloak.
+import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { UserRow } from '../../../src/model/entities/users.ts'
@@ -130,6 +131,42 @@ describe('/auth', () => {
     expect((await signIn()).status).to.equal(201)
   })
 
+  it('takes the flag of the user info only for the address that it has there', async () => {
+    const { email_verified: _, ...unflagged } = ann
+    issuer.answers.userinfo = [200, { sub: 'ann', ...ann }]
+    expect((await signIn(unflagged)).status).to.equal(201)
+    expect((await signIn({ ...unflagged, email: 'boss@example.com' })).status).to.equal(403)
+  })
+
+  it("says that the issuer refuses the client's secret, also behind a challenge", async () => {
+    const own = await approved()
+    issuer.intercept = (_request, response) => {
+      response.writeHead(401, {
+        'www-authenticate': 'Basic realm="company"',
+        'content-type': 'application/json',
+      })
+      response.end('{"error":"invalid_client"}')
+      return true
+    }
+    expect((await send('POST /auth', own)).json.message).to.include('invalid_client')
+  })
+
+  it('says what to do about an ID token that is signed with a shared secret', async () => {
+    const { url, ...attempt } = (await send('GET /auth')).json
+    const document = (await (
+      await fetch(`${issuer.url}/.well-known/openid-configuration`)
+    ).json()) as JsonObject
+    issuer.answers['openid-configuration'] = [
+      200,
+      { ...document, id_token_signing_alg_values_supported: ['HS256'] },
+    ]
+    signInIssuer.stop()
+    issuer.granted = { id_token: issuer.sign({ ...ann, nonce: attempt.nonce }, undefined, { alg: 'HS256' }) }
+    const { status, json } = await send('POST /auth', { ...attempt, search: issuer.approve(url).slice(1) })
+    expect(status).to.equal(401)
+    expect(json.message).to.include('have the issuer use RS256')
+  })
+
   it('signs out one tab alone, and no other kind of token', async () => {
     const [one, other] = [(await signIn()).json.user_token, (await signIn()).json.user_token]
     expect((await send('DELETE /auth')).status).to.equal(401)
@@ -189,6 +226,27 @@ describe('/auth', () => {
     for (const socket of held) socket.destroy()
     for (const { status } of await Promise.all(waiting)) expect(status).to.equal(503)
     expect((await send('POST /auth', own)).status).to.equal(201)
+  })
+
+  it('signs a person in while another address has 16 redemptions under way', async () => {
+    const [own, other] = [await approved(), await approved()]
+    const held: { destroy(): void }[] = []
+    issuer.intercept = ({ socket }) => held.push(socket) > 0
+    const waiting = Array.from({ length: 16 }, () => send('POST /auth', other))
+    await until(() => held.length === 16)
+    issuer.intercept = undefined
+    const { host, port } = new URL(admin.origin)
+    const headers = ['Host', host, 'Content-Type', 'application/json']
+    const request = {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(own),
+      agent: new Agent({ localAddress: '127.0.0.2' }),
+    }
+    const { status } = await ask(Number(port), '/auth', request)
+    for (const socket of held) socket.destroy()
+    await Promise.all(waiting)
+    expect(status).to.equal(201)
   })
 
   it('answers 503 while the issuer is away, and recovers', async () => {

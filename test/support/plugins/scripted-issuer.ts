@@ -1,7 +1,7 @@
 // An OpenID issuer on loopback whose keys and answers a test decides. test/clients has the proofs with a
 // certified one.
 import { generateKeyPairSync, hash, type KeyObject, sign } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
@@ -25,7 +25,7 @@ export class ScriptedIssuer {
   keys = [signingKey('first')]
   isAway = false
   /** Returns true to take a call over. */
-  intercept: ((request: IncomingMessage) => boolean) | undefined
+  intercept: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined
   /** Replaces the origin in the issuer's URLs, for a proxy before it. */
   origin: string | undefined
   /** Results of introspection, by token. */
@@ -46,7 +46,7 @@ export class ScriptedIssuer {
   async start(): Promise<this> {
     await this.#server.start()
     this.#server.answer = async (request, response) => {
-      if (this.intercept?.(request)) return
+      if (this.intercept?.(request, response)) return
       const [status, body] = this.#answer(request, new URLSearchParams(await text(request)))
       if (typeof body === 'string') response.writeHead(status, { 'content-type': 'text/plain' }).end(body)
       else response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))

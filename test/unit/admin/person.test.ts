@@ -53,6 +53,20 @@ describe('the person behind the claims of a sign-in', () => {
       .that.includes('no groups in the claim realm_access.roles')
   })
 
+  it('is told how to write a path that has dots, unless a claim has that name', () => {
+    const dotted = { groupsClaim: ['realm_access.roles'] }
+    expect(decide({ realm_access: { roles: ['platform'] } }, dotted))
+      .to.have.property('refusal')
+      .that.includes('as the list ["realm_access","roles"]')
+    expect(rolesOf({ 'realm_access.roles': ['platform'] }, dotted)).to.deep.equal(['admin'])
+  })
+
+  it('is told which setting helps if the issuer does not say whether an address is verified', () => {
+    expect(personOf({ sub: '1', email: ann.email, groups: ['platform'] }, rules))
+      .to.have.property('refusal')
+      .that.matches(/does not say.*set admin_claim in admin_gui_auth_conf/)
+  })
+
   it('gets the role of a verified address in any letter case, and one name', () => {
     for (const email_verified of [true, 'true'])
       expect(decide({ email: 'KIM@Example.com', email_verified })).to.deep.include({

@@ -45,6 +45,9 @@ const lifeSeconds = 3600
 /** Anybody can make a node call the issuer. People need far fewer calls at once, as each takes a moment. */
 const redemptionsMax = 16
 
+/** So many more are kept for addresses that have none under way, or one stranger could lock everybody out. */
+const redemptionsReserved = 16
+
 /** The longest codes, those of Entra ID, have some 2,000 characters. */
 const bodyBytesMax = 16 * 1024
 
@@ -107,7 +110,8 @@ class SignIns {
   readonly #deps: Deps
   readonly #users: UserApi
   readonly #throttle: LogThrottle
-  #redemptions = 0
+  /** The address of the client, once for each redemption that is under way. */
+  readonly #redeeming: string[] = []
 
   constructor(options: SignInOptions, deps: Deps) {
     this.#options = options
@@ -149,12 +153,15 @@ class SignIns {
   }
 
   async #redeem(ctx: RouterContext, attempt: Attempt, search: string): Promise<JsonObject> {
-    if (this.#redemptions >= redemptionsMax) {
+    const [{ ip: client }, clients] = [ctx, this.#redeeming]
+    if (clients.length >= redemptionsMax + (clients.includes(client) ? 0 : redemptionsReserved)) {
       this.#log(ctx, 'too many sign-ins at once', { redemptionsMax })
       throw new SignInUnavailable('This node has too many sign-ins under way. Sign in again')
     }
-    this.#redemptions++
-    const answer = await this.#options.redeem(attempt, search).finally(() => this.#redemptions--)
+    clients.push(client)
+    const answer = await this.#options
+      .redeem(attempt, search)
+      .finally(() => clients.splice(clients.indexOf(client), 1))
     if (answer.kind === 'given') return answer.value
     if (answer.kind === 'away') throw new SignInUnavailable(issuerAway)
     const reason = answer.reason.slice(0, quotedLengthMax)

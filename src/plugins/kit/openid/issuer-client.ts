@@ -131,6 +131,8 @@ export class IssuerClient {
         text ??= await response.text()
         if (!(await isTokenResponse(response.status, text)))
           throw this.#issuers.away(url, `status ${response.status} without tokens or an error of OAuth`)
+        // With a challenge, the library would not read the body, which names the fault.
+        response.headers.delete('www-authenticate')
         return new Response(text || null, response)
       }
       return grant(library, client)
@@ -148,6 +150,8 @@ export class IssuerClient {
 
   async #grantOf(tokens: Tokens, old?: Grant): Promise<Grant> {
     const idToken = tokens.id_token ?? (old?.idToken as string)
+    if (!this.#issuers.read(idToken))
+      throw new GrantRefused('the ID token has no signature for a public key: have the issuer use RS256')
     // The key of an earlier ID token may have been withdrawn since it was verified.
     const identity = tokens.id_token ? await this.#verified(idToken) : this.#issuers.read(idToken)?.claims
     if (!identity) throw new GrantRefused("the ID token lacks the issuer's name or signature")
