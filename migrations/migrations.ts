@@ -38,6 +38,7 @@ import * as datastoreNotes from './gateway/0022_datastore_notes.ts'
 import * as windowCounts from './gateway/0023_window_counts.ts'
 import * as standbyTargets from './gateway/0024_standby_targets.ts'
 import * as users from './gateway/0025_users.ts'
+import * as keyring from './gateway/0026_keyring.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -88,4 +89,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0023_window_counts': windowCounts,
   '0024_standby_targets': standbyTargets,
   '0025_users': users,
+  '0026_keyring': keyring,
 }

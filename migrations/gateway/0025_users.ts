@@ -2,6 +2,7 @@
 import { type Kysely, sql } from 'kysely'
 import { createTables, dropTables, type Tables, unique } from './0001_entities.ts'
 import { followTable } from './0003_bulk_changes.ts'
+import { copyGrants } from './grants.ts'
 import { dropRequirement, type NewerRows, requireVersion } from './newer-rows.ts'
 
 const tables: Tables = [
@@ -44,7 +45,8 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     db,
   )
   await requireVersion(db, users)
-  await copyGrants(db)
+  // A role that can write plugins can run code on the nodes, and so gains nothing by this.
+  await copyGrants(db, 'gateway_plugins', [users.table, users.view])
   await createCheck(db)
 }
 
@@ -53,19 +55,6 @@ export async function down(db: Kysely<unknown>): Promise<void> {
   await dropRequirement(db, users)
   await sql`delete from required_versions where name = ${users.table}`.execute(db)
   await dropTables(db, tables)
-}
-
-/**
- * Gives each role the rights that it has on plugins, so that nodes and backups need no new grant. Whoever can
- * write plugins can run code on the nodes, and so gains nothing by this.
- */
-async function copyGrants(db: Kysely<unknown>): Promise<void> {
-  const grants = sql<{ statement: string }>`
-    select format('grant %s on gateway_rbac_users, administrators to %s', string_agg(privilege_type, ', '),
-      case grantee when 0 then 'public' else grantee::regrole::text end) as statement
-    from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
-    where oid = 'gateway_plugins'::regclass and pg_get_userbyid(grantee) <> current_user group by grantee`
-  for (const { statement } of (await grants.execute(db)).rows) await sql.raw(statement).execute(db)
 }
 
 /**

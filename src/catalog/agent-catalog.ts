@@ -1,13 +1,15 @@
 // The catalog of the node (L2): entries read from the datastore and kept correct by events. Workers ask it on
 // a miss, and receive every change in the tick in which it is applied.
+
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
+import { Keyring } from '../base/keyring.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 import type { FoundRows, ReadSource, StampedReader, TakeRows } from '../datastore/rows/store.ts'
-import type { LogEvent, RowChange } from '../event-log/event.ts'
+import { type LogEvent, parseChange, type RowChange } from '../event-log/event.ts'
 import type { Subscriber } from '../event-log/event-log.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 import type { ConsistencyReport } from '../reports/node-reports.ts'
@@ -43,6 +45,7 @@ import {
 import { cacheKey, isStorableKey, type KeyValues, keyPrefix, type Query } from './keys.ts'
 import { createLoadProgressLogger } from './load-progress-logger.ts'
 import { LookupFallback } from './lookup-fallback.ts'
+import { requireOpened } from './opened-rows.ts'
 import { packRows } from './packed-rows.ts'
 import { pullGapMs } from './position-waiters.ts'
 import { isProjected, type Patch, ProjectedTables } from './projected-tables.ts'
@@ -68,6 +71,8 @@ export interface AgentCatalogOptions {
   /** Every thread has the whole tables of these entities, or what `Table.whole` says. */
   readonly projected: readonly Table[]
   readonly store: StampedReader
+  /** Opens the row images of events. Default: no keys. */
+  readonly keyring?: Keyring
   readonly follower: LogFollower
   /**
    * True while the datastore is known to be unreachable. Lookups then turn to the other sources at once,
@@ -124,6 +129,7 @@ const copyFirstLimitMs = 200
 
 export class AgentCatalog implements Subscriber {
   readonly #options: AgentCatalogOptions
+  readonly #keyring: Keyring
   #entities: ReadonlyMap<string, Table>
   #emptyLists: EmptyLists
   #relations: Relations
@@ -161,6 +167,7 @@ export class AgentCatalog implements Subscriber {
 
   constructor(options: AgentCatalogOptions) {
     this.#options = options
+    this.#keyring = options.keyring ?? new Keyring()
     this.#copy = options.copy
     this.#projected = new Map(options.projected.map((entity) => [entity.name, entity]))
     this.#entities = byName(options.entities)
@@ -183,6 +190,7 @@ export class AgentCatalog implements Subscriber {
     this.#fallback = new LookupFallback({
       cache: this.#cache,
       copy: options.copy,
+      keyring: this.#keyring,
       applied: () => (this.#isLoaded ? this.#applied : undefined),
       clock: options.clock,
       logger: this.#logger,
@@ -398,7 +406,7 @@ export class AgentCatalog implements Subscriber {
     const resets = this.#resets
     const changes: AppliedChange[] = []
     for (const event of events) {
-      if (changes.push(toApplied(event)) % preparedAtOnce === 0) await this.#options.clock.sleep(0)
+      if (changes.push(this.#toApplied(event)) % preparedAtOnce === 0) await this.#options.clock.sleep(0)
     }
     // A full reload is running or has happened meanwhile, and gives the workers all rows anyway.
     if (!this.#isLoaded || resets !== this.#resets) return
@@ -414,7 +422,7 @@ export class AgentCatalog implements Subscriber {
     const last = events.at(-1)
     if (!last) return
     const prepared = this.#prepared?.digest === last.digest ? this.#prepared : undefined
-    const changes = prepared?.changes ?? events.map(toApplied)
+    const changes = prepared?.changes ?? events.map((event) => this.#toApplied(event))
     const operations = changes.flatMap(({ position, change }) => this.#operationsOf(change, position))
     const patches = prepared?.patches ?? changes.flatMap(({ change }) => this.#patchesOf(change))
 
@@ -641,6 +649,17 @@ export class AgentCatalog implements Subscriber {
     this.#options.follower.reset(reason)
   }
 
+  /**
+   * @throws {RowUnopened} if a value stays sealed. The entries that the event changes are then unknown, so
+   *   the
+   *   follower must load all rows, and acknowledges nothing before.
+   */
+  #toApplied(event: LogEvent): AppliedChange {
+    const change = parseChange(event, this.#keyring)
+    requireOpened(this.#keyring, change.entity, [change.old, change.new])
+    return { position: event.position, change }
+  }
+
   #operationsOf(change: RowChange, position: Position): readonly CacheOperation[] {
     const entity = this.#entities.get(change.entity)
     return entity ? cacheOperations(change, position, entity) : []
@@ -675,6 +694,7 @@ export class AgentCatalog implements Subscriber {
     try {
       await this.#loaded.promise
       const { value: rows, stamp } = await this.#readAnySource(attempt)
+      requireOpened(this.#keyring, attempt.query.entity.name, rows)
       attempt.resolve(toCachedValue(attempt.key, attempt.query.lookup, rows), stamp.position)
     } catch (error) {
       attempt.reject(error)
@@ -718,7 +738,8 @@ export class AgentCatalog implements Subscriber {
     if (related.length === 0) return
     if (stamp.position > this.#applied.position) await this.#waitForPosition(stamp.position, resets)
     if (resets !== this.#resets || stamp.digest !== this.#applied.digest) return
-    for (const { lookup, key: value, rows } of related) {
+    for (const { entity, lookup, key: value, rows } of related) {
+      requireOpened(this.#keyring, entity.name, rows)
       const key = cacheKey(lookup, [value])
       if (this.#cache.peek(key)) continue
       this.#cache.fill(key, toCachedValue(key, lookup, rows), stamp.position, stamp)
@@ -807,10 +828,6 @@ export class AgentCatalog implements Subscriber {
     const applied = [sent, this.#applied].find(({ position }) => position === head.position)
     return head.position < sent.position || (applied !== undefined && applied.digest !== head.digest)
   }
-}
-
-function toApplied({ position, body }: LogEvent): AppliedChange {
-  return { position, change: JSON.parse(body) as RowChange }
 }
 
 /** @throws {TypeError} if two lookups have the same prefix, and so would share entries */

@@ -1,8 +1,10 @@
 // Answers a lookup from the node's own data if the datastore fails or is late, whatever the reason.
 //
 // Events keep purged entries and the local copy at the applied position, so these answers are never outdated.
+
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
+import type { Keyring } from '../base/keyring.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
@@ -10,6 +12,7 @@ import { type CachedValue, toCachedValue } from './apply.ts'
 import type { Cache, FlightResult } from './cache/cache.ts'
 import type { CatalogCopy } from './catalog-copy.ts'
 import type { Query } from './keys.ts'
+import { requireOpened } from './opened-rows.ts'
 
 type Result = FlightResult<CachedValue>
 
@@ -18,6 +21,7 @@ export interface LookupFallbackDeps {
   readonly copy: CatalogCopy | undefined
   /** Returns undefined during a full reload. Workers and the copy stay at the old position until its end. */
   readonly applied: () => Stamp | undefined
+  readonly keyring: Keyring
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -96,6 +100,7 @@ export class LookupFallback {
     const copied = await copy?.find(query, copyLimitMs)
     if (!copied) return undefined
     const { stamp } = copied
+    requireOpened(this.#deps.keyring, query.entity.name, copied.value)
     const value = toCachedValue(key, query.lookup, copied.value)
     // An event that came during the read may have changed the value.
     if (stamp.digest === applied()?.digest) cache.fill(key, value, stamp.position, stamp, true)

@@ -88,6 +88,8 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
         }),
       configuration: async () => {
         const { openConfiguration } = await import('../node/host/stored-configuration.ts')
+        // Commands have no gate that would demand the key.
+        await database.sealing.read()
         return openConfiguration(database, plugins, services)
       },
     })

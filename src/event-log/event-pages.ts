@@ -1,5 +1,7 @@
 // Pages of the log for the Admin API, with parsed events. Nodes follow the log by EventLog instead.
+
 import { type RawBuilder, sql } from 'kysely'
+import type { Keyring } from '../base/keyring.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import type { Database } from '../datastore/postgres/database.ts'
 import { DatastoreError } from '../datastore/postgres/errors.ts'
@@ -81,7 +83,7 @@ export class EventPages {
     if (!ends) throw new DatastoreError('the log is empty: its genesis event is missing')
     const { head, headDigest, firstKept, digestAfter } = ends
     const found = rows.filter(({ position }) => position !== null)
-    const events = found.filter(hasBody).map(toLoggedChange)
+    const events = found.filter(hasBody).map((event) => toLoggedChange(event, this.#database.keyring))
     const start = Math.max(request.after, firstKept - 1)
     const searched = Math.max(start, Math.min(start + this.#limits.searchedMax, head))
     const isFull = events.length < found.length || events.length === request.size
@@ -135,7 +137,7 @@ function hasBody(row: Row): row is Row & LogEvent {
   return row.body !== null
 }
 
-export function toLoggedChange(event: LogEvent): LoggedChange {
+export function toLoggedChange(event: LogEvent, keyring: Keyring): LoggedChange {
   const { position, first, digest } = event
-  return { ...parseChange(event), position, first, digest }
+  return { ...parseChange(event, keyring), position, first, digest }
 }

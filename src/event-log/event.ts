@@ -1,5 +1,8 @@
 // Events of the log, and the row changes in them.
+
 import type { Row } from '../base/json.ts'
+import type { Keyring } from '../base/keyring.ts'
+import { openRow } from '../base/sealed-row.ts'
 import type { Position } from '../base/stamp.ts'
 
 export interface LogEvent {
@@ -36,14 +39,20 @@ export interface RowChange {
   readonly schema: number
 }
 
-/** Parses the body. Only triggers write bodies, so an invalid one is a bug and throws. */
-export function parseChange(event: LogEvent): RowChange {
-  return JSON.parse(event.body) as RowChange
+/**
+ * Parses the body, and opens its row images as far as the keys allow. Only triggers write bodies, so an
+ * invalid one is a bug and throws.
+ */
+export function parseChange({ body }: LogEvent, keyring: Keyring): RowChange {
+  const change = JSON.parse(body) as RowChange
+  if (keyring.isEmpty) return change
+  const open = (image: Row | null) => image && openRow(keyring, change.entity, image)
+  return { ...change, old: open(change.old), new: open(change.new) }
 }
 
 /** Returns true if the event requires a full reload. The text search avoids parsing all other bodies. */
-export function isReset(event: LogEvent): boolean {
-  return event.body.includes('"reset"') && parseChange(event).operation === 'reset'
+export function isReset({ body }: LogEvent): boolean {
+  return body.includes('"reset"') && (JSON.parse(body) as RowChange).operation === 'reset'
 }
 
 export function transactionsOf<Event extends Pick<LogEvent, 'first'>>(

@@ -126,7 +126,10 @@ export class PostgresEventLog implements EventLog, PrunableLog {
       delete from events
       where (select pg_try_advisory_xact_lock(hashtextextended('troop:prune:' || current_schema(), 0)))
         and position >= (select position from oldest) and position < (select position from kept)`
-    return Number((await query.execute(this.#database.primary)).numAffectedRows)
+    const { primary } = this.#database
+    const removed = Number((await query.execute(primary)).numAffectedRows)
+    if (removed > 0) await sql`select forget_activations()`.execute(primary)
+    return removed
   }
 
   /**

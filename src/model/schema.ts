@@ -83,6 +83,8 @@ export interface Field extends Constraints {
   readonly isInternal?: boolean
   /** Replies leave it out while it is null, since Kong has the field only with certain settings. */
   readonly isShownIfSet?: boolean
+  /** Marks a public text in PEM, into which people also paste a private key. The keyring seals it. */
+  readonly mayHoldKey?: boolean
   /**
    * Of a field at the top of a plugin's `config` that a released version of the plugin lacks. Its default is
    * not stored (added-fields.ts), and must not be a list or a record.

@@ -8,6 +8,7 @@ import { users } from './entities/users.ts'
 import type { Entity, Field, FieldType } from './schema.ts'
 import { asShown, maskField } from './secrets/masked-row.ts'
 import type { Table, TableField } from './tables/define.ts'
+import { maskStraySecrets } from './tables/masks.ts'
 
 const columnTypes: Readonly<Record<FieldType, TableField['type']>> = {
   string: 'string',
@@ -111,6 +112,7 @@ function columnOf(entity: Entity, name: string, field: Field): TableField {
     secret: Boolean(encrypted || entity.secrets?.includes(name)),
     // Its values may be secrets, so events show their names alone.
     ...(abstract && { fields: {} }),
+    ...(field.mayHoldKey && { redact: maskStraySecrets }),
     ...((shown.fields || shown.redact) && { redact: (value) => maskField(shown, value) }),
   }
 }

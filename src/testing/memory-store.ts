@@ -1,4 +1,5 @@
 // A store in memory for the bench and for tests of the Admin API.
+
 import { type Actor, nameOfActor } from '../base/actor.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'

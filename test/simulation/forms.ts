@@ -1,7 +1,9 @@
 // The simulated forms of what an agent needs of the datastore, statement for statement as those in Postgres.
+
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
+import { Keyring } from '../../src/base/keyring.ts'
 import type { Stamp, Stamped } from '../../src/base/stamp.ts'
 import { cacheKey } from '../../src/catalog/keys.ts'
 import type {
@@ -53,6 +55,7 @@ export function simulatedForms(session: Session): AgentDatastore {
     subscribe: session.subscribe,
     store: new SimulatedStore(session),
     registry: new SimulatedRegistry(session),
+    keyring: new Keyring(),
     gate: session.gate,
   }
 }
@@ -70,7 +73,9 @@ export function copyOf(table: string): string {
 function pageOfLog({ events, head }: Datastore, { after, size, operation }: LogRequest): LogPage {
   const searched = events.filter(({ position }) => position > after && position <= after + size)
   return {
-    events: searched.map(toLoggedChange).filter((event) => !operation || event.operation === operation),
+    events: searched
+      .map((event) => toLoggedChange(event, new Keyring()))
+      .filter((event) => !operation || event.operation === operation),
     until: searched.at(-1)?.position ?? after,
     digest: events.find(({ position }) => position === after)?.digest ?? null,
     firstKept: events[0]?.position ?? 0,

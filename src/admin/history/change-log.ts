@@ -1,6 +1,8 @@
 // Reads the log as changes. A change is one transaction, and people name it by the position of its last
 // event.
+
 import { type RawBuilder, sql } from 'kysely'
+import { findSealed, whyUnopened } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
@@ -86,7 +88,7 @@ export class ChangeLog {
       select ${eventColumns}, last from events
       join (select first as start, ${lastOfEvent} as last from events event where position = ${position}) found
         on position = start`)
-    return row && headOf(toLoggedChange(row), row.last)
+    return row && headOf(this.parse(row), row.last)
   }
 
   /**
@@ -110,7 +112,7 @@ export class ChangeLog {
       const rows = await this.select<LogEvent>(sql`
         select ${eventColumns} from events
         where position > ${start} and position <= ${Math.min(start + eventsAtOnce, until)} order by position`)
-      yield* rows.map(toLoggedChange)
+      yield* rows.map(this.parse)
     }
   }
 
@@ -122,6 +124,17 @@ export class ChangeLog {
       const [first, last] = [events[0], events.at(-1)] as [LoggedChange, LoggedChange]
       return { ...headOf(first, last.position), events }
     })
+  }
+
+  readonly parse = (event: LogEvent): LoggedChange => toLoggedChange(event, this.#database.keyring)
+
+  /** Returns why an image of the event is still sealed, as a clause; undefined if both are open. */
+  findUnopened({ position, old, new: row }: LoggedChange): string | undefined {
+    const { keyring } = this.#database
+    const sealed = findSealed(old ?? {}) ?? findSealed(row ?? {})
+    // Without a keyring, a text may look sealed by chance.
+    if (keyring.isEmpty && sealed?.keyId === undefined) return undefined
+    return sealed && `${sealed.column} of event ${position} ${whyUnopened(keyring, sealed)}`
   }
 
   async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {

@@ -3,7 +3,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Position } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
-import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
+import { type LoggedChange, pageLimits } from '../../event-log/event-pages.ts'
 import { type ChangeHead, type ChangeLog, eventColumns, headOf, lastOfEvent } from './change-log.ts'
 
 export interface ChangeSearch {
@@ -108,8 +108,8 @@ async function readMatches(log: ChangeLog, matches: readonly Match[]): Promise<F
     const start = byPosition.get(first)
     // The change was pruned in between.
     if (!start) return []
-    const events = positions.map((position) => toLoggedChange(byPosition.get(position) as LogEvent))
-    return [{ ...headOf(toLoggedChange(start), start.last), rows, events }]
+    const events = positions.map((position) => log.parse(byPosition.get(position) as LogEvent))
+    return [{ ...headOf(log.parse(start), start.last), rows, events }]
   })
 }
 
@@ -125,7 +125,7 @@ export async function findDeletions(
   const rows = await log.select<LogEvent>(sql`
     select ${eventColumns} from events
     where ${isAbout(subjects, deletionSeed)} and ${member('entity')} = ${table}`)
-  return rows.map(toLoggedChange).sort((one, other) => one.position - other.position)
+  return rows.map(log.parse).sort((one, other) => one.position - other.position)
 }
 
 /** Returns the newest event of `table` in which a row has `value` as its id or its name, before or after. */
@@ -148,7 +148,7 @@ export async function findNewest(
       ) sorted
       where ${value} in (body::jsonb -> 'old' ->> ${column}, body::jsonb -> 'new' ->> ${column}) limit 1`,
     )
-    if (row) return toLoggedChange(row)
+    if (row) return log.parse(row)
   }
   return undefined
 }
@@ -183,7 +183,7 @@ export async function readTables(
         select first as start, ${lastOfEvent} as last from (select distinct first from found) event
       )
       select ${eventColumns}, last from found join ends on start = first order by position`)
-    events.push(...rows.map((row) => ({ ...toLoggedChange(row), change: row.last })))
+    events.push(...rows.map((row) => ({ ...log.parse(row), change: row.last })))
   }
   return events
 }

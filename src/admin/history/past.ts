@@ -82,6 +82,8 @@ async function readSteps(
     const entity = byTable.get(event.entity)
     if (!entity) continue
     requireSameForm(entity, event)
+    const unopened = changeLog.findUnopened(event)
+    if (unopened) throw new PastUnknown(unopened)
     for (const step of stepsOf(entity, event)) addStep(steps, step)
     if (steps.size > rowsMax)
       throw new PastUnknown(`more than ${rowsMax} rows differ: compare two exports instead`)

@@ -100,7 +100,11 @@ export async function readTransactions(
   for (const row of found) {
     const lastCounted = Math.min(row.last, row.first + searchedMax - 1)
     const counts = request.withCounts && (await countEvents(database, row.first, lastCounted))
-    transactions.push({ position: row.last, event: toLoggedChange(row), ...(counts && { counts }) })
+    transactions.push({
+      position: row.last,
+      event: toLoggedChange(row, database.keyring),
+      ...(counts && { counts }),
+    })
   }
   return { transactions, before: next > firstKept ? next : null }
 }

@@ -113,9 +113,11 @@ export class UndoPlanner implements UndoPlanning {
   #findUnfit(changes: readonly WholeChange[], range: UndoRange): ReportedError | undefined {
     for (const { position, events } of changes) {
       if (events.some(({ operation }) => operation === 'reset')) {
-        const message = `change ${position} is a migration or a restore, and the log does not have all that it did`
+        const message = `change ${position} is a migration, a restore or a change of the keyring, and the log does not have all that it did`
         return impossible(message, 'Undo the changes after it and the changes before it separately.')
       }
+      const [unopened] = events.flatMap((event) => this.#options.changeLog.findUnopened(event) ?? [])
+      if (unopened) return impossible(unopened)
       const outdated = events.find((event) => !this.#fitsTable(event))
       if (!outdated) continue
       const message = `a migration has altered the table ${outdated.entity} since change ${position}, whose entities no longer fit it`

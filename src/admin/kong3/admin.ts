@@ -39,6 +39,7 @@ import { type EndRequests, endRequestsRoute } from './routes/end-requests.ts'
 import { type Explain, explainRoute } from './routes/explain.ts'
 import { historyRoutes } from './routes/history.ts'
 import { informationRoutes, type NodeInformation, withEndpoints } from './routes/information.ts'
+import { type KeyringControl, keyringRoutes } from './routes/keyring.ts'
 import { addUnlessTaken, type PluginRoute, requireFreePaths, routeOfPlugin } from './routes/plugin-routes.ts'
 import { schemaRoutes } from './routes/schemas.ts'
 import { type SignInOptions, signInRoutes } from './routes/sign-in.ts'
@@ -66,6 +67,8 @@ export interface GatewayAdminOptions
   readonly endRequests?: EndRequests
   /** Undefined if people cannot sign in. It has no effect without `users`. */
   readonly signIn?: SignInOptions | undefined
+  /** Undefined without Postgres: its routes are absent then. */
+  readonly keyring?: KeyringControl
   readonly targetHealth: TargetHealthSource
   readonly pluginRoutes: readonly PluginRoute[]
   /** Returns the node's metrics in Prometheus' text format. */
@@ -120,6 +123,8 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
   ]
   if (changeLog && endRequests)
     addUnlessTaken(routes, endRequestsRoute({ ...options, changeLog, endRequests }), options.logger)
+  for (const route of options.keyring ? keyringRoutes(options.keyring, options) : [])
+    addUnlessTaken(routes, route, options.logger)
   const schemas = () => entitySchemas(entities.values())
   const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))

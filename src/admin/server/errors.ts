@@ -82,10 +82,9 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   invalid: ({ errors }: { errors: ValidationIssues }) => ({ status: 400, body: errors }),
   'already-exists': (violation: Violation) => ({ status: 409, body: blame(violation) }),
   'does-not-exist': (violation: Violation) => ({ status: 404, body: blame(violation) }),
-  'nodes-too-old': ({ message, hint }: TroopError) => ({
-    status: 409,
-    body: { message: `${message}; ${hint}` },
-  }),
+  'nodes-too-old': withHint(409),
+  'activation-refused': withHint(409),
+  'sealed-input': withHint(400),
   'user-revoked': (_, effect) => ({
     ...unauthorized().response,
     body: { message: `The user was revoked or has lost a role${effect}` },
@@ -98,10 +97,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     if (error.isLoginRefused) return later(`The datastore refuses the login of this node${effect}`)
     return later(`The datastore cannot be reached${effect}`)
   },
-  'outcome-unknown': ({ message, hint }: TroopError) => ({
-    status: 503,
-    body: { message: `${message}; ${hint}` },
-  }),
+  'outcome-unknown': withHint(503),
   'datastore-error': ({ sqlState, cause }: { sqlState: string | undefined; cause?: unknown }, effect) => {
     if (sqlState === limitExceeded) return isOfNotify(cause) ? later(`${queueFull}${effect}`) : tooLong
     if (sqlState === readOnly) {
@@ -112,6 +108,10 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     const busy = sqlState === undefined || busyStates.has(sqlState)
     return busy ? later(`The datastore is too busy${effect}`) : undefined
   },
+}
+
+function withHint(status: number): (error: TroopError) => ErrorResponse {
+  return ({ message, hint }) => ({ status, body: { message: `${message}; ${hint}` } })
 }
 
 /** The code tells it from the 404 of a path that an older node lacks. */

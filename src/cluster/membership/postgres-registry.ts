@@ -2,6 +2,7 @@
 
 import { type RawBuilder, sql } from 'kysely'
 import { onBehalfOfCaller } from '../../base/actor.ts'
+import { findSealed, openRow, whyUnopened } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
@@ -64,7 +65,7 @@ export class PostgresRegistry implements Registry {
       left join nodes node on node.name = ${name}`
     const [row] = (await query.execute(this.#database.urgent)).rows
     if (!row) throw new DatastoreError('the log is empty: its genesis event is missing')
-    return row
+    return { ...row, credentials: row.credentials && this.#open(row.credentials) }
   }
 
   async leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void> {
@@ -91,18 +92,22 @@ export class PostgresRegistry implements Registry {
     const { primary } = this.#database
     const read = async () => (await sql<Credentials>`select id, secret from cluster`.execute(primary)).rows[0]
     const stored = await read()
-    if (stored) return stored
-    await sql`
+    if (stored) return this.#open(stored)
+    await this.#writeSecret(
+      (seal) => sql`
       insert into cluster (id, secret)
-      select coalesce((select body::jsonb ->> 'cluster' from events where position = 0), gen_random_uuid()::text), ${offered}
-      on conflict do nothing`.execute(primary)
+      select coalesce((select body::jsonb ->> 'cluster' from events where position = 0), gen_random_uuid()::text), ${seal(offered)}
+      on conflict do nothing`,
+    )
     const row = await read()
     if (!row) throw new DatastoreError('the secret of the cluster is missing')
-    return row
+    return this.#open(row)
   }
 
   async replaceSecret(former: string, secret: string): Promise<Credentials> {
-    await this.#write(sql`update cluster set secret = ${secret} where secret = ${former}`)
+    await this.#writeSecret(
+      (seal) => sql`update cluster set secret = ${seal(secret)} where secret = ${seal(former)}`,
+    )
     return this.credentials(secret)
   }
 
@@ -130,7 +135,7 @@ export class PostgresRegistry implements Registry {
   async separate(secret: string): Promise<boolean> {
     const server = await this.#systemIdentifier()
     const { value } = await this.#database.transaction(
-      async (trx) => {
+      async (trx, sealing) => {
         // Serializes nodes that start at the same time. Heartbeats can still read the table.
         await sql`lock table cluster in share row exclusive mode`.execute(trx)
         const { rows } = await sql`select from datastore_identity where ${matchesServer(server)}`.execute(trx)
@@ -138,12 +143,12 @@ export class PostgresRegistry implements Registry {
         await sql`delete from nodes`.execute(trx)
         const { rows: replaced } = await sql`select from cluster`.execute(trx)
         await sql`
-          insert into cluster (id, secret) values (gen_random_uuid()::text, ${secret})
+          insert into cluster (id, secret) values (gen_random_uuid()::text, ${sealing.seal('cluster', { secret }).secret})
           on conflict (one) do update set id = excluded.id, secret = excluded.secret`.execute(trx)
         await recordIdentity(server).execute(trx)
         return replaced.length > 0
       },
-      { actor },
+      { actor, seals: true },
     )
     return value
   }
@@ -166,6 +171,22 @@ export class PostgresRegistry implements Registry {
   async #write(statement: RawBuilder<unknown>): Promise<Position | undefined> {
     const { value, stamp } = await this.#database.transaction((trx) => statement.execute(trx), { actor })
     return value.numAffectedRows ? stamp.position : undefined
+  }
+
+  async #writeSecret(statementOf: (seal: (secret: string) => unknown) => RawBuilder<unknown>): Promise<void> {
+    await this.#database.transaction(
+      (trx, sealing) => statementOf((secret) => sealing.seal('cluster', { secret }).secret).execute(trx),
+      { actor, seals: true },
+    )
+  }
+
+  /** @throws {DatastoreError} since a sealed text must not become the key of the cluster */
+  #open({ id, secret }: Credentials): Credentials {
+    const { keyring } = this.#database
+    const opened = openRow(keyring, 'cluster', { secret })
+    const sealed = findSealed(opened)
+    if (sealed) throw new DatastoreError(`the secret in the table cluster ${whyUnopened(keyring, sealed)}`)
+    return { id, secret: opened.secret as string }
   }
 
   /** Equal on physical replicas. Empty if this user may not read it. */

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import pg from 'pg'
 import { type Actor, nameOfActor } from '../../base/actor.ts'
+import { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { Connection } from './connection.ts'
@@ -22,6 +23,15 @@ import type { ListeningClient } from './listening-client.ts'
 import { lockAttemptMs } from './lock-wait.ts'
 import type { LoginMonitor } from './login-monitor.ts'
 import type { Placement } from './placement.ts'
+import {
+  type Activation,
+  keyringLock,
+  newestActivation,
+  noActivation,
+  noSealing,
+  Sealing,
+} from './sealing.ts'
+import { SealingSource } from './sealing-source.ts'
 import { ServerFinder } from './server-finder.ts'
 import { defaultPassword, hideVariables, PostgresSession, type SessionConfig } from './session.ts'
 import { probeSharing } from './shared-sessions.ts'
@@ -66,6 +76,8 @@ interface TransactionOptions {
   readonly timeoutMs?: number
   /** The transaction begins when no other one has this text. */
   readonly subject?: string | undefined
+  /** True if it writes secrets. It then waits for an activation of the keyring, and delays the next one. */
+  readonly seals?: boolean
 }
 
 /** Sends statements without parameters in one round trip, and returns the rows of each. */
@@ -99,7 +111,10 @@ export class Database {
   /** The primary without the gate, for statements that need no tables or that create them. */
   readonly ungated: Kysely<Tables>
   /** Of the primary. */
-  readonly gate = new Gate()
+  readonly gate: Gate
+  readonly keyring: Keyring
+  /** For single statements. A transaction gets its sealing from `transaction`. */
+  readonly sealing: SealingSource
   #options: DatabaseOptions
   readonly #pool: ConnectionPool
   readonly #replicaPool: ConnectionPool
@@ -107,6 +122,8 @@ export class Database {
 
   constructor(options: DatabaseOptions, { logger, needed }: DatabaseDeps) {
     this.#options = options
+    this.keyring = new Keyring(options.keyringKeys)
+    this.gate = new Gate(this.keyring)
     const { readUrl } = options
     this.#pool = createPool(() => primaryOf(this.#options), logger)
     this.#replicaPool = readUrl
@@ -121,6 +138,7 @@ export class Database {
       connect: () => this.#gatedPool.connectFor('urgent'),
       end: async () => {},
     })
+    this.sealing = new SealingSource(this.urgent, this.keyring)
     // Stamps show whether the replica is ours, but not whether it is whole.
     this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate())) : this.primary
   }
@@ -236,21 +254,26 @@ export class Database {
     for (const pool of [this.#pool, this.#replicaPool]) pool.servers.doubt()
   }
 
+  changeKeys(keyringKeys: readonly string[]): void {
+    this.#options = { ...this.#options, keyringKeys }
+    this.keyring.replace(keyringKeys)
+  }
+
   /**
    * Runs `work` in a transaction and returns its log position. Any error in `work` rolls back.
    *
    * Making the constraints immediate fires the log's triggers, which lock the log. That, the read of the
    * position and the commit are sent as one message, so that a node paused in between cannot hold the lock.
    *
-   * @param work   its handle is invalid afterwards
+   * @param work   its handle is invalid afterwards. It can seal only with the option `seals`.
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
    * @throws {UserRevoked} the actor is a user who has lost a role: nothing changed
    * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
    */
   async transaction<T>(
-    work: (trx: Kysely<Tables>) => Promise<T>,
-    { actor, message, timeoutMs, subject }: TransactionOptions,
+    work: (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>,
+    { actor, message, timeoutMs, subject, seals }: TransactionOptions,
   ): Promise<Committed<T>> {
     const connection = await this.#gatedPool.connectFor('write')
     if (timeoutMs !== undefined) connection.lockWaitMs = timeoutMs
@@ -263,11 +286,15 @@ export class Database {
       ]
       if (message) opening.push(`set local troop.message = ${literal(message)}`)
       if (timeoutMs !== undefined) opening.push(`set local statement_timeout = ${timeoutMs}`)
+      const hasKeys = seals && !this.keyring.isEmpty
+      if (hasKeys) opening.push(`select pg_advisory_xact_lock_shared(${keyringLock})`)
       if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)
-      await connection.query(opening.join('; '))
+      if (hasKeys) opening.push(newestActivation)
+      const opened = (await connection.query(opening.join('; '))) as unknown as Rows<Activation>[]
+      const sealing = hasKeys ? new Sealing(this.keyring, opened.at(-1)?.rows[0] ?? noActivation) : noSealing
       if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
       const scope = new TransactionScope(connection)
-      const value = await scope.run(() => work(createKysely(scope)))
+      const value = await scope.run(() => work(createKysely(scope), sealing))
       return { value, ...(await commit(connection, actor)) }
     } catch (error) {
       await connection.rollback()

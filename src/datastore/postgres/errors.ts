@@ -42,6 +42,8 @@ const hints = {
     'if postgres.host is a standby, name the primary or list all servers in postgres.url; else check default_transaction_read_only',
   denied:
     'make postgres.user the owner of the tables, or grant it all rights on them; after a restore, repeat it with --no-owner as that user',
+  'key-missing':
+    'add that key to keyring_keys; nothing is changed or deleted without it (docs/reference/secrets.md)',
   full: 'free some space on the disk of the server',
 } as const
 
@@ -53,6 +55,16 @@ export class DatastoreUnusable extends DatastoreAway {
   constructor(condition: keyof typeof hints, message: string, cause?: unknown) {
     super(cause, message, hints[condition])
     this.condition = condition
+  }
+}
+
+/** A value to write looks like a sealed one. It comes from a dump, or from a row that cannot be opened. */
+export class SealedInput extends TroopError {
+  constructor(column: string) {
+    super('sealed-input', `${column} has the form of a sealed value, and cannot be stored`, {
+      expose: true,
+      hint: 'give the value itself; if a stored one is damaged, replace the entity or delete it',
+    })
   }
 }
 

@@ -1,12 +1,12 @@
 // The fingerprint of a Postgres datastore, and the guard: a statement that fails unless the datastore still
 // has it.
-import { sql } from 'kysely'
+import { type RawBuilder, sql } from 'kysely'
 import { schemaTables } from './parts.ts'
 
 /**
  * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows
- * that a change would reach the log. It costs the server about five times as much. `transaction` also locks
- * the tables that later statements may use, see lock-wait.ts.
+ * that a change would reach the log, and that the keyring has the same key. It costs the server about five
+ * times as much. `transaction` also locks the tables that later statements may use, see lock-wait.ts.
  */
 export type Scope = 'tables' | 'triggers' | 'transaction'
 
@@ -27,9 +27,15 @@ const lockedTables = sql`(
   select string_agg(quote_ident(name), ',' order by name) from ${schemaTables} t
   where oid in (table logged union select conrelid from pg_constraint where confrelid in (table logged)))`
 
-export const currentFingerprint = sql<string>`(
-  select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))}, ${lockedTables})
+const activation = '(select coalesce(max(id), 0) from datastore_keyring)'
+
+/** @param hasKeyring  false for a datastore from before 0.5.0 */
+export function currentFingerprint(hasKeyring: boolean): RawBuilder<string> {
+  return sql<string>`(
+  select concat_ws(' ', ${sql.raw(tables)}, lowest, highest, ${sql.raw(triggers('lowest', 'highest'))},
+    ${sql.raw(hasKeyring ? activation : "'-'")}, ${lockedTables})
   from (select min(oid) as lowest, max(oid) as highest from ${schemaTables} t) span)`
+}
 
 /**
  * SQL cannot raise an error, so the guard reads a setting that does not exist. It also locks `events` against
@@ -37,9 +43,10 @@ export const currentFingerprint = sql<string>`(
  * transaction meets no half-filled one.
  */
 export function guardOf(fingerprint: string, scope: Scope): string {
-  const [place, lowest, highest, count, ...names] = fingerprint.split(' ')
+  const [place, lowest, highest, count, activationId, ...names] = fingerprint.split(' ')
   const conditions = [`${tables} = '${place}'`]
   if (scope !== 'tables') conditions.push(`${triggers(`'${lowest}'`, `'${highest}'`)} = ${count}`)
+  if (scope !== 'tables' && activationId !== '-') conditions.push(`${activation} = ${activationId}`)
   // Postgres locks the tables of an unused `with` query, but neither plans it nor demands rights for it.
   const locks = scope === 'transaction' ? `with unused as (select from ${names.join(' ')}) ` : ''
   return `${locks}select current_setting(case when ${conditions.join(' and ')} then 'role' else 'troop.datastore_has_changed' end)

@@ -5,7 +5,9 @@
 // for each statement, so it yields a fingerprint, which the server compares in the transaction of each
 // statement. Therefore even a restore that begins between two heartbeats gets no half-filled table read, and
 // no write past a missing trigger.
+import type { Keyring } from '../../base/keyring.ts'
 import { DatastoreError, DatastoreUnusable } from './errors.ts'
+import { requireKey } from './sealing.ts'
 
 export type Flaw =
   | { readonly kind: 'no-tables' }
@@ -23,7 +25,9 @@ export interface Inspection {
   readonly cluster: string | null
   /** True if the datastore has routes or APIs, or a person has agreed that it has none. */
   readonly isWanted: boolean
-  /** Changes when the datastore is replaced or loses a trigger. */
+  /** The id of the key that seals its secrets. */
+  readonly keyId?: string | null
+  /** Changes when the datastore is replaced, loses a trigger, or gets another key. */
   readonly fingerprint: string
 }
 
@@ -56,12 +60,18 @@ const doubtfulStates: ReadonlySet<string | undefined> = new Set([
 ])
 
 export class Gate {
+  readonly #keyring: Keyring | undefined
   #user: GateUser | undefined
   #onOtherCluster: (() => void) | undefined
   /** Undefined while the gate is closed. */
   #fingerprint: string | undefined
   #inspecting: Promise<string> | undefined
   #wasIncomplete = false
+
+  /** @param keyring  must have the active key, and is told which one that is */
+  constructor(keyring?: Keyring) {
+    this.#keyring = keyring
+  }
 
   /** Without a user, any cluster counts as ours. */
   attach(user: GateUser): void {
@@ -116,10 +126,11 @@ export class Gate {
       if (!isDoubtful(error)) throw error
       throw asDenial(error) ?? refusalOf({ kind: 'incomplete', detail: 'its tables are changing' })
     })
-    const { flaw, fingerprint } = inspection
+    const { flaw, keyId = null, fingerprint } = inspection
     this.#wasIncomplete ||= flaw?.kind === 'incomplete'
     await this.requireMigratable(inspection)
     if (flaw) throw refusalOf(flaw)
+    this.#keyring?.setActive(requireKey(this.#keyring, keyId))
     this.#fingerprint = fingerprint
     if (this.#wasIncomplete) this.#user?.onMended()
     this.#wasIncomplete = false

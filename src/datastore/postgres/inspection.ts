@@ -1,10 +1,12 @@
 // Finds out in which condition a Postgres datastore is. gate.ts decides whether a node may use it.
+
 import { type RawBuilder, sql } from 'kysely'
 import { isAgreed } from './agreement.ts'
 import { currentFingerprint } from './fingerprint.ts'
 import type { Flaw, Inspection } from './gate.ts'
 import { type AnyDatabase, one } from './migration-session.ts'
 import { missingBasicPart, missingPart, schemaTables } from './parts.ts'
+import { newestActivation } from './sealing.ts'
 
 /** The names of the migrations that a datastore must have, by the table that records them. */
 export type NeededMigrations = ReadonlyMap<string, readonly string[]>
@@ -25,6 +27,7 @@ interface Contents {
   readonly pending: string | null
   readonly cluster: string | null
   readonly hasRoutes: boolean
+  readonly keyId: string | null
   readonly fingerprint: string
 }
 
@@ -73,6 +76,7 @@ export async function inspect(
     flaw: flawOf(found),
     cluster: found.cluster,
     isWanted: isAgreed || found.hasRoutes,
+    keyId: found.keyId,
     fingerprint: found.fingerprint,
   }
 }
@@ -87,6 +91,7 @@ function flawOf({ missing, empty, pending }: Contents): Flaw | undefined {
 function contentsQuery(tables: readonly string[], needed: NeededMigrations): RawBuilder<Contents> {
   const exists = (table: string) => tables.includes(table)
   const hasRows = (table: string) => sql`exists (select from ${sql.table(table)})`
+  const hasKeyring = exists('datastore_keyring')
   const empty = filledTables
     .filter(exists)
     .map((name) => sql`case when not ${hasRows(name)} then ${name} end`)
@@ -100,5 +105,6 @@ function contentsQuery(tables: readonly string[], needed: NeededMigrations): Raw
       coalesce(${sql.join([...pending, sql`null`])}) as pending,
       ${exists('cluster') ? sql`(select id from cluster)` : sql`null`} as cluster,
       ${sql.join([...routeTables.filter(exists).map(hasRows), sql`false`], sql` or `)} as "hasRoutes",
-      ${currentFingerprint} as fingerprint`
+      ${sql.raw(hasKeyring ? `(select key_id from (${newestActivation}) newest)` : 'null')} as "keyId",
+      ${currentFingerprint(hasKeyring)} as fingerprint`
 }

@@ -1,9 +1,11 @@
 // Translates violated constraints into errors that name the attribute. Migrations name constraints
 // <table>_<column>_key (unique), <table>_once (several columns) and <table>_<column>_fkey (foreign key).
 // Entities define messages for others.
+
 import type { Json, Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
+import { noSealing } from '../postgres/sealing.ts'
 import { AlreadyExists, DoesNotExist, NodesTooOld, StillReferenced } from './errors.ts'
 
 /** For constraints on several columns. */
@@ -24,16 +26,21 @@ interface Refusal {
 
 /**
  * Returns the error of a violated constraint, or `error` itself if it has another cause.
- * @param rows  what the statement wrote, one of which violates the constraint
+ * @param rows  what the statement wrote, as it was sent; one of which violates the constraint
  */
-export function toViolation(error: unknown, entity: Table, rows: readonly Row[]): unknown {
+export function toViolation(
+  error: unknown,
+  entity: Table,
+  rows: readonly Row[],
+  sealing = noSealing,
+): unknown {
   const { sqlState, cause = {} } = (error ?? {}) as { sqlState?: unknown; cause?: Refusal }
   const { constraint = '', table = entity.name, detail = '' } = cause
   const message = entity.constraints?.[constraint]
   if (message) return new ValidationError(message)
   if (sqlState === uniqueViolation) {
     const columns = uniqueColumns(constraint, entity)
-    return alreadyExists(constraint, valuesOf(columns, rows, detail), error)
+    return alreadyExists(constraint, sealing.open(entity.name, valuesOf(columns, rows, detail)), error)
   }
   if (sqlState !== foreignKeyViolation) return error
   if (table !== entity.name) return new StillReferenced(table, error)

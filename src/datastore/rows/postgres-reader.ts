@@ -1,7 +1,9 @@
 // Reads rows for the Admin API, outside or inside a transaction.
+
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
+import type { Sealing } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
 import type { Filter, IdPage, Listing, PageRequest, RowReader } from './store.ts'
 
@@ -9,51 +11,62 @@ export interface Image {
   readonly image: Row
 }
 
+/** Runs a read with the sealing of its snapshot. See `SealingSource.use`. */
+export type WithSealing = <T>(read: (sealing: Sealing) => Promise<T>) => Promise<T>
+
 export class PostgresReader implements RowReader {
   protected readonly db: Kysely<Tables>
+  readonly #withSealing: WithSealing
 
-  constructor(db: Kysely<Tables>) {
+  constructor(db: Kysely<Tables>, withSealing: WithSealing) {
     this.db = db
+    this.#withSealing = withSealing
   }
 
   async read(entity: Table, where: Filter): Promise<Row | null> {
-    const { rows } = await selectOne(entity, where).execute(this.db)
-    return rows[0]?.image ?? null
+    const [row = null] = await this.#select(entity, (sealing) =>
+      selectOne(entity, matches(sealing, entity, where)),
+    )
+    return row
   }
 
-  async list(entity: Table, where: Filter, { size, page }: PageRequest): Promise<Listing> {
+  list(entity: Table, where: Filter, { size, page }: PageRequest): Promise<Listing> {
     const table = sql.table(entity.name)
     // Larger offsets overflow an integer, and no table has as many rows.
     const offset = Math.min((page - 1) * size, Number.MAX_SAFE_INTEGER)
-    const query = sql<{ total: number; image: Row | null }>`
-      select counted.total, found.image
-      from (select count(*) as total from ${table} entity where ${hasValues(where)}) counted
-      left join (
-        select to_jsonb(entity) as image, entity.created_at, entity.id
-        from ${table} entity where ${hasValues(where)}
-        order by entity.created_at, entity.id limit ${size} offset ${offset}
-      ) found on true
-      order by found.created_at, found.id`
-    const { rows } = await query.execute(this.db)
-    return {
-      rows: rows.flatMap(({ image }) => (image === null ? [] : [image])),
-      total: rows[0]?.total ?? 0,
-    }
+    return this.#withSealing(async (sealing) => {
+      const condition = matches(sealing, entity, where)
+      const query = sql<{ total: number; image: Row | null }>`
+        select counted.total, found.image
+        from (select count(*) as total from ${table} entity where ${condition}) counted
+        left join (
+          select to_jsonb(entity) as image, entity.created_at, entity.id
+          from ${table} entity where ${condition}
+          order by entity.created_at, entity.id limit ${size} offset ${offset}
+        ) found on true
+        order by found.created_at, found.id`
+      const { rows } = await query.execute(this.db)
+      return {
+        rows: rows.flatMap(({ image }) => (image === null ? [] : [sealing.open(entity.name, image)])),
+        total: rows[0]?.total ?? 0,
+      }
+    })
   }
 
-  async listById(
+  listById(
     entity: Table,
     { where = {}, containing = {}, tags, after, size }: IdPage,
   ): Promise<readonly Row[]> {
-    const parts = Object.entries(containing).map(
-      ([column, part]) => sql`${sql.ref(`entity.${column}`)} @> ${JSON.stringify(part)}::jsonb`,
-    )
     const isNext = after === null ? sql`true` : sql`entity.id > ${after}`
-    const query = sql<Image>`
-      select to_jsonb(entity) as image from ${sql.table(entity.name)} entity
-      where ${sql.join([hasValues(where), ...parts, hasTags(tags), isNext], sql` and `)}
-      order by entity.id limit ${size}`
-    return (await query.execute(this.db)).rows.map(({ image }) => image)
+    return this.#select(entity, (sealing) => {
+      const parts = Object.entries(containing)
+        .filter(([column]) => !sealing.isSealed(entity.name, column))
+        .map(([column, part]) => sql`${sql.ref(`entity.${column}`)} @> ${JSON.stringify(part)}::jsonb`)
+      return sql<Image>`
+        select to_jsonb(entity) as image from ${sql.table(entity.name)} entity
+        where ${sql.join([matches(sealing, entity, where), ...parts, hasTags(tags), isNext], sql` and `)}
+        order by entity.id limit ${size}`
+    })
   }
 
   async count(...entities: readonly Table[]): Promise<number> {
@@ -74,12 +87,34 @@ export class PostgresReader implements RowReader {
       where ${sql.ref(column)} is not null order by value`
     return (await query.execute(this.db)).rows.map(({ value }) => value)
   }
+
+  #select({ name }: Table, queryOf: (sealing: Sealing) => RawBuilder<Image>): Promise<readonly Row[]> {
+    return this.#withSealing(async (sealing) => {
+      const { rows } = await queryOf(sealing).execute(this.db)
+      return rows.map(({ image }) => sealing.open(name, image))
+    })
+  }
 }
 
-export function selectOne(entity: Table, where: Filter): RawBuilder<Image> {
+export function selectOne(entity: Table, condition: RawBuilder<unknown>): RawBuilder<Image> {
   return sql<Image>`
-    select to_jsonb(entity) as image from ${sql.table(entity.name)} entity where ${hasValues(where)}
+    select to_jsonb(entity) as image from ${sql.table(entity.name)} entity where ${condition}
     order by entity.created_at, entity.id limit 1`
+}
+
+/** Returns the condition of a whole statement for values that may be secrets, with `Sealing.check`. */
+export function matches(sealing: Sealing, entity: Table, where: Filter): RawBuilder<unknown> {
+  const [condition, { check }] = [matchesAny(sealing, entity, [where]), sealing]
+  return check ? sql`${check} and ${condition}` : condition
+}
+
+export function matchesAny(
+  sealing: Sealing,
+  { name }: Table,
+  filters: readonly Filter[],
+): RawBuilder<unknown> {
+  const conditions = filters.map((where) => sql`(${hasValues(sealing.sealFilter(name, where))})`)
+  return sql`(${conditions.length > 0 ? sql.join(conditions, sql` or `) : sql`false`})`
 }
 
 /** Returns a condition on the table alias `entity`. */

@@ -1,22 +1,25 @@
 // Stores entities in Postgres. Rows are read and written as `to_jsonb` images, like in events, so no column
 // needs its own conversion.
 
-import { type Kysely, type RawBuilder, sql } from 'kysely'
+import { type Kysely, sql } from 'kysely'
 import type { Actor } from '../../base/actor.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
+import { openRow } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import type { Lookup, Table } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { DatastoreError, isUntranslatable } from '../postgres/errors.ts'
+import type { Sealing } from '../postgres/sealing.ts'
+import { isOvertaken } from '../postgres/sealing-source.ts'
 import type { Tables } from '../postgres/tables.ts'
 import { toRefusal } from './constraints.ts'
 import { PageBatcher } from './page-batcher.ts'
-import { hasValues, PostgresReader } from './postgres-reader.ts'
+import { matchesAny, PostgresReader } from './postgres-reader.ts'
 import { PostgresTransaction } from './postgres-transaction.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
-import { readStamped, readWithRelated } from './stamped.ts'
+import { type RowCondition, readStamped, readWithRelated } from './stamped.ts'
 import type {
   Filter,
   FoundRows,
@@ -36,37 +39,54 @@ type Watch = Pick<ReplicaDeps, 'clock' | 'logger'>
 
 type Key = readonly (string | null)[]
 
+interface KeySearch {
+  readonly entity: Table
+  readonly keys: readonly Key[]
+  /** Returns a condition for the rows under one of some keys. */
+  readonly hasKeys: (keys: readonly Key[]) => RowCondition
+}
+
 export class PostgresStore extends PostgresReader implements Store {
   readonly #database: Database
   readonly #replica: Replica
   readonly #pages: PageBatcher
 
   constructor(database: Database, { clock = systemClock, logger = silentLogger }: Partial<Watch> = {}) {
-    super(database.primary)
+    super(database.primary, (read) => database.sealing.use(read))
     this.#database = database
     this.#replica = new Replica({ database, clock, logger })
     this.#pages = new PageBatcher(database.primary)
   }
 
-  async find(
+  find(
     entity: Table,
     lookup: Lookup,
     keys: readonly Key[],
     source: ReadSource,
     relations: readonly Relation[] = [],
   ): Promise<FoundRows> {
-    const read = async (db: Kysely<Tables>) =>
-      (await tryWithRelated(db, entity, lookup, keys, relations)) ?? readUnderKeys(db, entity, lookup, keys)
-    if (source === 'primary') return read(this.#database.primary)
-    return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
+    return this.#database.sealing.use((sealing) => {
+      const hasKeys = (some: readonly Key[]) => ({
+        where: matchesAny(sealing, entity, filtersOf(lookup, some)),
+        check: sealing.check,
+      })
+      const search = { entity, keys, hasKeys }
+      const read = async (db: Kysely<Tables>) => {
+        const found = (await tryWithRelated(db, search, relations)) ?? (await readUnderKeys(db, search))
+        return openFound(sealing, entity, found)
+      }
+      if (source === 'primary') return read(this.#database.primary)
+      return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
+    })
   }
 
   scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
-    return this.#database.readTransaction((read) => scanStamped(read, entities, take))
+    return this.#database.readTransaction((read) => scanStamped(read, entities, take, this.#database.keyring))
   }
 
-  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
-    return this.#pages.read({ ...page, table: entity.name })
+  async page({ name: table }: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
+    const { value, stamp } = await this.#pages.read({ ...page, table })
+    return { value: value.map((row) => openRow(this.#database.keyring, table, row)), stamp }
   }
 
   async write(
@@ -74,20 +94,24 @@ export class PostgresStore extends PostgresReader implements Store {
     work: (transaction: StoreTransaction) => Promise<unknown>,
     { beforeCommit, ...options }: WriteOptions = {},
   ): Promise<WriteResult> {
-    const run = async (trx: Kysely<Tables>) => {
+    const run = async (trx: Kysely<Tables>, sealing: Sealing) => {
       // Triggers and foreign key checks keep query plans that were made for empty tables, and would scan a
       // table for each row. A scan that has no alternative then seems costly, and Postgres would compile it
       // each time.
       if (options.fillsTables) await sql`set local enable_seqscan = off; set local jit = off`.execute(trx)
       if (options.isBulk) await sql`set local troop.bulk = on`.execute(trx)
-      const transaction = new PostgresTransaction(trx)
+      const transaction = new PostgresTransaction(trx, sealing)
       await work(transaction)
       const rows = transaction.finish()
       beforeCommit?.(rows)
       return rows
     }
     try {
-      const { value: rows, stamp, nodes } = await this.#database.transaction(run, { actor, ...options })
+      const {
+        value: rows,
+        stamp,
+        nodes,
+      } = await this.#database.transaction(run, { actor, seals: true, ...options })
       return { rows, stamp, nodes }
     } catch (error) {
       throw toRefusal(error)
@@ -101,16 +125,15 @@ export class PostgresStore extends PostgresReader implements Store {
  */
 async function tryWithRelated(
   db: Kysely<Tables>,
-  { name }: Table,
-  lookup: Lookup,
-  keys: readonly Key[],
+  { entity: { name }, keys, hasKeys }: KeySearch,
   relations: readonly Relation[],
 ): Promise<FoundRows | undefined> {
   if (relations.length === 0) return undefined
   try {
-    return await readWithRelated(db, name, hasAnyKey(lookup, keys), relations)
+    return await readWithRelated(db, name, hasKeys(keys), relations)
   } catch (error) {
-    if (error instanceof DatastoreError && error.sqlState !== undefined) return undefined
+    if (error instanceof DatastoreError && error.sqlState !== undefined && !isOvertaken(error))
+      return undefined
     throw error
   }
 }
@@ -118,17 +141,15 @@ async function tryWithRelated(
 /** Clients choose the keys. No row has one with a character that the encoding of the database lacks. */
 async function readUnderKeys(
   db: Kysely<Tables>,
-  { name }: Table,
-  lookup: Lookup,
-  keys: readonly Key[],
+  { entity: { name }, keys, hasKeys }: KeySearch,
 ): Promise<Stamped<readonly Row[]>> {
   try {
-    return await readStamped(db, name, hasAnyKey(lookup, keys))
+    return await readStamped(db, name, hasKeys(keys))
   } catch (error) {
     if (!isUntranslatable(error)) throw error
     const possible: Key[] = []
     for (const key of keys) if (await fitsEncoding(db, key)) possible.push(key)
-    return readStamped(db, name, hasAnyKey(lookup, possible))
+    return readStamped(db, name, hasKeys(possible))
   }
 }
 
@@ -142,13 +163,12 @@ async function fitsEncoding(db: Kysely<Tables>, key: Key): Promise<boolean> {
   }
 }
 
-/** Returns a condition for rows under one of the keys. */
-function hasAnyKey(lookup: Lookup, keys: readonly Key[]): RawBuilder<unknown> {
-  const everywhere = keys.length > 0 && lookup.everywhere ? [lookup.by.map(() => null)] : []
-  const conditions = [...keys, ...everywhere].map((values) => sql`(${hasValues(filterOf(lookup, values))})`)
-  return conditions.length > 0 ? sql.join(conditions, sql` or `) : sql`false`
+function filtersOf({ by, everywhere }: Lookup, keys: readonly Key[]): Filter[] {
+  const all = keys.length > 0 && everywhere ? [...keys, []] : keys
+  return all.map((values) => Object.fromEntries(by.map((column, i) => [column, values[i] ?? null])))
 }
 
-function filterOf(lookup: Lookup, values: Key): Filter {
-  return Object.fromEntries(lookup.by.map((column, i) => [column, values[i] ?? null]))
+function openFound(sealing: Sealing, { name }: Table, found: FoundRows): FoundRows {
+  const related = found.related?.map((one) => ({ ...one, rows: sealing.openAll(one.entity.name, one.rows) }))
+  return { ...found, value: sealing.openAll(name, found.value), ...(related && { related }) }
 }

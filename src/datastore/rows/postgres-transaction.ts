@@ -1,12 +1,15 @@
 // Writes rows in a transaction. Like in events, they are `to_jsonb` images.
+
 import assert from 'node:assert/strict'
-import { type RawBuilder, sql } from 'kysely'
+import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Table } from '../../model/tables/define.ts'
+import type { Sealing } from '../postgres/sealing.ts'
+import type { Tables } from '../postgres/tables.ts'
 import { toViolation } from './constraints.ts'
 import { isExpired } from './expiry.ts'
-import { hasValues, type Image, PostgresReader, selectOne } from './postgres-reader.ts'
+import { type Image, matches, PostgresReader, selectOne } from './postgres-reader.ts'
 import { writeChanges } from './row-changes.ts'
 import type { Filter, RowChange, StoreTransaction, WrittenRow } from './store.ts'
 
@@ -14,13 +17,20 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   readonly #written: WrittenRow[] = []
   /** After it, Postgres rejects all statements without naming the reason. */
   #failure: unknown
+  readonly #sealing: Sealing
+
+  constructor(trx: Kysely<Tables>, sealing: Sealing) {
+    super(trx, (read) => read(sealing))
+    this.#sealing = sealing
+  }
 
   async insert(entity: Table, row: Row): Promise<Row> {
     return (await this.insertMany(entity, [row]))[0] as Row
   }
 
-  async insertMany(entity: Table, rows: readonly Row[]): Promise<readonly Row[]> {
-    if (rows.length === 0) return []
+  async insertMany(entity: Table, given: readonly Row[]): Promise<readonly Row[]> {
+    if (given.length === 0) return []
+    const rows = given.map((row) => this.#sealing.seal(entity.name, row))
     const columns = columnsOf(entity).filter((column) => rows.some((row) => row[column] !== undefined))
     const names = sql.join(columns.map((column) => sql.ref(column)))
     const values = columns.length
@@ -38,7 +48,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   ): Promise<Row | null> {
     const current = await this.#lock(entity, where)
     if (!current) return null
-    const row = await revise(current)
+    const row = this.#sealing.seal(entity.name, await revise(current))
     const query = sql<Image>`
       update ${sql.table(entity.name)} entity set ${assignments(entity, row)}
       where entity.id = ${current.id} returning to_jsonb(entity) as image`
@@ -57,12 +67,13 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 
   take(entity: Table, where: Filter): Promise<Row | null> {
-    return this.#delete(entity, sql`${hasValues(where)} and (${isExpired(entity, 'entity')}) is not true`)
+    const condition = matches(this.#sealing, entity, where)
+    return this.#delete(entity, sql`${condition} and (${isExpired(entity, 'entity')}) is not true`)
   }
 
   async writeAll(changes: readonly RowChange[], since: Position): Promise<void> {
     try {
-      await writeChanges(this.db, changes, since)
+      await writeChanges(this.db, this.#sealing, changes, since)
     } catch (error) {
       this.#failure ??= error
       throw this.#failure
@@ -76,8 +87,9 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 
   async #lock(entity: Table, where: Filter): Promise<Row | undefined> {
-    const { rows } = await sql<Image>`${selectOne(entity, where)} for update`.execute(this.db)
-    return rows[0]?.image
+    const query = sql<Image>`${selectOne(entity, matches(this.#sealing, entity, where))} for update`
+    const [row] = (await query.execute(this.db)).rows
+    return row && this.#sealing.open(entity.name, row.image)
   }
 
   async #delete(entity: Table, where: RawBuilder<unknown>): Promise<Row | null> {
@@ -86,7 +98,7 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
     return (await this.#write('delete', entity, query, []))[0] ?? null
   }
 
-  /** @param given  the rows of the caller, for the error of a violated constraint */
+  /** @param given  the rows as they were sent, for the error of a violated constraint */
   async #write(
     operation: WrittenRow['operation'],
     entity: Table,
@@ -94,12 +106,14 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
     given: readonly Row[],
   ): Promise<readonly Row[]> {
     try {
-      const rows = (await query.execute(this.db)).rows.map(({ image }) => image)
+      const rows = (await query.execute(this.db)).rows.map(({ image }) =>
+        this.#sealing.open(entity.name, image),
+      )
       assert(operation === 'create' || rows.length <= 1, `${entity.name}: several rows match`)
       for (const row of rows) this.#written.push({ entity: entity.name, operation, row })
       return rows
     } catch (error) {
-      this.#failure ??= toViolation(error, entity, given)
+      this.#failure ??= toViolation(error, entity, given, this.#sealing)
       throw this.#failure
     }
   }

@@ -1,9 +1,11 @@
 // Writes many rows of several tables in one transaction, whatever unique values they exchange, unless one of
 // them changed since they were read.
+
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Table } from '../../model/tables/define.ts'
+import type { Sealing } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
 import { toViolation } from './constraints.ts'
 import { RowsChanged } from './errors.ts'
@@ -45,9 +47,11 @@ interface Inspection {
  */
 export async function writeChanges(
   db: Kysely<Tables>,
-  changes: readonly RowChange[],
+  sealing: Sealing,
+  given: readonly RowChange[],
   since: Position,
 ): Promise<void> {
+  const changes = given.map((change) => sealChange(sealing, change))
   const entities = [...new Set(changes.map(({ entity }) => entity))]
   const inserted = changes.filter(({ before, after }) => after && after.id !== before?.id)
   const updated = changes.filter(({ before, after }) => before && after?.id === before.id)
@@ -73,8 +77,13 @@ export async function writeChanges(
     const written = changes.flatMap(({ after, ...change }) =>
       change.entity === entity && after ? [after] : [],
     )
-    throw entity ? toViolation(error, entity, written) : error
+    throw entity ? toViolation(error, entity, written, sealing) : error
   }
+}
+
+function sealChange(sealing: Sealing, change: RowChange): RowChange {
+  const after = change.after && sealing.seal(change.entity.name, change.after)
+  return after === change.after ? change : { ...change, after }
 }
 
 /** For stores without constraints that can wait: they refuse exchanged values. */

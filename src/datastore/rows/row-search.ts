@@ -1,10 +1,12 @@
 // Searches, sorts and counts rows for people who browse them. It reads whole tables, which takes some 10 ms
 // for 10,000 rows.
+
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
-import { hasTags, hasValues } from './postgres-reader.ts'
+import type { Sealing } from '../postgres/sealing.ts'
+import { hasTags, matches, matchesAny } from './postgres-reader.ts'
 import type { Listing, RowSearch, SearchRequest, TagCounts } from './store.ts'
 
 export class PostgresRowSearch implements RowSearch {
@@ -14,21 +16,29 @@ export class PostgresRowSearch implements RowSearch {
     this.#database = database
   }
 
-  async search({ name }: Table, request: SearchRequest): Promise<Listing> {
+  search(entity: Table, request: SearchRequest): Promise<Listing> {
+    return this.#database.sealing.use((sealing) => this.#search(sealing, entity, request))
+  }
+
+  async #search(sealing: Sealing, entity: Table, request: SearchRequest): Promise<Listing> {
+    const { name } = entity
     const { ranked = [], sort, skipped, size } = request
     const order = sql`rank nulls last, sorted ${sql.raw(sort.isDescending ? 'desc' : 'asc')} nulls last, id`
     const query = sql<{ total: number; image: Row | null }>`
       with matching as materialized (
         select entity.id, rank, ${sql.ref(`entity.${sort.column}`)} as sorted
         from ${sql.table(name)} entity left join unnest(${ranked}::uuid[]) with ordinality ranks(id, rank) using (id)
-        where ${conditionOf(request)}
+        where ${conditionOf(sealing, entity, request)}
       )
       select total, to_jsonb(entity) as image from (select count(*) as total from matching) counted
       left join (select * from matching order by ${order} limit ${size} offset ${skipped}) page on true
       left join ${sql.table(name)} entity using (id)
       order by ${order}`
     const { rows } = await query.execute(this.#database.primary)
-    return { rows: rows.flatMap(({ image }) => (image ? [image] : [])), total: rows[0]?.total ?? 0 }
+    return {
+      rows: rows.flatMap(({ image }) => (image ? [sealing.open(name, image)] : [])),
+      total: rows[0]?.total ?? 0,
+    }
   }
 
   async countTags({ name }: Table, size: number): Promise<TagCounts> {
@@ -39,16 +49,25 @@ export class PostgresRowSearch implements RowSearch {
   }
 }
 
-function conditionOf(request: SearchRequest): RawBuilder<unknown> {
+function conditionOf(sealing: Sealing, entity: Table, request: SearchRequest): RawBuilder<unknown> {
   const { where, tags, oneOf, words } = request
   const choices = Object.entries(oneOf).map(([name, ids]) => {
     const column = sql.ref(`entity.${name}`)
     return ids === null ? sql`${column} is null` : sql`${column} = any(${ids}::uuid[])`
   })
-  return sql.join(
-    [hasValues(where), hasTags(tags), ...choices, ...words.map((word) => hasWord(request, word))],
-    sql` and `,
+  // A sealed value is found only as a whole.
+  const { sealed = [], clear = [] } = Object.groupBy(request.columns, (column) =>
+    sealing.isSealed(entity.name, column) ? 'sealed' : 'clear',
   )
+  const found = words.map((word) => {
+    const isWhole = matchesAny(
+      sealing,
+      entity,
+      sealed.map((column) => ({ [column]: word })),
+    )
+    return sql`(${hasWord({ ...request, columns: clear }, word)} or ${isWhole})`
+  })
+  return sql.join([matches(sealing, entity, where), hasTags(tags), ...choices, ...found], sql` and `)
 }
 
 function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<unknown> {

@@ -14,31 +14,36 @@ interface StampedRow {
   readonly image: Row | null
 }
 
+export interface RowCondition {
+  /** A condition on the table alias `entity`. */
+  readonly where: RawBuilder<unknown>
+  /** See `Sealing.check`. It stands at the head, since Postgres would not run it in `where` without a row. */
+  readonly check: RawBuilder<boolean> | undefined
+}
+
 const byCreation = sql`found.created_at, found.id`
 
 /**
  * Returns matching rows, by creation time and id.
- *
- * @param where  a condition on the table alias `entity`
  * @throws {DatastoreAway} {DatastoreError}
  */
 export function readStamped(
   db: Kysely<Tables>,
   table: string,
-  where: RawBuilder<unknown>,
+  { where, check }: RowCondition,
 ): Promise<Stamped<readonly Row[]>> {
-  return readSorted(db, selectImages(table, where, sql`to_jsonb(entity)`), byCreation)
+  return readSorted(db, selectImages(table, where, sql`to_jsonb(entity)`), byCreation, check)
 }
 
 /** Does the same as `readStamped`, and follows `relations` in the same statement. */
 export async function readWithRelated(
   db: Kysely<Tables>,
   table: string,
-  where: RawBuilder<unknown>,
+  { where, check }: RowCondition,
   relations: readonly Relation[],
 ): Promise<FoundRows> {
   const tree = sql`jsonb_build_object('image', to_jsonb(entity), 'related', ${selectRelated('entity', relations)})`
-  const { value, stamp } = await readSorted(db, selectImages(table, where, tree), byCreation)
+  const { value, stamp } = await readSorted(db, selectImages(table, where, tree), byCreation, check)
   const trees = value as unknown as readonly RowTree[]
   const related = trees.flatMap((one) => relatedRowsOf(one, relations))
   return { value: trees.map(({ image }) => image), stamp, related }
@@ -93,10 +98,10 @@ export function headOf(rows: readonly unknown[]): Stamp {
  * position from another statement, or from a function that ignores the snapshot, would make old rows look
  * new. The outer join returns the head even without rows.
  */
-function withHead(found: RawBuilder<unknown>): RawBuilder<StampedRow> {
+function withHead(found: RawBuilder<unknown>, check = sql<boolean>`true`): RawBuilder<StampedRow> {
   return sql<StampedRow>`
     select head.position, encode(head.digest, 'hex') as digest, found.image
-    from (select position, digest from events order by position desc limit 1) head
+    from (select position, digest from events where ${check} order by position desc limit 1) head
     left join (${found}) found on true`
 }
 
@@ -104,8 +109,9 @@ async function readSorted(
   db: Kysely<Tables>,
   found: RawBuilder<unknown>,
   order: RawBuilder<unknown>,
+  check?: RawBuilder<boolean>,
 ): Promise<Stamped<readonly Row[]>> {
-  const query = sql<StampedRow>`${withHead(found)} order by ${order}`
+  const query = sql<StampedRow>`${withHead(found, check)} order by ${order}`
   return stampedRows((await query.execute(db)).rows)
 }
 

@@ -1,6 +1,8 @@
 // Reads the few rows of large tables that a node may be unable to run.
+
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
+import { openRow } from '../../base/sealed-row.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { hasValues } from './postgres-reader.ts'
@@ -39,7 +41,12 @@ export async function readSuspects(
   const query = sql<{ name: string; image: Row }>`${sql.join(parts, sql` union all `)}`
   const { rows } = await query.execute(database.primary)
   const byTable = Map.groupBy(rows, ({ name }) => name)
-  return new Map([...byTable].map(([name, found]) => [name, found.map(({ image }) => image)]))
+  return new Map(
+    [...byTable].map(([name, found]) => [
+      name,
+      found.map(({ image }) => openRow(database.keyring, name, image)),
+    ]),
+  )
 }
 
 function conditionOf({ columns, texts, otherNameThan: names }: Suspects): RawBuilder<unknown> {

@@ -1,8 +1,11 @@
 // Reads whole tables, as the same images that `to_jsonb` makes of their rows. Asking Postgres for these would
 // take it five times as long, and this thread twice as long.
+
 import { type RawBuilder, sql } from 'kysely'
 import { nextTurn } from '../../base/event-loop.ts'
 import type { Json } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import { openValue } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { ReadBatch } from '../postgres/database.ts'
@@ -35,10 +38,13 @@ export async function scanStamped(
   read: ReadBatch,
   entities: readonly Table[],
   take: TakeRows,
+  keyring: Keyring,
 ): Promise<Stamped<number>> {
   const [head = [], ...columns] = await read([selectHead(), ...entities.map(selectColumns)])
   const stamp = headOf(head)
-  const cursors = entities.map((entity, i) => new Cursor(`scanned_${i}`, entity, columns[i] as Column[]))
+  const cursors = entities.map(
+    (entity, i) => new Cursor(`scanned_${i}`, entity, columns[i] as Column[], keyring),
+  )
   let count = 0
   for (const cursor of cursors) {
     while (!cursor.isDone) {
@@ -75,11 +81,13 @@ class Cursor {
   #state: 'new' | 'open' | 'exhausted' = 'new'
   #rows: Fetched[] = []
 
-  constructor(name: string, entity: Table, columns: readonly Column[]) {
+  constructor(name: string, entity: Table, columns: readonly Column[], keyring: Keyring) {
     this.entity = entity
     this.#name = sql.id(name)
     this.#columns = columns
-    this.#texts = columns.filter(({ type }) => !valueTypes.has(type)).map((column) => new TextColumn(column))
+    this.#texts = columns
+      .filter(({ type }) => !valueTypes.has(type))
+      .map((column) => new TextColumn(entity, column, keyring))
   }
 
   get needsRows(): boolean {
@@ -144,13 +152,18 @@ function selectColumn({ name, type }: Column): RawBuilder<unknown> {
 /** Values of one column that rows share. If there are more, most rows have one of their own. */
 const sharedMax = 1000
 
-/** A column that is read as text. Rows share equal values, which saves parsing and half of the memory. */
+/**
+ * A column that is read as text. Rows share equal values, which saves parsing, opening and half of the
+ * memory.
+ */
 class TextColumn {
   readonly #name: string
   readonly #isJson: boolean
+  readonly #open: (value: Json) => Json
   readonly #values = new Map<string, Json>()
 
-  constructor({ name, type }: Column) {
+  constructor({ name: table }: Table, { name, type }: Column, keyring: Keyring) {
+    this.#open = (value) => (keyring.isEmpty ? value : openValue(keyring, { table, column: name }, value))
     this.#name = name
     this.#isJson = type !== 'text'
   }
@@ -161,7 +174,7 @@ class TextColumn {
     if (typeof text !== 'string') return
     let value = this.#values.get(text)
     if (value === undefined) {
-      value = this.#isJson ? (JSON.parse(text) as Json) : text
+      value = this.#open(this.#isJson ? (JSON.parse(text) as Json) : text)
       if (this.#values.size < sharedMax) this.#values.set(text, value)
     }
     row[this.#name] = value

@@ -6,7 +6,7 @@ import { Fault } from '../fault.ts'
 import { described, identity, list, required, sni, text } from '../fields.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
-const cert = text({ referenceable: true, format: certificate, warn: warnOfRefusal })
+const cert = text({ mayHoldKey: true, referenceable: true, format: certificate, warn: warnOfRefusal })
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 const optional = { required: false } as const
 

@@ -1,5 +1,7 @@
 // The interfaces of the datastore that an agent uses, and their Postgres implementations.
+
 import type { Clock } from '../../base/clock.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import { type Logger, silentLogger } from '../../base/logs/logger.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
@@ -22,6 +24,8 @@ export interface AgentDatastore {
   readonly subscribe: Subscribe
   readonly store: Store
   readonly registry: Registry
+  /** Opens the row images of events. The store seals and opens by itself. */
+  readonly keyring: Keyring
   /** All of the above pass it. */
   readonly gate: Pick<Gate, 'attach'>
 }
@@ -37,6 +41,7 @@ export function postgresDatastore(
     subscribe: (onPayload, onDelayed) => postgresSubscription(database, onPayload, onDelayed, logger),
     store: new PostgresStore(database, { clock, logger }),
     registry: new PostgresRegistry(database),
+    keyring: database.keyring,
     gate: database.gate,
   }
 }

@@ -96,8 +96,8 @@ export class Agent {
     const { clock, random } = services
     this.#settle = options.settle ?? (() => undefined)
     const logger = services.logger.scope('event-log')
-    const { log, eventPages, subscribe, store, registry, gate } = datastore
-    this.events = new EventFeed(eventPages)
+    const { log, eventPages, subscribe, store, registry, keyring, gate } = datastore
+    this.events = new EventFeed(eventPages, keyring)
     const copyLogger = services.logger.scope('local-copy')
     const copyDeps = {
       log,
@@ -122,7 +122,14 @@ export class Agent {
       })
     this.lostChanges =
       options.saveLoss &&
-      new LostChanges({ eventPages, hasCopy: this.copy !== undefined, save: options.saveLoss, clock, logger })
+      new LostChanges({
+        eventPages,
+        keyring,
+        hasCopy: this.copy !== undefined,
+        save: options.saveLoss,
+        clock,
+        logger,
+      })
     this.cluster = new Cluster({
       ...cluster,
       receipts: this.#resumption?.receipts,
@@ -151,6 +158,7 @@ export class Agent {
       entities,
       projected,
       store,
+      keyring,
       // The catalog and the follower of the log need each other.
       follower: {
         waitForPosition: (position) => this.#follower.waitForPosition(position, applyLimitMs),

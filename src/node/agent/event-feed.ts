@@ -1,5 +1,7 @@
 // The log for the Admin API: past events from the datastore, and new ones as this node applies them.
+
 import type { LogView, LogWatcher } from '../../admin/server/log-view.ts'
+import { Keyring } from '../../base/keyring.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import {
@@ -17,10 +19,12 @@ const eventsMax = 100
 
 export class EventFeed implements LogView {
   readonly #eventPages: Pick<EventPages, 'read'>
+  readonly #keyring: Keyring
   readonly #watchers = new Set<LogWatcher>()
   #applied: Stamp = { position: -1, digest: '' }
 
-  constructor(eventPages: Pick<EventPages, 'read'>) {
+  constructor(eventPages: Pick<EventPages, 'read'>, keyring = new Keyring()) {
+    this.#keyring = keyring
     this.#eventPages = eventPages
   }
 
@@ -42,7 +46,8 @@ export class EventFeed implements LogView {
     const { position, digest } = events.at(-1) as LogEvent
     this.#applied = { position, digest }
     if (this.#watchers.size === 0) return
-    const changes = events.length > eventsMax ? undefined : events.map(toLoggedChange)
+    const changes =
+      events.length > eventsMax ? undefined : events.map((event) => toLoggedChange(event, this.#keyring))
     for (const watcher of this.#watchers) {
       if (changes) watcher.apply(changes)
       else watcher.onGap()

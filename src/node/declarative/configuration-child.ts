@@ -1,4 +1,5 @@
 // The process of configuration-processes.ts. It has a connection of its own to the datastore.
+
 import { flushCompileCache } from 'node:module'
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
 import {
@@ -13,6 +14,7 @@ import { systemClock as clock } from '../../base/clock.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom as random } from '../../base/random.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import { activateKey } from '../../datastore/keyring/keyring.ts'
 import { Database } from '../../datastore/postgres/database.ts'
 import { neededMigrations, ownModules } from '../../datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
@@ -24,7 +26,7 @@ import { readConfiguredRows } from '../host/copy-export.ts'
 import { pluginTypes, shippedParts } from '../host/plugins.ts'
 import { workingDirAt } from '../host/working-dir.ts'
 import { encodeError } from './child-errors.ts'
-import type { ChildMethods, ConfigurationSetup } from './configuration-processes.ts'
+import type { ChildMethods, ConfigurationSetup, ParentMethods } from './configuration-processes.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts, streamListeners } = setup
@@ -59,8 +61,10 @@ const methods: ChildMethods = {
   exportCopy: (...args) => ask((service) => service.exportCopy(...args)),
   exportApis: () => ask((service) => service.exportApis()),
   errorFields: (...args) => ask((service) => service.errorFields(...args)),
+  activateKey: (...args) =>
+    ask(() => activateKey(...args, (progress) => node.notify('onProgress', progress))),
 }
-new ThreadRpc(portOf(process), methods, ({ message }) => new Error(message))
+const node = new ThreadRpc<ParentMethods>(portOf(process), methods, ({ message }) => new Error(message))
 
 // Terminals and systemd signal all processes of a node. The node decides whether this one may finish.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {})

@@ -1,11 +1,13 @@
 // Starts a process for a request about a large configuration, which takes seconds of computing. The node
 // serves meanwhile, and the memory is gone with the process. A thread would share the node's flags, so V8
 // would use all cores for its garbage.
+
 import { type ChildProcess, fork } from 'node:child_process'
 import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
-import type { DatabaseOptions } from '../../datastore/postgres/database.ts'
+import type { ActivationProgress, ActivationRequest } from '../../datastore/keyring/keyring.ts'
+import type { Committed, DatabaseOptions } from '../../datastore/postgres/database.ts'
 import { OutcomeUnknown } from '../../datastore/postgres/errors.ts'
 import type { Retention } from '../../event-log/log-pruner.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
@@ -28,6 +30,12 @@ export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'
 export interface ChildMethods extends ConfigurationService {
   /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
   open(setup: ConfigurationSetup): void
+  activateKey(database: DatabaseOptions, request: ActivationRequest): Promise<Committed<number>>
+}
+
+/** The RPC methods of the node, which the child process calls. */
+export interface ParentMethods {
+  onProgress(progress: ActivationProgress): void
 }
 
 const flags = [
@@ -62,13 +70,31 @@ export class ConfigurationProcesses {
     this.#setup = setup
   }
 
-  readonly run: RunApart = (ask, isForReader) => {
-    const asker = isForReader ? 'reader' : 'writer'
+  readonly run: RunApart = (ask, isForReader) =>
+    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service))
+
+  /** Sealing a million rows takes a minute of computing. */
+  activateKey(
+    request: ActivationRequest,
+    onProgress: ParentMethods['onProgress'],
+  ): Promise<Committed<number>> {
+    return this.#run('writer', (child) => child.activateKey(this.#setup().database, request), { onProgress })
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#children].map((child) => child.stop()))
+  }
+
+  #run<T>(
+    asker: keyof typeof heapMbMax,
+    ask: (child: ConfigurationProcess) => Promise<T>,
+    methods: Partial<ParentMethods> = {},
+  ): Promise<T> {
     return this.#limiters[asker].run(async () => {
-      const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker])
+      const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker], methods)
       this.#children.add(child)
       try {
-        return await ask(child.service)
+        return await ask(child)
       } finally {
         this.#children.delete(child)
         // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
@@ -76,18 +102,15 @@ export class ConfigurationProcesses {
       }
     })
   }
-
-  async stop(): Promise<void> {
-    await Promise.all([...this.#children].map((child) => child.stop()))
-  }
 }
 
 class ConfigurationProcess {
   readonly service: ConfigurationService
+  readonly activateKey: ChildMethods['activateKey']
   readonly #process: ChildProcess
   readonly #ended = Promise.withResolvers<unknown>()
 
-  constructor(setup: ConfigurationSetup, heapMb: number) {
+  constructor(setup: ConfigurationSetup, heapMb: number, methods: Partial<ParentMethods>) {
     // The file is .ts in a checkout and .js in the package, like this one.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
@@ -98,7 +121,7 @@ class ConfigurationProcess {
     this.#process = child
     child.on('error', this.#ended.resolve)
     child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
-    const rpc = new ThreadRpc<ChildMethods>(portOf(child), {}, decodeError)
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), methods, decodeError)
     // Calls after the end fail as well, which `rpc.abort` would not see to.
     const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
     rpc.notify('open', setup)
@@ -106,6 +129,7 @@ class ConfigurationProcess {
       ['plan', 'apply', 'load', 'undo', 'export', 'exportCopy', 'exportApis', 'errorFields'],
       untilEnd,
     )
+    this.activateKey = (...args) => untilEnd(rpc.call('activateKey', ...args)).catch(doubtOutcome)
     this.service = {
       ...remote,
       apply: (...args) => remote.apply(...args).catch(doubtOutcome),

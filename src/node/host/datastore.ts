@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
+import { prepareKeyring } from '../../datastore/keyring/keyring.ts'
 import { recordAgreement } from '../../datastore/postgres/agreement.ts'
 import type { Database, DatabaseOptions } from '../../datastore/postgres/database.ts'
 import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
@@ -26,6 +27,7 @@ import { createSchema } from '../../datastore/postgres/schema.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Config } from '../../settings/config.ts'
+import { sealedColumnsOf } from './sealed-columns.ts'
 
 export interface SystemServices {
   readonly clock: Clock
@@ -69,6 +71,7 @@ export async function openDatastore(
     queryTimeoutMs: config['postgres.query_timeout'],
     readUrl: config['postgres.read_url'],
     schema: config['postgres.schema'],
+    keyringKeys: config.keyring_keys,
   }
   const inSchema = common.schema === undefined ? '' : ` schema=${common.schema}`
   if (config.database === undefined) {
@@ -134,6 +137,7 @@ export async function requireOwnVersion(database: Database, plugins: readonly Pl
 
 /**
  * Runs pending migrations, one node at a time and on one connection. Without any, it takes no lock.
+ * Then the keyring seals the secrets of new tables.
  * @param report  called with a line for each module and each migration
  * @throws {DatastoreUnusable} before any change, if the datastore is half restored or would not be ours
  */
@@ -164,6 +168,7 @@ export async function migrateDatastore(
     if (await mayHavePending(database, modules))
       await runMigrations(database, modules, services, progress, signal)
   }
+  if (!database.keyring.isEmpty) await prepareKeyring(database, sealedColumnsOf(plugins))
 }
 
 /**

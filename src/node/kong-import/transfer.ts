@@ -6,6 +6,7 @@ import type { Row } from '../../base/json.ts'
 import type { Committed, Database } from '../../datastore/postgres/database.ts'
 import { WaitInterrupted } from '../../datastore/postgres/errors.ts'
 import { one } from '../../datastore/postgres/migration-session.ts'
+import type { Sealing } from '../../datastore/postgres/sealing.ts'
 import { setConfig } from '../../datastore/postgres/session-settings.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
 import { toRefusal, toViolation } from '../../datastore/rows/constraints.ts'
@@ -73,8 +74,11 @@ export function readKong(transfer: Transfer): Promise<Inventory> {
  */
 export async function transferKong(database: Database, transfer: Transfer): Promise<Committed<Inventory>> {
   const { report, services, signal } = transfer
-  const options = { actor: 'troop config import-kong', timeoutMs: statementLimitMs }
-  const attempt = async (trx: Kysely<Tables>) => ((await tryLock(trx)) ? fill(trx, transfer) : undefined)
+  const options = { actor: 'troop config import-kong', timeoutMs: statementLimitMs, seals: true }
+  const attempt = async (trx: Kysely<Tables>, sealing: Sealing) =>
+    (await tryLock(trx)) ? fill(trx, sealing, transfer) : undefined
+  // Commands have no gate that would demand the key.
+  await database.sealing.read()
   for (let isFirst = true; !signal?.aborted; isFirst = false) {
     const { value, ...committed } = await database.transaction(attempt, options).catch((error) => {
       throw toRefusal(error)
@@ -113,13 +117,13 @@ function withKong<T>(
   })
 }
 
-async function fill(trx: Kysely<Tables>, transfer: Transfer): Promise<Inventory> {
+async function fill(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): Promise<Inventory> {
   const { plugins, signal } = transfer
   await sql.raw(setConfig(settings, 'transaction')).execute(trx)
   await makeRoom(trx, transfer)
   const take: ReaderOptions['take'] = (entity, rows) => {
     if (signal?.aborted) throw new WaitInterrupted('the import from Kong')
-    return insert(trx, entity, rows)
+    return insert(trx, sealing, entity, rows)
   }
   return withKong(transfer, async (snapshot, options) => {
     const inventory = await new KongReader(snapshot, { ...options, take }).read()
@@ -160,13 +164,19 @@ async function requireEmpty(trx: Kysely<Tables>, tables: readonly string[]): Pro
   if (used !== null) throw new GatewayNotEmpty(used.replace(/^gateway_/, ''))
 }
 
-async function insert(trx: Kysely<Tables>, entity: Entity, rows: readonly Row[]): Promise<void> {
+async function insert(
+  trx: Kysely<Tables>,
+  sealing: Sealing,
+  entity: Entity,
+  rows: readonly Row[],
+): Promise<void> {
   const table = tableOf(entity)
-  const records = sql`jsonb_populate_recordset(null::${sql.table(table.name)}, ${JSON.stringify(rows)}::jsonb)`
+  const sealed = rows.map((row) => sealing.seal(table.name, row))
+  const records = sql`jsonb_populate_recordset(null::${sql.table(table.name)}, ${JSON.stringify(sealed)}::jsonb)`
   try {
     await insertRows(table, records).execute(trx)
   } catch (error) {
-    throw explain(toViolation(error, table, rows), entity, rows)
+    throw explain(toViolation(error, table, sealed, sealing), entity, rows)
   }
 }
 

@@ -16,6 +16,7 @@ import { isDbless, maskConfiguration, signInOf } from '../../settings/config.ts'
 import type { AdminApisOptions } from '../admin/admin-apis.ts'
 import { copyViewOf } from '../admin/copy-view.ts'
 import { explain } from '../admin/explain.ts'
+import type { KeyringOperator } from '../admin/keyring-operator.ts'
 import { endRequests } from '../admin/request-ender.ts'
 import type { SignInIssuer } from '../admin/sign-in-issuer.ts'
 import { userSourceOf } from '../admin/user-source.ts'
@@ -31,6 +32,7 @@ import { retentionOf } from './node-setup.ts'
 export interface WithMetrics extends WithJobs {
   readonly cacheView: CacheView
   readonly metrics: Metrics
+  readonly keyringOperator: KeyringOperator
   readonly signInIssuer: SignInIssuer
 }
 
@@ -62,6 +64,7 @@ export function adminOptionsOf(node: WithMetrics, plugins = node.setup.plugins):
     copy: copyViewOf(agent),
     rowSearch: new PostgresRowSearch(database),
     changeLog: new ChangeLog(database, retentionOf(config)),
+    keyring: node.keyringOperator,
     log: agent.events,
     cache: node.cacheView,
     metrics: () => node.metrics.text(),

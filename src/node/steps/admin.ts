@@ -1,6 +1,8 @@
 // Starts the metrics, and opens the Admin APIs on the ports that the waiting room gives up.
+
 import { CacheView } from '../../kong08/admin/cache-view.ts'
 import { AdminApis } from '../admin/admin-apis.ts'
+import { KeyringOperator } from '../admin/keyring-operator.ts'
 import { SignInIssuer } from '../admin/sign-in-issuer.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { adminOptionsOf, type WithMetrics } from './admin-options.ts'
@@ -18,7 +20,14 @@ export async function openAdmin(earlier: WithJobs): Promise<WholeNode> {
   const metrics = life.resources.use('metrics', createMetrics(earlier))
   metrics.start()
   const signInIssuer = life.resources.use('issuer of sign-ins', createSignInIssuer(earlier))
-  const node = { ...earlier, cacheView, metrics, signInIssuer, admins: new AdminApis() }
+  const keyringOperator = new KeyringOperator({
+    database: earlier.database,
+    cluster: agent.cluster,
+    activateKey: (...args) => earlier.configurationProcesses.activateKey(...args),
+    plugins: () => setup.plugins,
+    logger: earlier.services.logger.scope('node'),
+  })
+  const node = { ...earlier, cacheView, metrics, keyringOperator, signInIssuer, admins: new AdminApis() }
   node.statusListener.serve(adminOptionsOf(node))
   await node.waitingRoom.stop()
   const { config } = setup

@@ -12,6 +12,7 @@ import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
 import { accessAnswers } from '../admin/access-comparison.ts'
+import { keyringAnswers } from '../admin/keyring-operator.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
@@ -69,6 +70,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
         ...targetMarks.answers,
         ...endAnswers,
         ...accessAnswers(() => setup.config),
+        ...keyringAnswers(database.keyring),
         [permitsMethod]: (params) => permits.receive(params),
         ...laterAnswers(later),
       },

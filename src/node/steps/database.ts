@@ -44,6 +44,7 @@ export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
   const takeSecrets = (config: Config) => {
     setup.config = config
     database.changePasswords(passwordsOf(config))
+    database.changeKeys(config.keyring_keys)
     later.cluster?.onKeysChanged()
     later.reloadAdmins?.()
   }

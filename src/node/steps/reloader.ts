@@ -93,6 +93,7 @@ export class Reloader implements Reloading {
     const node = this.#node
     const { config } = node.setup
     node.database.changePasswords(passwordsOf(config))
+    node.database.changeKeys(config.keyring_keys)
     void node.problems.reload(sourcesOf(node.setup))
     node.agent.cluster.onKeysChanged()
     node.jobs.reload()

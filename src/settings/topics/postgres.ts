@@ -120,4 +120,19 @@ export const postgresSettings = {
       '`~/.troop/postgres`; for root `/var/lib/troop/postgres`; with `kong_env`, `postgres` in `working_dir`',
     help: 'Data directory of the embedded server, which runs if no `postgres` connection setting is given. Nodes with the same directory share one server; they must run on one machine, in one PID namespace.',
   },
+  keyring_keys: {
+    type: 'list',
+    default: [],
+    items: 'key',
+    secret: true,
+    reload: true,
+    help: 'Keys that seal secrets in Postgres and in the local copy: 32 bytes in base64 each. A new datastore takes the first. Without the active key, the configuration is lost.',
+  },
+  keyring_keys_file: {
+    type: 'secret-file',
+    holds: 'keyring_keys',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the values of `keyring_keys`, one in each line.',
+  },
 } as const satisfies Record<string, Setting>

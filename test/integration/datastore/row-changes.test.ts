@@ -166,9 +166,12 @@ describe('many rows in one transaction', () => {
       return { entity: table('consumers'), before: { id: crypto.randomUUID() } }
     })
     const { position } = await plan([])
-    await database.transaction((trx) => writeChanges(trx.withPlugin(recorder), changes, position), {
-      actor: 't',
-    })
+    await database.transaction(
+      (trx, sealing) => writeChanges(trx.withPlugin(recorder), sealing, changes, position),
+      {
+        actor: 't',
+      },
+    )
     expect(messages.filter((text) => text.includes('delete from'))).to.have.length(3)
   })
 

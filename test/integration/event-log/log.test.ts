@@ -1,14 +1,15 @@
 // The log as triggers write it (migrations/core/0001_log.ts), and as a node reads it.
+
 import { expect } from 'chai'
 import pg from 'pg'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { eventDigest, extendsChain } from '../../../src/event-log/digest.ts'
-import { type LogEvent, parseChange, type RowChange, transactionsOf } from '../../../src/event-log/event.ts'
+import { type LogEvent, type RowChange, transactionsOf } from '../../../src/event-log/event.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
-import { openDatabase } from '../../support/event-log/log.ts'
+import { changeOf, openDatabase } from '../../support/event-log/log.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('event log', () => {
@@ -56,7 +57,7 @@ describe('event log', () => {
   }
 
   async function changes(position: number): Promise<RowChange[]> {
-    return (await eventsAfter(position)).map(parseChange)
+    return (await eventsAfter(position)).map(changeOf)
   }
 
   async function refusal(client: pg.Client, ...statements: string[]): Promise<pg.DatabaseError> {
@@ -249,7 +250,7 @@ describe('event log', () => {
     await client.query(`savepoint b; insert into consumers (username) values ('3')`)
     await client.query(`release b; insert into consumers (username) values ('4'); commit`)
     const events = await eventsAfter(before)
-    expect(events.map(parseChange).map((change) => change.new?.username)).to.deep.equal(['2', '3', '4'])
+    expect(events.map(changeOf).map((change) => change.new?.username)).to.deep.equal(['2', '3', '4'])
     expect(events.map(({ first }) => first)).to.deep.equal(Array(3).fill(before + 1))
   })
 

@@ -1,15 +1,17 @@
 // Test suite for the Postgres datastore and the simulated one, which is useful only as far as both behave
 // alike.
+
 import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { Stamp } from '../../../src/base/stamp.ts'
 import type { NodeIdentity } from '../../../src/cluster/membership/registry.ts'
 import { extendsChain } from '../../../src/event-log/digest.ts'
-import { type LogEvent, parseChange, transactionsOf } from '../../../src/event-log/event.ts'
+import { type LogEvent, transactionsOf } from '../../../src/event-log/event.ts'
 import { keyauthCredential as credential } from '../../../src/kong08/plugins/key-auth-credential.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import type { AgentDatastore } from '../../../src/node/agent/agent-datastore.ts'
+import { changeOf } from '../event-log/log.ts'
 import { readAll } from './read-all.ts'
 import { exchangeRow, insertRow, removeRow, updateRow } from './single-writes.ts'
 
@@ -83,7 +85,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       for (const { row, stamp } of answers) {
         const event = events.find(({ position }) => position === stamp.position) as LogEvent
         expect(stamp.digest).to.equal(event.digest)
-        expect(parseChange(event)).to.deep.include({
+        expect(changeOf(event)).to.deep.include({
           entity: 'consumers',
           operation: 'create',
           old: null,
@@ -99,16 +101,12 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       }
       const removed = await done(removeRow(one.store, consumer, { id: row.id as string }, 'somebody'))
       const last = transactionsOf(await written()).at(-1) as LogEvent[]
-      expect(last.map(parseChange).map(({ entity, operation }) => `${operation} ${entity}`)).to.have.members([
+      expect(last.map(changeOf).map(({ entity, operation }) => `${operation} ${entity}`)).to.have.members([
         'delete consumers',
         'delete keyauth_credentials',
         'delete keyauth_credentials',
       ])
-      expect(last.map(parseChange).map(({ actor }) => actor)).to.deep.equal([
-        'somebody',
-        'somebody',
-        'somebody',
-      ])
+      expect(last.map(changeOf).map(({ actor }) => actor)).to.deep.equal(['somebody', 'somebody', 'somebody'])
       expect(removed?.stamp).to.deep.equal({ position: last.at(-1)?.position, digest: last.at(-1)?.digest })
     })
 
@@ -128,7 +126,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(heard).to.deep.equal([1, 5])
       const [together = []] = transactionsOf(await written())
       expect(together.map(({ first }) => since(first))).to.deep.equal([1, 1, 1, 1])
-      const changes = together.map(parseChange)
+      const changes = together.map(changeOf)
       expect(changes.map(({ actor }) => actor)).to.deep.equal(Array(4).fill('somebody'))
       expect(changes.map((change) => change.new ?? change.old)).to.deep.equal(rows.map(({ row }) => row))
       expect(stamp).to.deep.equal({ position: start.position + 4, digest: together.at(-1)?.digest })
@@ -180,7 +178,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(made?.row.id).to.not.equal(old.id)
       expect((await done(readAll(other.store, credential))).value).to.deep.equal([made?.row])
       const last = transactionsOf(await written()).at(-1) as LogEvent[]
-      expect(last.map(parseChange).map(({ operation, actor }) => `${operation} by ${actor}`)).to.deep.equal([
+      expect(last.map(changeOf).map(({ operation, actor }) => `${operation} by ${actor}`)).to.deep.equal([
         'delete by somebody',
         'create by somebody',
       ])
@@ -295,7 +293,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
         expired: false,
       })
       // The image of a registration says that it is one: no life yet.
-      const images = (await written()).map(parseChange).map((change) => [change.operation, change.new?.life])
+      const images = (await written()).map(changeOf).map((change) => [change.operation, change.new?.life])
       expect(images).to.deep.equal([
         ['create', null],
         ['update', null],
@@ -368,7 +366,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       await done(one.registry.rejoin('a', life, 60_000))
       await done(other.registry.rejoin('a', life, 60_000))
       await done(other.registry.rejoin('a', life + 8, 0))
-      const changes = (await written()).map(parseChange)
+      const changes = (await written()).map(changeOf)
       expect(changes).to.have.length(2)
       expect(changes[1]).to.have.nested.include({
         operation: 'update',

@@ -1,5 +1,7 @@
 // Helpers for tests of the log, the follower and the store.
+
 import { systemClock } from '../../../src/base/clock.ts'
+import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Stamp } from '../../../src/base/stamp.ts'
@@ -44,7 +46,7 @@ export class Recorder implements Subscriber {
 
   changes(): string[] {
     return this.transactions.flat().map((event) => {
-      const { entity, operation } = parseChange(event)
+      const { entity, operation } = changeOf(event)
       return `${operation} ${entity}`
     })
   }
@@ -111,4 +113,9 @@ export class MemoryLog implements EventLog {
 function event(position: number, first: number, before: string, text: string): LogEvent {
   const body = text.startsWith('{') ? text : JSON.stringify({ entity: 'apis', operation: text })
   return { position, first, digest: eventDigest(before, position, body), body }
+}
+
+/** Parses an event as it is stored. */
+export function changeOf(event: LogEvent) {
+  return parseChange(event, new Keyring())
 }

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { nextTurn } from '../../../src/base/event-loop.ts'
+import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { CachedValue } from '../../../src/catalog/apply.ts'
 import { Cache, type FlightResult } from '../../../src/catalog/cache/cache.ts'
@@ -18,6 +19,7 @@ describe('LookupFallback', () => {
     const fallback = new LookupFallback({
       cache,
       copy: undefined,
+      keyring: new Keyring(),
       applied: () => ({ position: 5, digest: '' }),
       clock,
       logger: silentLogger,

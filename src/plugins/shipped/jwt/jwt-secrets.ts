@@ -39,7 +39,10 @@ export const jwtSecrets: Entity = {
       sharedSecret,
       'The secret for the HS algorithms, or a reference such as `{vault://env/name}`. It is random if not set.',
     ),
-    rsa_public_key: described(text(), 'The public key in PEM, for all algorithms but the HS ones.'),
+    rsa_public_key: described(
+      text({ mayHoldKey: true }),
+      'The public key in PEM, for all algorithms but the HS ones.',
+    ),
     algorithm: described(
       text({ default: 'HS256', one_of: algorithms }),
       'The algorithm that tokens must be signed with.',

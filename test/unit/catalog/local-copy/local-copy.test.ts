@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { codeOf } from '../../../../src/base/errors.ts'
 import type { Row } from '../../../../src/base/json.ts'
+import { Keyring } from '../../../../src/base/keyring.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
@@ -82,7 +83,7 @@ function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log
     },
     eventPages: {
       async read({ after, operation }) {
-        const all = datastore.transaction(after + 1).map(toLoggedChange)
+        const all = datastore.transaction(after + 1).map((event) => toLoggedChange(event, new Keyring()))
         const events = all.filter((event) => event.operation === operation)
         const digest = (after >= firstKept && datastore.stampAt(after).digest) || null
         return { events, until: after + all.length, head: datastore.head, firstKept, digest }

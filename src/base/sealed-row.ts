@@ -1,0 +1,109 @@
+// The sealed values of a row. A text is replaced by its sealed form. An object is sealed whole into its
+// member `$sealed`, and keeps beside it what SQL asks about: its names, its flags, nulls and empty lists, and
+// the vault references in it. This, too, is a stored format.
+//
+// Opening never fails. A value that cannot be opened stays as it is, so that nothing is lost, and
+// `findSealed` finds it.
+import { isObject, type Json, type JsonObject, mapObject, type Row } from './json.ts'
+import { type Keyring, keyIdOf, type Place, type SealingKey, sealedPrefix } from './keyring.ts'
+
+export const sealedMember = '$sealed'
+const referencesMember = '$references'
+
+/** Stands beside `$sealed` for each member that is not kept. */
+const hidden = '******'
+
+/** A whole reference names a secret, and is none. */
+const wholeReference = /^\{vault:\/\/[^\s{}]+\}$/
+
+export interface SealedValue {
+  readonly column: string
+  /** Undefined if the value is too damaged to tell. */
+  readonly keyId: string | undefined
+}
+
+/**
+ * Returns null, and any value that is neither a text nor an object, as it is.
+ * @param isKey  true if rows are found by the value. All such values are sealed, references too.
+ */
+export function sealValue(key: SealingKey, place: Place, value: Json, isKey: boolean): Json {
+  if (isObject(value)) return sealObject(key, place, value)
+  if (typeof value !== 'string' || (!isKey && wholeReference.test(value))) return value
+  // Postgres refuses a zero byte. Sealed, it would be stored, and could never be stored in clear again.
+  return value.includes('\0') ? value : key.seal(place, value)
+}
+
+/** Returns the same row if it has nothing to open. */
+export function openRow(keyring: Keyring, table: string, row: Row): Row {
+  if (keyring.isEmpty) return row
+  let opened: Record<string, Json> | undefined
+  for (const column in row) {
+    const value = row[column] as Json
+    if (sealedTextOf(value) === undefined) continue
+    opened ??= { ...row }
+    opened[column] = openValue(keyring, { table, column }, value)
+  }
+  return opened ?? row
+}
+
+export function openValue(keyring: Keyring, place: Place, value: Json): Json {
+  const sealed = sealedTextOf(value)
+  const text = sealed === undefined ? undefined : keyring.open(place, sealed)
+  if (text === undefined || !isObject(value)) return text ?? value
+  // The members beside the sealed one count, so that SQL can still set or remove one.
+  const whole = JSON.parse(text) as JsonObject
+  return mapObject(value, (member, name) => {
+    if (name === sealedMember || name === referencesMember) return undefined
+    return member === hidden && Object.hasOwn(whole, name) ? whole[name] : member
+  })
+}
+
+/** Returns the first value of a row that is sealed, or looks so. In an opened row, it could not be opened. */
+export function findSealed(row: Row): SealedValue | undefined {
+  for (const column in row) {
+    const sealed = sealedTextOf(row[column] as Json)
+    if (sealed !== undefined) return { column, keyId: keyIdOf(sealed) }
+  }
+  return undefined
+}
+
+/** Continues a sentence that begins with the name of a value which `keyring` could not open. */
+export function whyUnopened(keyring: Keyring, { keyId }: SealedValue): string {
+  if (keyId === undefined) return 'is sealed and damaged'
+  return keyring.find(keyId)
+    ? `is damaged: the key ${keyId} does not open it`
+    : `is sealed with the key ${keyId}, which is not in keyring_keys`
+}
+
+function sealedTextOf(value: Json): string | undefined {
+  if (typeof value === 'string') return value.startsWith(sealedPrefix) ? value : undefined
+  return isObject(value) && sealedMember in value ? String(value[sealedMember]) : undefined
+}
+
+function sealObject(key: SealingKey, place: Place, value: JsonObject): JsonObject {
+  const isKept = (member: Json) =>
+    member === null || typeof member === 'boolean' || (Array.isArray(member) && member.length === 0)
+  const references = referencesIn(value)
+  return {
+    ...mapObject(value, (member) => (member === undefined || isKept(member) ? member : hidden)),
+    ...(references.length > 0 && { [referencesMember]: references.sort() }),
+    [sealedMember]: key.seal(place, JSON.stringify(inStoredOrder(value))),
+  }
+}
+
+function referencesIn(value: Json): string[] {
+  if (typeof value === 'string') return wholeReference.test(value) ? [value] : []
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(referencesIn) : []
+}
+
+/**
+ * Orders members as `jsonb` does, by length and then by bytes. So equal objects give equal texts, and an
+ * opened object is the one that Postgres would have returned.
+ */
+function inStoredOrder(value: Json): Json {
+  if (Array.isArray(value)) return value.map(inStoredOrder)
+  if (!isObject(value)) return value
+  const members = Object.entries(value).map(([name, member]) => ({ name, bytes: Buffer.from(name), member }))
+  members.sort((a, b) => a.bytes.length - b.bytes.length || a.bytes.compare(b.bytes))
+  return Object.fromEntries(members.map(({ name, member }) => [name, inStoredOrder(member)]))
+}

@@ -1,0 +1,15 @@
+// Keeps rows with a value that could not be opened out of the caches. A plugin would take the sealed text for
+// the secret, and everybody with a dump knows that text.
+import type { Row } from '../base/json.ts'
+import type { Keyring } from '../base/keyring.ts'
+import { findSealed, whyUnopened } from '../base/sealed-row.ts'
+import { RowUnopened } from './errors.ts'
+
+/** @throws {RowUnopened} */
+export function requireOpened(keyring: Keyring, table: string, rows: readonly (Row | null)[]): void {
+  if (keyring.isEmpty) return
+  for (const row of rows) {
+    const sealed = row && findSealed(row)
+    if (sealed) throw new RowUnopened(table, String(row.id), sealed.column, whyUnopened(keyring, sealed))
+  }
+}

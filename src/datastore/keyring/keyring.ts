@@ -1,0 +1,187 @@
+// Switches the keyring on, to another key, or off. All three are one transaction that rewrites the sealed
+// columns, so a crash changes nothing. DESIGN.md has the invariants.
+import { type Kysely, sql } from 'kysely'
+import type { Actor } from '../../base/actor.ts'
+import { silentLogger } from '../../base/logs/logger.ts'
+import { type Committed, Database, type DatabaseOptions } from '../postgres/database.ts'
+import {
+  type Activation,
+  keyringLock,
+  newestActivation,
+  noActivation,
+  requireKey,
+  type SealedColumns,
+  Sealing,
+} from '../postgres/sealing.ts'
+import type { Tables } from '../postgres/tables.ts'
+import { toRefusal } from '../rows/constraints.ts'
+import { ActivationRefused } from './errors.ts'
+import { countRows, findTables, type SealedTable } from './sealed-tables.ts'
+import { rewriteTable } from './table-rewrite.ts'
+
+export interface ActivationRequest {
+  /** Null switches the keyring off. */
+  readonly keyId: string | null
+  /** The columns that this node declares. Those that are sealed already stay sealed. */
+  readonly columns: SealedColumns
+  readonly actor: Actor
+}
+
+export interface ActivationProgress {
+  readonly done: number
+  readonly rows: number
+}
+
+type Trx = Kysely<Tables>
+
+/** Bounds each statement, and the wait for open writes, during which new writes wait too. */
+const statementLimitMs = 120_000
+
+/** The log is complete and has no entity, no node runs, and nobody has chosen a key or none. */
+const isNew = sql<boolean>`(exists (select from events where position = 0)
+  and not exists (select from datastore_keyring)
+  and not exists (select from nodes
+    where status <> 'left' and last_seen >= clock_timestamp() - make_interval(secs => ttl_on_failure))
+  and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
+
+/**
+ * Returns the number of rows that it has looked at. With the active key, it seals the values that are clear.
+ * @throws {ActivationRefused} {NodesTooOld} {DatastoreAway} {DatastoreError}: nothing has
+ *   changed
+ * @throws {OutcomeUnknown}
+ */
+export function activateKey(
+  options: DatabaseOptions,
+  { keyId, columns, actor }: ActivationRequest,
+  onProgress: (progress: ActivationProgress) => void = () => {},
+): Promise<Committed<number>> {
+  return withoutWriters(options, actor, async (trx, current, database) => {
+    const tables = await findTables(trx, keyId === null ? [current.columns] : [current.columns, columns])
+    return rewrite(trx, database, { keyId, tables, rewritten: tables }, onProgress)
+  })
+}
+
+/**
+ * Follows the migrations. A new datastore takes the first key, so that no secret is ever stored in clear.
+ * With an active key, the columns of a new plugin or version are sealed.
+ * @throws as `activateKey`
+ */
+export async function prepareKeyring(database: Database, columns: SealedColumns): Promise<void> {
+  const [first] = database.keyring.ids
+  if (first === undefined) return
+  const keyToUse = async (db: Trx, { key_id, columns: sealed }: Activation) => {
+    if (key_id !== null) return lackingTables(sealed, columns).length > 0 ? key_id : undefined
+    return (await sql<{ isNew: boolean }>`select ${isNew} as "isNew"`.execute(db)).rows[0]?.isNew
+      ? first
+      : undefined
+  }
+  if ((await keyToUse(database.primary, (await database.sealing.read()).activation)) === undefined) return
+  await withoutWriters(database.options, 'keyring', async (trx, current, own) => {
+    // Another node may have been faster.
+    const keyId = await keyToUse(trx, current)
+    if (keyId === undefined) return
+    const tables = await findTables(trx, [current.columns, columns])
+    const lacking = lackingTables(current.columns, columns)
+    await rewrite(trx, own, { keyId, tables, rewritten: tables.filter(({ name }) => lacking.includes(name)) })
+  })
+}
+
+export interface KeyringState {
+  readonly active: string | null
+  /** By the id of each former key that events still have: the position of the last such event at most. */
+  readonly neededUntil: ReadonlyMap<string, number>
+}
+
+export async function readKeyring({ primary }: Database): Promise<KeyringState> {
+  const { rows } = await sql<Pick<Activation, 'key_id'> & { until: number | null; oldest: number }>`
+    select key_id, lead(id) over (order by id) - 1 as until, (select min(position) from events) as oldest
+    from datastore_keyring order by id`.execute(primary)
+  const active = rows.at(-1)?.key_id ?? null
+  const needed = rows.flatMap(({ key_id, until, oldest }) =>
+    key_id !== null && key_id !== active && until !== null && until >= oldest
+      ? [[key_id, until] as const]
+      : [],
+  )
+  return { active, neededUntil: new Map(needed) }
+}
+
+/** Returns the number of rows that an activation would look at. */
+export async function countSealedRows(
+  { primary, sealing }: Database,
+  columns: SealedColumns,
+): Promise<number> {
+  return countRows(primary, await findTables(primary, [(await sealing.read()).activation.columns, columns]))
+}
+
+/** It has a connection without the gate, whose check at the commit would notice the activation itself. */
+async function withoutWriters<T>(
+  options: DatabaseOptions,
+  actor: Actor,
+  work: (trx: Trx, current: Activation, database: Database) => Promise<T>,
+): Promise<Committed<T>> {
+  const database = new Database({ ...options, poolSize: 1 }, { logger: silentLogger })
+  database.waitForRoom()
+  const run = async (trx: Trx) => {
+    await sql.raw(`select pg_advisory_xact_lock(${keyringLock})`).execute(trx)
+    const [current = noActivation] = (await sql.raw<Activation>(newestActivation).execute(trx)).rows
+    requireKey(database.keyring, current.key_id)
+    return work(trx, current, database)
+  }
+  try {
+    return await database.transaction(run, { actor, timeoutMs: statementLimitMs })
+  } catch (error) {
+    throw explain(toRefusal(error))
+  } finally {
+    await database.stop()
+  }
+}
+
+interface Rewrite {
+  readonly keyId: string | null
+  /** All tables with sealed columns. */
+  readonly tables: readonly SealedTable[]
+  readonly rewritten: readonly SealedTable[]
+}
+
+async function rewrite(
+  trx: Trx,
+  { keyring }: Database,
+  { keyId, tables, rewritten }: Rewrite,
+  onProgress: (progress: ActivationProgress) => void = () => {},
+): Promise<number> {
+  const columns = Object.fromEntries(keyId === null ? [] : tables.map(({ name, kinds }) => [name, kinds]))
+  const sealing = new Sealing(keyring, { id: 0, key_id: keyId, columns })
+  const rows = await countRows(trx, rewritten)
+  let done = 0
+  onProgress({ done, rows })
+  for (const table of rewritten) {
+    for await (const count of rewriteTable(trx, table, keyring, sealing)) {
+      done += count
+      onProgress({ done, rows })
+    }
+  }
+  await sql`insert into datastore_keyring
+    values (append_event('log', 'reset', null, null, 1), ${keyId}, ${JSON.stringify(columns)}::jsonb)`.execute(
+    trx,
+  )
+  return done
+}
+
+function lackingTables(sealed: SealedColumns, declared: SealedColumns): string[] {
+  const lacks = (table: string, column: string, kind: string) =>
+    ![kind, 'key'].includes(sealed[table]?.[column] ?? '')
+  return Object.entries(declared)
+    .filter(([table, kinds]) => Object.entries(kinds).some(([column, kind]) => lacks(table, column, kind)))
+    .map(([table]) => table)
+}
+
+const insufficientPrivilege = '42501'
+
+function explain(error: unknown): unknown {
+  if ((error as { sqlState?: string }).sqlState !== insufficientPrivilege) return error
+  return new ActivationRefused(
+    'only the owner of the tables can activate a key',
+    'use the postgres.user that runs the migrations',
+    error,
+  )
+}

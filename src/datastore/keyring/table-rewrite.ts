@@ -1,0 +1,123 @@
+// Rewrites the sealed columns of one table, without events: these would put each old value into the log
+// again. Its locks stop other writers, and no reader.
+import { isDeepStrictEqual } from 'node:util'
+import { type Kysely, sql } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import { findSealed, openRow, whyUnopened } from '../../base/sealed-row.ts'
+import type { Sealing } from '../postgres/sealing.ts'
+import type { Tables } from '../postgres/tables.ts'
+import { ActivationRefused } from './errors.ts'
+import type { SealedTable } from './sealed-tables.ts'
+
+type Trx = Kysely<Tables>
+
+interface StoredRow {
+  /** The `ctid`, since not all tables have an id. It holds while the table is locked. */
+  readonly place: string
+  readonly id: string | null
+  readonly values: Row
+}
+
+/** Sealing them takes some 30 ms. */
+const rowsAtOnce = 1000
+
+/** An entry of a b-tree has 2,704 bytes at most. That leaves about 1,950 for the clear value. */
+const keyLengthMax = 2680
+
+/**
+ * Yields the number of rows after each batch.
+ * @param sealing  of the new activation
+ * @throws {ActivationRefused} with the row that is in the way
+ */
+export async function* rewriteTable(
+  trx: Trx,
+  table: SealedTable,
+  keyring: Keyring,
+  sealing: Sealing,
+): AsyncGenerator<number> {
+  const name = sql.id(table.name)
+  await sql`lock table ${name} in share row exclusive mode`.execute(trx)
+  const triggers = await findTriggers(trx, table)
+  for (const trigger of triggers)
+    await sql`alter table ${name} disable trigger ${sql.id(trigger)}`.execute(trx)
+  for await (const rows of readBatches(trx, table)) {
+    const changed = rows.flatMap((row) => {
+      const values = reseal(table, row, keyring, sealing)
+      return isDeepStrictEqual(values, row.values) ? [] : [{ ...row, values }]
+    })
+    if (changed.length > 0) await update(trx, table, changed)
+    yield rows.length
+  }
+  // A table cannot be altered while its triggers wait for the commit.
+  await sql`set constraints all immediate`.execute(trx)
+  for (const trigger of triggers.filter((one) => one.startsWith('log_')))
+    await sql`alter table ${name} enable always trigger ${sql.id(trigger)}`.execute(trx)
+  const key = keyring.find(sealing.activation.key_id ?? undefined)
+  if (key) await refuseOtherKeys(trx, table, key.start)
+}
+
+/** Dropping a trigger would stop readers, so those of a former key are only disabled. */
+async function findTriggers(trx: Trx, { name }: SealedTable): Promise<string[]> {
+  const { rows } = await sql<{ name: string }>`
+    select tgname::text as name from pg_trigger
+    where tgrelid = to_regclass(quote_ident(${name})) and tgenabled <> 'D'
+      and (tgname in ('log_change', 'log_bulk_update') or tgfoid = 'refuse_unsealed'::regproc)`.execute(trx)
+  return rows.map(({ name }) => name)
+}
+
+async function* readBatches(trx: Trx, { name, kinds, hasId }: SealedTable): AsyncGenerator<StoredRow[]> {
+  const members = Object.keys(kinds).map((column) => sql`${sql.lit(column)}, ${sql.id(column)}`)
+  await sql`
+    declare resealed no scroll cursor for
+    select ctid::text as place, ${hasId ? sql`id` : sql`null`}::text as id, jsonb_build_object(${sql.join(members)}) as values
+    from ${sql.id(name)}`.execute(trx)
+  for (;;) {
+    const { rows } = await sql<StoredRow>`fetch ${sql.lit(rowsAtOnce)} from resealed`.execute(trx)
+    if (rows.length > 0) yield rows
+    if (rows.length < rowsAtOnce) break
+  }
+  await sql`close resealed`.execute(trx)
+}
+
+function reseal({ name, kinds }: SealedTable, row: StoredRow, keyring: Keyring, sealing: Sealing): Row {
+  const refusal = (column: string, reason: string) =>
+    new ActivationRefused(
+      `${column} of the row ${row.id ?? row.place} in ${name} ${reason}`,
+      'give that row another value, or delete it',
+    )
+  const opened = openRow(keyring, name, row.values)
+  const unopened = findSealed(opened)
+  if (unopened) throw refusal(unopened.column, whyUnopened(keyring, unopened))
+  const sealed = sealing.sealFilter(name, opened)
+  const isTooLong = (column: string) =>
+    kinds[column] === 'key' && sealing.isSealed(name, column) && String(sealed[column]).length > keyLengthMax
+  const tooLong = Object.keys(kinds).find(isTooLong)
+  if (tooLong) throw refusal(tooLong, 'is too long for an index once it is sealed')
+  return sealed
+}
+
+async function update(trx: Trx, { name, types }: SealedTable, rows: readonly StoredRow[]): Promise<void> {
+  const assignments = Object.entries(types).map(([column, type]) => {
+    const value = sql`given.values ->> ${sql.lit(column)}`
+    return sql`${sql.id(column)} = ${type === 'jsonb' ? sql`(${value})::jsonb` : value}`
+  })
+  // With the second condition, Postgres fetches the rows by their places, and does not scan the table.
+  await sql`
+    update ${sql.id(name)} entity set ${sql.join(assignments)}
+    from jsonb_to_recordset(${JSON.stringify(rows)}::jsonb) given (place tid, "values" jsonb)
+    where entity.ctid = given.place and entity.ctid = any(${rows.map(({ place }) => place)}::tid[])`.execute(
+    trx,
+  )
+}
+
+/** A row with any other value could not be found, so its key could be neither used nor revoked. */
+async function refuseOtherKeys(trx: Trx, { name, kinds }: SealedTable, start: string): Promise<void> {
+  for (const column of Object.keys(kinds).filter((one) => kinds[one] === 'key')) {
+    const [table, trigger] = [sql.id(name), sql.id(`sealed_${column}`)]
+    await sql`
+      create or replace trigger ${trigger} before insert or update on ${table} for each row
+      when (not starts_with(new.${sql.id(column)}, ${sql.lit(start)})) execute function refuse_unsealed(${sql.lit(column)});
+      alter table ${table} enable always trigger ${trigger}`.execute(trx)
+  }
+}

@@ -1,0 +1,128 @@
+// Reports the keys of all nodes, and activates one if all of them have it.
+import { z } from 'zod'
+import type { KeyringControl } from '../../admin/kong3/routes/keyring.ts'
+import type { Actor } from '../../base/actor.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import { joinWithAnd } from '../../base/list.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import { ActivationRefused } from '../../datastore/keyring/errors.ts'
+import {
+  type ActivationProgress,
+  type ActivationRequest,
+  countSealedRows,
+  readKeyring,
+} from '../../datastore/keyring/keyring.ts'
+import type { Committed, Database } from '../../datastore/postgres/database.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import type { ActivationReport, KeyringReport } from '../../reports/keyring.ts'
+import { sealedColumnsOf } from '../host/sealed-columns.ts'
+
+export interface KeyringOperatorDeps {
+  readonly database: Database
+  readonly cluster: Pick<Cluster, 'ask' | 'rotateKey'>
+  /** Runs the activation in a child process. */
+  readonly activateKey: (
+    request: ActivationRequest,
+    onProgress: (progress: ActivationProgress) => void,
+  ) => Promise<Committed<number>>
+  readonly plugins: () => readonly Plugin[]
+  readonly logger: Logger
+}
+
+const method = 'keyring'
+
+/** Wire format: fields may only be added. */
+const answer = z.object({ ids: z.array(z.string()) })
+
+export function keyringAnswers(keyring: Keyring): Answers {
+  return { [method]: (): z.infer<typeof answer> => ({ ids: keyring.ids }) }
+}
+
+export class KeyringOperator implements KeyringControl {
+  readonly #deps: KeyringOperatorDeps
+  #running: ActivationReport | null = null
+
+  constructor(deps: KeyringOperatorDeps) {
+    this.#deps = deps
+  }
+
+  async report(): Promise<KeyringReport> {
+    const { database, plugins } = this.#deps
+    const [{ active, neededUntil }, held] = await Promise.all([readKeyring(database), this.#askNodes()])
+    const nodes = [...held.keys()]
+    const ids = new Set([active ?? [], ...neededUntil.keys(), ...held.values()].flatMap((some) => some ?? []))
+    return {
+      active,
+      ids: database.keyring.ids,
+      keys: [...ids].map((id) => ({
+        id,
+        nodes: nodes.filter((name) => held.get(name)?.includes(id)),
+        needed_until: neededUntil.get(id) ?? null,
+      })),
+      nodes,
+      unanswered: nodes.filter((name) => !held.get(name)),
+      rows: this.#running ? null : await countSealedRows(database, sealedColumnsOf(plugins())),
+      activation: this.#running,
+    }
+  }
+
+  async activate(keyId: string | null, actor: Actor) {
+    const { activateKey, plugins, logger } = this.#deps
+    if (this.#running) throw new ActivationRefused('another activation is running', 'wait for its end')
+    this.#running = { key: keyId, done: 0, rows: null }
+    try {
+      if (keyId !== null) await this.#requireEverywhere(keyId)
+      const request = { keyId, columns: sealedColumnsOf(plugins()), actor }
+      const { value: rows, ...committed } = await activateKey(request, (progress) => {
+        this.#running &&= { key: keyId, ...progress }
+      })
+      logger.info('key of the keyring activated', { keyId, rows, position: committed.stamp.position })
+      return { rows, written: { ...committed, rows: [] } }
+    } finally {
+      this.#running = null
+    }
+  }
+
+  /** Older dumps have the cluster's key in clear, or under a key that is being replaced. */
+  async replaceClusterKey(): Promise<boolean> {
+    const { cluster, logger } = this.#deps
+    try {
+      await cluster.rotateKey()
+      return true
+    } catch (error) {
+      logger.warn('cluster key not replaced after an activation of the keyring', { error })
+      return false
+    }
+  }
+
+  async #requireEverywhere(keyId: string): Promise<void> {
+    const held = [...(await this.#askNodes())]
+    const lacking = held.filter(([, ids]) => ids && !ids.includes(keyId)).map(([name]) => name)
+    if (lacking.length > 0)
+      throw new ActivationRefused(
+        `the key ${keyId} is missing on ${joinWithAnd(lacking)}`,
+        'add it to keyring_keys on all nodes',
+      )
+    const silent = held.filter(([, ids]) => !ids).map(([name]) => name)
+    if (silent.length > 0)
+      throw new ActivationRefused(
+        `${joinWithAnd(silent)} did not confirm the key ${keyId}`,
+        'start or upgrade these nodes, or remove those that are gone: troop cluster force-leave <name>',
+      )
+  }
+
+  /**
+   * Returns the ids by registered node; undefined for a node that does not answer, or is older than 0.5.0.
+   */
+  async #askNodes(): Promise<ReadonlyMap<string, readonly string[] | undefined>> {
+    const replies = [...(await this.#deps.cluster.ask(method, {}))].sort(([a], [b]) => a.localeCompare(b))
+    return new Map(
+      replies.map(([name, reply]) => [
+        name,
+        'value' in reply ? answer.safeParse(reply.value).data?.ids : undefined,
+      ]),
+    )
+  }
+}

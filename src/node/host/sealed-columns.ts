@@ -1,0 +1,39 @@
+// Decides from the declarations which columns the keyring seals. No list names them, so none can be
+// forgotten.
+import type { SealedColumns, SealedKind } from '../../datastore/postgres/sealing.ts'
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
+import { readersColumns } from '../../model/secrets/masked-table.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { holdsSecret } from '../../model/tables/masks.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { entitiesOf } from './plugins.ts'
+
+/** @param plugins  for APIs: shipped and custom ones */
+export function sealedColumnsOf(plugins: readonly Plugin[]): SealedColumns {
+  const shipped = new Set(entitiesOf(kong08Plugins))
+  const tables = entitiesOf(plugins).flatMap((table) => {
+    const columns = shipped.has(table) && 'id' in table.fields ? maskedColumns(table) : secretTexts(table)
+    const kinds = columns.map((column) => [column, kindOf(table, column)] as const)
+    return kinds.length > 0 ? [[table.name, Object.fromEntries(kinds)] as const] : []
+  })
+  return { ...Object.fromEntries(tables), cluster: { secret: 'value' } }
+}
+
+/** Returns the columns that a token which can only read sees masked, wholly or in part. */
+function maskedColumns(table: Table): string[] {
+  const fields = readersColumns(table)
+  // The masks of a plugin's or a vault's `config` depend on the row.
+  return Object.keys(fields).filter((column) => holdsSecret(fields[column]) || fields[column]?.fields)
+}
+
+/** A custom plugin may query its other columns in SQL. So do the counters, whose tables have no id. */
+function secretTexts({ fields }: Table): string[] {
+  return Object.entries(fields)
+    .filter(([, field]) => ['string', 'url'].includes(field.type) && holdsSecret(field))
+    .map(([column]) => column)
+}
+
+function kindOf({ fields, lookups, alias }: Table, column: string): SealedKind {
+  const isKey = fields[column]?.unique || alias === column || lookups.some(({ by }) => by.includes(column))
+  return isKey ? 'key' : 'value'
+}

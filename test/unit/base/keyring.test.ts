@@ -1,0 +1,113 @@
+// The stored forms of sealed values. The vectors come from Python's `cryptography`, and must never change.
+import { expect } from 'chai'
+import { Keyring, keyIdOf, SealingKey } from '../../../src/base/keyring.ts'
+import { findSealed, openRow, sealValue, whyUnopened } from '../../../src/base/sealed-row.ts'
+
+/** The bytes 0 to 31. */
+const text = 'AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8='
+const key = new SealingKey(text)
+const keyring = new Keyring([text])
+const place = { table: 'gateway_keyauth_credentials', column: 'key' }
+const config = { table: 'gateway_plugins', column: 'config' }
+
+describe('a key of the keyring', () => {
+  const vectors = {
+    '': '$troop$1$40ea3131233fbb1d$uVbL7Q6mnAJ8T8AeRJaTReghlKuG0HN8YVTHhA',
+    secret: '$troop$1$40ea3131233fbb1d$0DJRb7nX7IhxozEh4g3oaHUXsajivmzBVXeNTyS5ZPLN0g',
+    'Schlüssel 🔑': '$troop$1$40ea3131233fbb1d$mhKys0WiAvzYcRpvtusN8Esa6EW0DNp9yxkB2gK90wae6nbBtUisgVPZNA',
+  }
+
+  it('seals and opens the fixed vectors', () => {
+    for (const [value, sealed] of Object.entries(vectors)) {
+      expect(key.seal(place, value)).to.equal(sealed)
+      expect(keyring.open(place, sealed)).to.equal(value)
+    }
+    expect(key.digest(place, 'secret')).to.equal('ZXD55L48eZpSFS28CDQkWciWhFktqzkomZT01wIiwoI')
+  })
+
+  it('opens a value in no other table or column, and with no other key', () => {
+    const sealed = key.seal({ table: 'ab', column: 'c' }, 'secret')
+    expect(key.open({ table: 'a', column: 'bc' }, sealed)).to.equal(undefined)
+    expect(key.open({ table: 'ab', column: 'd' }, sealed)).to.equal(undefined)
+    const other = new SealingKey(Buffer.alloc(32).toString('base64'))
+    expect(other.open({ table: 'ab', column: 'c' }, sealed.replace(key.id, other.id))).to.equal(undefined)
+  })
+
+  it('opens no text with a changed, missing or added character', () => {
+    const sealed = key.seal(place, 'secret')
+    for (let at = 0; at < sealed.length; at++) {
+      const [start, end] = [sealed.slice(0, at), sealed.slice(at + 1)]
+      const changed = String.fromCharCode(sealed.charCodeAt(at) ^ 1)
+      for (const damaged of [start, start + end, start + changed + end, `${start} ${sealed.slice(at)}`])
+        expect(keyring.open(place, damaged), damaged).to.equal(undefined)
+    }
+  })
+
+  it('stays in memory while it is active, also without its setting', () => {
+    const own = new Keyring([text])
+    own.setActive(own.find(key.id))
+    own.replace([])
+    expect([own.ids, own.open(place, key.seal(place, 'secret'))]).to.deep.equal([[], 'secret'])
+    own.setActive(undefined)
+    expect([own.isEmpty, own.find(key.id)]).to.deep.equal([true, undefined])
+  })
+})
+
+describe('a sealed object', () => {
+  const value = {
+    realm: null,
+    redis: { port: 1, password: '{vault://env/redis}' },
+    hide: true,
+    names: [],
+    key: 'é',
+  }
+  const sealed = sealValue(key, config, value, false) as Record<string, unknown>
+  const open = (stored: object) => openRow(keyring, config.table, { config: stored as never }).config
+
+  it('has the fixed form, whatever the order of its members', () => {
+    expect(sealed).to.deep.equal({
+      realm: null,
+      redis: '******',
+      hide: true,
+      names: [],
+      key: '******',
+      $references: ['{vault://env/redis}'],
+      $sealed:
+        '$troop$1$40ea3131233fbb1d$Yq3l_rIa5mTgLmSaE2KmLDMmywFiXlasVXULWl6HvXtbum97Oxh2zTMo-0shvAcqpD9x0er2gTeDNQ-CzzODy-KzcZQOFDbQ7v0fdQDNATcze3sdLvh27DxWRh04LHnRNPvuKO24TeeT7dezunopAGrxhiyK0TFT0UcXmQPZQ78',
+    })
+    expect(sealValue(key, config, Object.fromEntries(Object.entries(value).reverse()), false)).to.deep.equal(
+      sealed,
+    )
+    expect(open(sealed)).to.deep.equal(value)
+  })
+
+  it('follows members that SQL has set or removed beside it', () => {
+    const { redis: _, ...rest } = sealed
+    expect(open({ ...rest, hide: false, key: 'new' })).to.deep.equal({
+      realm: null,
+      hide: false,
+      names: [],
+      key: 'new',
+    })
+  })
+
+  it('stays as it is without its key, and names that key', () => {
+    const other = new Keyring([Buffer.alloc(32).toString('base64')])
+    const row = openRow(other, config.table, { id: '1', config: sealed as never })
+    expect(row.config).to.equal(sealed)
+    expect(whyUnopened(other, findSealed(row) ?? { column: '', keyId: '' })).to.contain(key.id)
+  })
+})
+
+describe('a vault reference', () => {
+  it('stays clear only if it is the whole value, and no row is found by it', () => {
+    const isSealed = (value: string, isKey: boolean) =>
+      keyIdOf(sealValue(key, place, value, isKey) as string) === key.id
+    const [whole, part] = ['{vault://env/a}', '{vault://env/a}secret{vault://env/b}']
+    expect([isSealed(whole, false), isSealed(part, false), isSealed(whole, true)]).to.deep.equal([
+      false,
+      true,
+      true,
+    ])
+  })
+})
