@@ -30,6 +30,7 @@ export interface Place {
 export class SealingKey {
   /** Public. It is made like the id of a cluster key. */
   readonly id: string
+  readonly #text: string
   readonly #start: string
   readonly #forCipher: KeyObject
   readonly #forNonces: KeyObject
@@ -43,6 +44,7 @@ export class SealingKey {
     const derive = (use: string) =>
       createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', `troop 1 ${use}`, 32)))
     this.id = createHmac('sha256', secret).update('troop key id').digest('hex').slice(0, 16)
+    this.#text = text
     this.#start = `${sealedPrefix}1$${this.id}$`
     this.#forCipher = derive('cipher')
     this.#forNonces = derive('nonce')
@@ -52,6 +54,11 @@ export class SealingKey {
   /** All texts that this key seals begin with it. */
   get start(): string {
     return this.#start
+  }
+
+  /** Returns the secret, for another thread of this node. */
+  reveal(): string {
+    return this.#text
   }
 
   seal(place: Place, value: string): string {
@@ -102,6 +109,7 @@ export class SealingKey {
 export class Keyring {
   #configured: ReadonlyMap<string, SealingKey> = new Map()
   #active: SealingKey | undefined
+  #isActiveKnown = false
 
   /** @param texts  as in the setting `keyring_keys` */
   constructor(texts: readonly string[] = []) {
@@ -115,6 +123,11 @@ export class Keyring {
   /** The ids of the keys in the settings, in their order. */
   get ids(): string[] {
     return [...this.#configured.keys()]
+  }
+
+  /** All keys that `find` returns. The active one may be listed twice. */
+  get keys(): SealingKey[] {
+    return [...this.#configured.values(), ...(this.#active ? [this.#active] : [])]
   }
 
   /** The key that the datastore used when this node last inspected it. */
@@ -134,6 +147,12 @@ export class Keyring {
   /** @param key  undefined if the datastore seals nothing */
   setActive(key: SealingKey | undefined): void {
     this.#active = key
+    this.#isActiveKnown = true
+  }
+
+  /** After a start from the local copy, its key counts as active until the datastore has been inspected. */
+  assumeActive(id: string | undefined): void {
+    if (!this.#isActiveKnown) this.#active = this.find(id)
   }
 
   /** Returns undefined if the text is not sealed, is damaged, or needs a key that is missing. */

@@ -51,6 +51,7 @@ const faultRetry = { initialMs: 1000, maxMs: 300_000 }
 
 export class CopyContent {
   readonly id: string
+  readonly #keyId: string | undefined
   readonly #options: CopyContentOptions
   readonly #tables = new Map<string, TableCopy>()
   readonly #queue: CommitQueue
@@ -72,6 +73,7 @@ export class CopyContent {
     const isStored = state.entities.length > 0
     this.#options = options
     this.id = state.id
+    this.#keyId = state.keyId
     this.#stamp = state.stamp
     this.#rows = state.rows
     this.#isStoredComplete = isStored
@@ -220,7 +222,7 @@ export class CopyContent {
 
   #state(): StoredCopy {
     const entities = [...this.#tables.values()].map(({ state }) => state)
-    return { id: this.id, stamp: this.#stamp, rows: Math.max(0, this.#rows), entities }
+    return { id: this.id, keyId: this.#keyId, stamp: this.#stamp, rows: Math.max(0, this.#rows), entities }
   }
 
   #onCommit(state: StoredCopy): void {

@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
+import { Keyring } from '../../base/keyring.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { readPages } from './copied-rows.ts'
 import type { CopyStorage, StoredCopy } from './copy-storage.ts'
@@ -33,11 +34,15 @@ const walHeaderBytes = 32
 /** SQLite restarts its WAL after 4 MB of changes, so only a very busy node spoils several attempts. */
 const attemptsMax = 10
 
-/** @throws {CopyUnusable} if the copy is missing, incomplete or damaged */
-export async function readSnapshot(folder: string, clock: Clock): Promise<CopySnapshot> {
+/** @throws {CopyUnusable} if the copy is missing, incomplete or damaged, or if its key is missing */
+export async function readSnapshot(
+  folder: string,
+  clock: Clock,
+  keyring = new Keyring(),
+): Promise<CopySnapshot> {
   // A container may have no other writable folder than the working directory.
   const scratch = await makeScratch(tmpdir()).catch(() => makeScratch(dirname(folder)))
-  const storage = new SqliteStorage(scratch, clock)
+  const storage = new SqliteStorage(scratch, clock, keyring)
   try {
     await duplicate(folder, scratch)
     const state = requireComplete(await storage.readState())

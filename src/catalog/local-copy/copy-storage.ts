@@ -1,4 +1,5 @@
-// The disk behind the local copy. It stores texts under keys, and knows nothing of events.
+// The disk behind the local copy. It stores texts under keys, and knows nothing of events. Its callers see
+// clear texts, also if the copy is sealed.
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup } from '../../model/tables/define.ts'
 
@@ -19,6 +20,8 @@ export interface CopiedEntity extends EntityShape {
 export interface StoredCopy {
   /** Random. Every load from Postgres begins a copy with another id. */
   readonly id: string
+  /** The key of the keyring that seals this copy for its whole life. Absent if the copy is clear. */
+  readonly keyId?: string | undefined
   readonly stamp: Stamp
   /** An estimate of the number of rows. */
   readonly rows: number
@@ -48,7 +51,10 @@ export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 export interface CopyStorage extends CopyRows {
   /** The copy that the successor will replace. */
   readonly former: CopyRows
-  /** Returns the state of the last commit, or undefined if there is no copy. It ignores a successor. */
+  /**
+   * Returns the state of the last commit, or undefined if there is no copy. It ignores a successor, and
+   * rejects if the copy's key is missing.
+   */
   readState(): Promise<StoredCopy | undefined>
   /** Begins an empty successor, and deletes an earlier one. */
   beginSuccessor(): Promise<void>

@@ -7,6 +7,13 @@ export class CopyUnusable extends TroopError {
   }
 }
 
+/** The local copy or its receipt may be intact, and can be used once the node has the key. */
+export class CopyKeyMissing extends CopyUnusable {
+  constructor(keyId: string) {
+    super(`the copy is sealed with the key ${keyId}, which is not in keyring_keys`)
+  }
+}
+
 /** The former copy cannot be compared with its successor. */
 export class FormerCopyUnreadable extends CopyUnusable {
   constructor(cause: unknown) {

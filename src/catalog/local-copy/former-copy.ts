@@ -1,9 +1,14 @@
 // Keeps the previous local copy usable after a full reload, until its successor is complete. If the log has
 // all events from the copy's stamp to the reload, the copy applies them and all later ones, and answers
 // lookups. Otherwise it stays as it is, and answers nothing.
+//
+// An activation of the keyring is a reset, at which the copy stops. So no later secret reaches a copy that is
+// clear or has a former key.
 import { backoffMs } from '../../base/backoff.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import { findSealed } from '../../base/sealed-row.ts'
 import type { Stamp } from '../../base/stamp.ts'
-import type { RowChange } from '../../event-log/event.ts'
+import { parseChange, type RowChange } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
 import { findMissingEntity, loggedOf } from './copied-rows.ts'
 import { awayRetry, type ContentDeps, CopyContent } from './copy-content.ts'
@@ -12,6 +17,7 @@ import type { CopyStorage, StoredCopy } from './copy-storage.ts'
 export interface FormerCopyOptions extends ContentDeps {
   readonly storage: CopyStorage
   readonly log: Pick<EventLog, 'read'>
+  readonly keyring: Keyring
   /** Called if the disk has no copy. */
   readonly onAbsent: () => void
 }
@@ -103,7 +109,7 @@ export class FormerCopy {
 
   /** Applies one page of the log, or the backlog once the copy has reached it. */
   async #catchUp(content: CopyContent, { base, changes }: Backlog): Promise<void> {
-    const { log, source } = this.#options
+    const { log, source, keyring } = this.#options
     if (content.stamp.digest === base.digest) {
       this.#backlog = undefined
       return this.#follow(changes, source.applied())
@@ -114,7 +120,8 @@ export class FormerCopy {
     const due = end < 0 ? events : events.slice(0, end + 1)
     const last = due.at(-1)
     if (!last || last.position > base.position) return this.close()
-    const logged = due.map(({ body }) => JSON.parse(body) as RowChange)
+    const logged = due.map((event) => parseChange(event, keyring))
+    if (logged.some(({ new: row }) => row && findSealed(row))) return this.close()
     this.#follow(logged, { position: last.position, digest: last.digest })
     await content.committed
   }

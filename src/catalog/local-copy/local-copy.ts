@@ -9,6 +9,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
@@ -40,6 +41,8 @@ export interface CopyOptions {
 export interface LocalCopyOptions extends CopyOptions {
   readonly log: Pick<EventLog, 'read'>
   readonly eventPages: Pick<EventPages, 'read'>
+  /** A new copy is sealed with its active key. */
+  readonly keyring: Keyring
   readonly onCompared?: SuccessionOptions['onCompared']
   readonly clock: Clock
   readonly random: Random
@@ -139,7 +142,14 @@ export class LocalCopy implements CatalogCopy {
   #beginSuccessor(source: CopySource): void {
     const prepared = this.#startOver(source)
     if (this.#isStopped) return
-    const state = { id: this.#options.random.uuid(), stamp: source.applied(), rows: 0, entities: [] }
+    const { random, keyring } = this.#options
+    const state = {
+      id: random.uuid(),
+      keyId: keyring.active?.id,
+      stamp: source.applied(),
+      rows: 0,
+      entities: [],
+    }
     this.#succession = new Succession({
       ...this.#depsFor(source),
       successor: this.#open(source, state, prepared),
@@ -157,6 +167,7 @@ export class LocalCopy implements CatalogCopy {
   async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
     const state = await this.inspect()
     if (!state) throw new CopyUnusable('there is no local copy')
+    this.#options.keyring.assumeActive(state.keyId)
     const missing = findMissingEntity(state, source.entities())
     if (missing) throw new CopyUnusable(`the local copy lacks ${missing}`)
     try {

@@ -1,6 +1,8 @@
 // The receipt says what a node has acknowledged, and under which registration. A node starts from its copy
 // only if the copy has everything that the receipt names. docs/internals/architecture.md has the rules.
 import { z } from 'zod'
+import { keyIdOf } from '../../base/keyring.ts'
+import { CopyKeyMissing } from './errors.ts'
 
 const savedNodes = z.array(z.object({ name: z.string(), address: z.string(), life: z.int() })).readonly()
 
@@ -9,7 +11,10 @@ const savedLife = z.object({
   /** As advertised. */
   address: z.string(),
   life: z.int(),
-  /** The datastore does not log the cluster's id and secret, so the copy lacks them. */
+  /**
+   * The datastore does not log the cluster's id and secret, so the copy lacks them. The secret of a receipt
+   * that was read is still sealed if its key is missing.
+   */
   credentials: z.object({ id: z.string(), secret: z.string() }),
   /** Some members, which introduce the others. */
   peers: savedNodes,
@@ -74,7 +79,9 @@ export const noReceipt = 'the last run left no complete copy'
  * does.
  */
 export function findObstacle(receipt: Receipt, applicant: Applicant, now: number): string | undefined {
-  const { name, address } = receipt.registration
+  const { name, address, credentials } = receipt.registration
+  const missingKey = keyIdOf(credentials.secret)
+  if (missingKey) return new CopyKeyMissing(missingKey).message
   const before: Receipt['circumstances'] = {
     ...receipt.circumstances,
     'the node name': name,

@@ -4,11 +4,14 @@
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
 // So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
 // that a damaged entry has misled ends next to that entry.
+import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { crc32 } from 'node:zlib'
+import type { SealingKey } from '../../base/keyring.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
+import { CopySealing } from './copy-sealing.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
@@ -29,13 +32,18 @@ const settings = `
 
 export class SqliteFile {
   readonly path: string
+  readonly #keys: ReadonlyMap<string, SealingKey>
   #database: DatabaseSync | undefined
+  /** Belongs to the open file. */
+  #knownSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
   /** The statements that have created tables and indexes since the file was opened. */
   readonly #defined = new Set<string>()
 
-  constructor(path: string) {
+  /** @param keys  by id; may grow */
+  constructor(path: string, keys: ReadonlyMap<string, SealingKey> = new Map()) {
     this.path = path
+    this.#keys = keys
   }
 
   /**
@@ -49,8 +57,10 @@ export class SqliteFile {
   readState(): StoredCopy | undefined {
     if (!existsSync(this.path)) return undefined
     if (!this.#database) this.#checkPages()
-    const row = this.#prepare('select state from state').get()
-    return row && (JSON.parse(row.state as string) as StoredCopy)
+    const state = this.#storedState()
+    // This throws if the key is missing, so that no caller begins to use the copy.
+    if (state) this.#sealing()
+    return state
   }
 
   /**
@@ -65,6 +75,7 @@ export class SqliteFile {
   commit(state: StoredCopy, writes: readonly RowWrite[]): void {
     const database = this.#open()
     try {
+      assert.equal(this.#sealing(state).keyId, state.keyId, 'a copy has one key for life')
       database.exec('begin')
       for (const entity of state.entities) this.#define(tableOf(entity))
       const complete = new Set(state.entities.filter(({ isComplete }) => isComplete).map(({ name }) => name))
@@ -89,22 +100,40 @@ export class SqliteFile {
   }
 
   find(entity: string, lookup: number, keys: readonly string[]): Stamped<readonly string[]> {
-    const rows = [...new Set(keys)].flatMap((key) => this.#rowsWith(entity, `key${lookup}`, key))
+    const sealing = this.#sealing()
+    const hashes = [...new Set(keys)].map((key) => sealing.hash(entity, lookup, key))
+    const rows = hashes.flatMap((hash) => this.#rowsWith(entity, `key${lookup}`, hash))
     const stamp = JSON.parse(this.#prepare('select stamp from state').get()?.stamp as string) as Stamp
-    return { value: rows.map(({ image }) => image), stamp }
+    return { value: rows.map(({ image }) => sealing.open(entity, image)), stamp }
   }
 
   page(entity: string, after: string | null, size: number): readonly StoredRow[] {
+    const sealing = this.#sealing()
     const rows = this.#rowsFrom(entity, 'id', after ?? '').filter(({ id }) => id !== after)
-    return Array.from(rows.take(size), ({ id, image }) => ({ id, image }))
+    return Array.from(rows.take(size), ({ id, image }) => ({ id, image: sealing.open(entity, image) }))
   }
 
   close(): void {
     const database = this.#database
     this.#database = undefined
+    this.#knownSealing = undefined
     this.#statements.clear()
     this.#defined.clear()
     database?.close()
+  }
+
+  #storedState(): StoredCopy | undefined {
+    const row = this.#prepare('select state from state').get()
+    return row && (JSON.parse(row.state as string) as StoredCopy)
+  }
+
+  /** @param first  decides if the file has no commit yet */
+  #sealing(first?: StoredCopy): CopySealing {
+    if (this.#knownSealing) return this.#knownSealing
+    const state = this.#storedState() ?? first
+    if (!state) throw new CopyUnusable('the file is empty')
+    this.#knownSealing = new CopySealing(state.keyId, this.#keys)
+    return this.#knownSealing
   }
 
   /** Reads the whole file. It finds pages that have lost rows, which no checksum of a row can show. */
@@ -132,10 +161,12 @@ export class SqliteFile {
    * index.
    */
   *#rowsFrom(entity: string, column: Indexed, first: string): Generator<CheckedRow> {
+    const { keyId } = this.#sealing()
     const select = `select * from ${nameOf(entity)} where ${column}`
     const before = this.#prepare(`${select} < ? order by ${column} desc limit 1`).get(first)
-    if (before) checked(before)
-    for (const row of this.#prepare(`${select} >= ? order by ${column}`).iterate(first)) yield checked(row)
+    if (before) checked(before, keyId)
+    for (const row of this.#prepare(`${select} >= ? order by ${column}`).iterate(first))
+      yield checked(row, keyId)
   }
 
   #write({ entity, id, row }: RowWrite): void {
@@ -143,8 +174,10 @@ export class SqliteFile {
       this.#prepare(`delete from ${nameOf(entity)} where id = ?`).run(id)
       return
     }
-    const texts = [id, row.image, ...row.keys]
-    const values = [checksumOf(texts), ...texts]
+    const sealing = this.#sealing()
+    const hashes = row.keys.map((key, lookup) => sealing.hash(entity, lookup, key))
+    const texts = [id, sealing.seal(entity, row.image), ...hashes]
+    const values = [checksumOf(texts, sealing.keyId), ...texts]
     this.#prepare(`replace into ${nameOf(entity)} values (${values.map(() => '?')})`).run(...values)
   }
 
@@ -179,13 +212,17 @@ export class SqliteFile {
   }
 }
 
-function checked({ checksum, ...row }: Record<string, unknown>): CheckedRow {
-  if (checksum !== checksumOf(Object.values(row))) throw new CopyUnusable('a row is damaged')
+function checked({ checksum, ...row }: Record<string, unknown>, keyId: string | undefined): CheckedRow {
+  if (checksum !== checksumOf(Object.values(row), keyId)) throw new CopyUnusable('a row is damaged')
   return row as unknown as CheckedRow
 }
 
-function checksumOf(texts: readonly unknown[]): number {
-  return crc32(texts.join('\n'))
+/**
+ * The checksum covers the id of the key. So a version without a keyring takes a sealed copy for damaged, and
+ * sets it aside. It would otherwise find no row by its key.
+ */
+function checksumOf(texts: readonly unknown[], keyId = ''): number {
+  return crc32(keyId + texts.join('\n'))
 }
 
 function tableOf({ name, lookups }: CopiedEntity): string {

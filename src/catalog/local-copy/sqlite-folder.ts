@@ -4,6 +4,7 @@
 // one rename.
 import { existsSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { SealingKey } from '../../base/keyring.ts'
 import { flushSync } from '../../base/os/sync-folder.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import type { RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
@@ -15,15 +16,22 @@ import { SqliteFile } from './sqlite-file.ts'
 export type Generation = 'former' | 'newest'
 
 export class SqliteFolder {
+  readonly #keys = new Map<string, SealingKey>()
   readonly #copy: SqliteFile
   readonly #successor: SqliteFile
   #newest: SqliteFile
 
   /** @param path  of the copy's main file */
   constructor(path: string) {
-    this.#copy = new SqliteFile(path)
-    this.#successor = new SqliteFile(join(dirname(path), 'next.db'))
+    this.#copy = new SqliteFile(path, this.#keys)
+    this.#successor = new SqliteFile(join(dirname(path), 'next.db'), this.#keys)
     this.#newest = this.#copy
+  }
+
+  /** A key is never removed: a copy must stay readable until its successor is compared with it. */
+  addKey(text: string): void {
+    const key = new SealingKey(text)
+    this.#keys.set(key.id, key)
   }
 
   readState(): StoredCopy | undefined {

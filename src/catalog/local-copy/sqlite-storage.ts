@@ -1,7 +1,9 @@
-// The storage of the local copy in SQLite, on a thread that starts with the first call.
+// The storage of the local copy in SQLite, on a thread that starts with the first call. That thread also
+// seals and opens the rows.
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
+import { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
@@ -11,6 +13,8 @@ import type { SqliteFolder } from './sqlite-folder.ts'
 interface Thread {
   readonly worker: Worker
   readonly rpc: ThreadRpc<SqliteFolder>
+  /** The keys that the thread has. */
+  readonly keyIds: Set<string>
 }
 
 export const rowsFile = 'rows.db'
@@ -26,6 +30,7 @@ export class SqliteStorage implements CopyStorage {
   }
   readonly #path: string
   readonly #clock: Clock
+  readonly #keyring: Keyring
   #thread: Thread | undefined
   #isStopped = false
   /** A new thread would not know of the successor, and commit its rows to the former copy. */
@@ -34,9 +39,10 @@ export class SqliteStorage implements CopyStorage {
   /**
    * @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone.
    */
-  constructor(folder: string, clock: Clock) {
+  constructor(folder: string, clock: Clock, keyring = new Keyring()) {
     this.#path = join(folder, rowsFile)
     this.#clock = clock
+    this.#keyring = keyring
   }
 
   async readState(): Promise<StoredCopy | undefined> {
@@ -80,7 +86,16 @@ export class SqliteStorage implements CopyStorage {
     if (this.#isStopped) throw new CopyUnusable('the local copy is closed')
     if (this.#hasLostThread) throw new CopyUnusable('the thread of the local copy ended')
     this.#thread ??= this.#startThread()
+    if (!this.#keyring.isEmpty) this.#sendNewKeys(this.#thread)
     return this.#thread.rpc
+  }
+
+  #sendNewKeys({ rpc, keyIds }: Thread): void {
+    for (const key of this.#keyring.keys) {
+      if (keyIds.has(key.id)) continue
+      keyIds.add(key.id)
+      rpc.notify('addKey', key.reveal())
+    }
   }
 
   #startThread(): Thread {
@@ -107,6 +122,6 @@ export class SqliteStorage implements CopyStorage {
       this.#hasLostThread = true
       rpc.abort(new CopyUnusable('the thread of the local copy ended', cause))
     })
-    return { worker, rpc }
+    return { worker, rpc, keyIds: new Set() }
   }
 }

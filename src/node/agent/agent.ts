@@ -102,6 +102,7 @@ export class Agent {
     const copyDeps = {
       log,
       eventPages,
+      keyring,
       onCompared: async (comparison?: Comparison) => this.lostChanges?.onCompared(comparison),
       clock,
       random,
@@ -184,8 +185,9 @@ export class Agent {
       prepare: (events) => this.catalog.prepare(events),
       eventsMax: () => this.catalog.eventsMax(),
       load: async (reason) => {
-        // A load deletes the caches and voids the receipt, which the node needs in an outage.
-        if (this.#pull.isAway()) await log.head()
+        // A load deletes the caches and voids the receipt, which the node needs in an outage. A missing key
+        // is an outage that the node may not have noticed yet.
+        if (this.#pull.isAway() || !keyring.isEmpty) await log.head()
         this.#checkForLoss()
         this.cluster.clear()
         const stamp = await this.catalog.load(reason)

@@ -41,7 +41,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
   const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
-  const readCopy = () => readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities)
+  const readCopy = () =>
+    readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities, connection.keyring)
   return serviceOf(new GatewayConfiguration({ ...options, readCopy }))
 }
 

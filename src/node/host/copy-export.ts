@@ -7,6 +7,7 @@ import type { Snapshot } from '../../admin/declarative/planning/undo-plan.ts'
 import { countOtherRows } from '../../admin/declarative/reading/other-rows.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
+import { Keyring } from '../../base/keyring.ts'
 import { systemRandom } from '../../base/random.ts'
 import { type CopySnapshot, readSnapshot } from '../../catalog/local-copy/copy-snapshot.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
@@ -36,7 +37,7 @@ export interface CopyExport {
 
 /** @throws {CopyUnusable} */
 export async function exportCopy(folder: string, { config, path }: LoadedConfig): Promise<CopyExport> {
-  const snapshot = await readSnapshot(folder, systemClock)
+  const snapshot = await readSnapshot(folder, systemClock, new Keyring(config.keyring_keys))
   // The rows of a plugin that does not load are exported as they are.
   const versions = await pluginVersions(config.custom_plugins, path)
   const { plugins } = await loadUsablePlugins(config.custom_plugins, path, versions)
@@ -67,8 +68,9 @@ export async function exportCopy(folder: string, { config, path }: LoadedConfig)
 export async function readConfiguredRows(
   folder: string,
   entities: ReadonlyMap<string, Entity>,
+  keyring: Keyring,
 ): Promise<Snapshot> {
-  const snapshot = await readSnapshot(folder, systemClock)
+  const snapshot = await readSnapshot(folder, systemClock, keyring)
   const absent = configuredTables(entities)
     .values()
     .find(({ name }) => !snapshot.rows.has(name))

@@ -4,6 +4,7 @@ import { chmod, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { CopyStorage } from '../../catalog/local-copy/copy-storage.ts'
 import type { ReceiptStorage } from '../../catalog/local-copy/receipt.ts'
@@ -26,6 +27,7 @@ export interface CopyFolder {
 export async function openCopyFolder(
   config: Config,
   seal: Seal,
+  keyring: Keyring,
   { clock, logger }: SystemServices,
   resources: CleanupStack,
 ): Promise<CopyFolder | undefined> {
@@ -45,8 +47,8 @@ export async function openCopyFolder(
     .then(() => chmod(path, 0o700))
     .catch(warn('the folder of the local copy cannot be prepared'))
   return {
-    storage: resources.use('copy storage', new SqliteStorage(path, clock)),
-    receipts: resources.use('receipt file', new ReceiptFile(receiptFile, seal)),
+    storage: resources.use('copy storage', new SqliteStorage(path, clock, keyring)),
+    receipts: resources.use('receipt file', new ReceiptFile(receiptFile, seal, keyring)),
   }
 }
 

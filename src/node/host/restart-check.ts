@@ -10,6 +10,7 @@ import { Database } from '../../datastore/postgres/database.ts'
 import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
 import { neededMigrations, ownModules, requirePostgres15 } from '../../datastore/postgres/migrate.ts'
+import { requireKey } from '../../datastore/postgres/sealing.ts'
 import type { LoadedConfig } from '../../settings/config.ts'
 import { readCopyId } from '../control/token.ts'
 import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
@@ -35,8 +36,9 @@ export async function requireRestartable(
   const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
   const datastore = await openDatastore(config, services, new CleanupStack())
   const { receiptFile, controlFile } = workingDirAt(config.working_dir)
-  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile)).catch(() => undefined)
   const database = new Database({ ...datastore.options, poolSize: 1 }, services)
+  const copyId = await readCopyId(controlFile)
+  const receipt = await readReceipt(receiptFile, copyId, database.keyring).catch(() => undefined)
   database.gate.attach({
     heldCluster: async () => ((await bringsConfiguration(config)) ? undefined : clusterOf(receipt)),
     onMended: () => undefined,
@@ -64,6 +66,7 @@ async function requireUsable(database: Database): Promise<void> {
   const inspection = await inspect(database.ungated, neededMigrations(ownModules))
   await database.gate.requireMigratable(inspection)
   if (inspection.flaw) return
+  requireKey(database.keyring, inspection.keyId ?? null)
   await database.requireWritable()
 }
 

@@ -47,7 +47,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   const { setup, services, life, later, database } = node
   const { clock, logger } = services
   const { config } = setup
-  const folder = await openCopyFolder(config, node.nodeFiles, services, life.resources)
+  const folder = await openCopyFolder(config, node.nodeFiles, database.keyring, services, life.resources)
   const resolver = createResolver(node.setup.config, node.services.clock)
   const upstreams = life.resources.use('upstreams', createMonitor(node, resolver))
   const targetMarks = new TargetMarks(upstreams)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import { describeError } from '../../../src/base/errors.ts'
+import { Keyring } from '../../../src/base/keyring.ts'
 import { readSnapshot } from '../../../src/catalog/local-copy/copy-snapshot.ts'
 import type { StoredCopy } from '../../../src/catalog/local-copy/copy-storage.ts'
 import { CopyStore } from '../../../src/catalog/local-copy/copy-store.ts'
@@ -191,7 +192,11 @@ describe('reads of the local copy', () => {
     it('says that the copy is behind its receipt', async () => {
       const behind = await duplicate()
       const { id: copyId, stamp } = (await node.storage.readState()) as StoredCopy
-      const receipts = new ReceiptFile(join(behind, 'receipt'), { copyId, setCopyId: async () => {} })
+      const receipts = new ReceiptFile(
+        join(behind, 'receipt'),
+        { copyId, setCopyId: async () => {} },
+        new Keyring(),
+      )
       const registration = {
         name: 'a',
         address: 'a:1',

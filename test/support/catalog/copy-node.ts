@@ -25,12 +25,13 @@ export class CopyNode {
   readonly #follower: Follower
 
   constructor(database: Database, folder: string, options: Partial<CopyOptions> = {}) {
-    this.storage = new SqliteStorage(folder, parts.clock)
+    this.storage = new SqliteStorage(folder, parts.clock, database.keyring)
     this.#log = new PostgresEventLog(database)
     this.copy = new LocalCopy({
       storage: this.storage,
       log: this.#log,
       eventPages: new EventPages(database),
+      keyring: database.keyring,
       isAskedFirst: false,
       ...options,
       ...parts,
@@ -40,6 +41,7 @@ export class CopyNode {
       entities: shippedTables,
       projected: shippedTables.filter(({ whole }) => whole),
       store: this.store,
+      keyring: database.keyring,
       follower: {
         waitForPosition: (position) => this.#follower.waitForPosition(position, 60_000),
         checkHead: (sent, answered) => this.#follower.checkHead(sent, answered),

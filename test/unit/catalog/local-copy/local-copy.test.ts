@@ -133,6 +133,7 @@ describe('the local copy', () => {
     }
     const copy = new LocalCopy({
       storage: disk,
+      keyring: new Keyring(),
       isAskedFirst: false,
       pageRows: 2,
       onCompared,

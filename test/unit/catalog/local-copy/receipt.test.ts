@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { addMs, readClocks } from '../../../../src/base/clock.ts'
+import { Keyring } from '../../../../src/base/keyring.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { type Applicant, findObstacle, type Receipt } from '../../../../src/catalog/local-copy/receipt.ts'
-import { ReceiptFile } from '../../../../src/catalog/local-copy/receipt-file.ts'
+import { ReceiptFile, readReceipt } from '../../../../src/catalog/local-copy/receipt-file.ts'
 import { ReceiptKeeper } from '../../../../src/catalog/local-copy/receipt-keeper.ts'
 import { prepareDeparture } from '../../../../src/cluster/membership/departure.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -211,7 +212,7 @@ describe('ReceiptFile', () => {
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-receipt-'))
     path = join(dir, 'receipt')
-    file = new ReceiptFile(path, seal)
+    file = new ReceiptFile(path, seal, new Keyring())
     await file.write({ ...receipt, circumstances: { long: 'x'.repeat(5000) } })
     await file.write(receipt)
   })
@@ -226,6 +227,39 @@ describe('ReceiptFile', () => {
     expect(await file.read()).to.equal(undefined)
   })
 
+  describe('with an active key', () => {
+    const { registration } = receipt
+    const withSecret = {
+      ...receipt,
+      registration: { ...registration, credentials: { id: 'c', secret: 's3cret' } },
+    }
+    const keyring = new Keyring()
+
+    beforeEach(async () => {
+      // The bytes 0 to 31.
+      keyring.replace(['AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8='])
+      keyring.setActive(keyring.keys[0])
+      const sealing = new ReceiptFile(path, seal, keyring)
+      await sealing.write(withSecret)
+      sealing.stop()
+    })
+
+    it('has the secret in the released form', async () => {
+      expect(await readFile(path, 'utf8'))
+        .to.include('"secret":"$troop$1$40ea3131233fbb1d$_KWgHck6kB_9Lbm1FPz3mI8cOESE-JIfqZh97i67Ft1OvA"')
+        .and.not.include('s3cret')
+      expect(await readReceipt(path, seal.copyId, keyring)).to.deep.equal(withSecret)
+    })
+
+    it('names the missing key, and survives being written back without it', async () => {
+      const unopened = (await file.read()) as Receipt
+      const applicant = { ...registration, circumstances: {}, mode: 'always', refusesStale: false } as const
+      expect(findObstacle(unopened, applicant, 0)).to.include('sealed with the key 40ea3131233fbb1d')
+      await file.write(unopened)
+      expect(await readReceipt(path, seal.copyId, keyring)).to.deep.equal(withSecret)
+    })
+  })
+
   it('takes a torn receipt as void', async () => {
     await writeFile(path, (await readFile(path, 'utf8')).replace('"position":7', '"position":6'))
     expect(await file.read()).to.equal(undefined)
@@ -237,7 +271,7 @@ describe('ReceiptFile', () => {
   })
 
   it('breaks the seal if the file cannot be deleted', async () => {
-    await new ReceiptFile(dir, seal).write(undefined)
+    await new ReceiptFile(dir, seal, new Keyring()).write(undefined)
     expect(seal.copyId).to.equal(undefined)
   })
 })
