@@ -35,13 +35,17 @@ async function createFunctions(db: Kysely<unknown>): Promise<void> {
   const { rows } = await sql<{ name: string }>`select current_schema() as name`.execute(db)
   const schema = rows[0]?.name as string
   const path = sql`set search_path = ${sql.id(schema)}, pg_temp`
-  // A stable function reads the snapshot of the statement that calls it.
+  // A stable function reads the snapshot of the statement that calls it. After a restore or a failover,
+  // an activation of another key can have the same position.
   await sql`
-    create or replace function require_activation(expected bigint) returns boolean
+    create or replace function require_activation(expected bigint, expected_key text) returns boolean
     language plpgsql stable ${path}
     as $require$
+    declare
+      newest record;
     begin
-      if expected = (select coalesce(max(id), 0) from datastore_keyring) then return true; end if;
+      select id, key_id into newest from datastore_keyring order by id desc limit 1;
+      if expected = coalesce(newest.id, 0) and expected_key is not distinct from newest.key_id then return true; end if;
       raise exception 'the statement was sealed for another activation of the keyring'
         using errcode = 'object_not_in_prerequisite_state', constraint = 'require_activation';
     end $require$`.execute(db)

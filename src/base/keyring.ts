@@ -5,7 +5,9 @@
 //
 // The cipher is AES-256-GCM (NIST SP 800-38D), with the table and the column as associated data. The nonce is
 // an HMAC of these and the value, so equal values of one column give equal texts, and indexes keep working.
-// That reveals lengths and equality. Two different values share a nonce as rarely as two random nonces do.
+// That reveals lengths and equality. Two different values share a nonce as rarely as two random nonces do, so
+// the standard's limit applies (8.3): a key may seal 2^32 different values, those of lookups included. The
+// standard itself allows only counted and random nonces (8.2), so Troop does not claim to conform to it.
 import {
   createCipheriv,
   createDecipheriv,
@@ -15,8 +17,8 @@ import {
   type KeyObject,
 } from 'node:crypto'
 
-export const sealedPrefix = '$troop$'
-
+/** It takes any version, so that no node mistakes a later form for a clear value. */
+const sealedStart = /^\$troop\$\d+\$/
 const sealedForm = /^\$troop\$1\$([\da-f]{16})\$/
 const [nonceBytes, tagBytes] = [12, 16]
 const cipherOptions = { authTagLength: tagBytes }
@@ -40,12 +42,12 @@ export class SealingKey {
   constructor(text: string) {
     const secret = Buffer.from(text, 'base64')
     if (secret.length !== 32) throw new RangeError(`a key of the keyring has 32 bytes, not ${secret.length}`)
-    // The secret is uniformly random, so HKDF needs no salt (RFC 5869, 3.1).
+    // The secret is uniformly random, so HKDF needs no salt (RFC 5869, 3.1 and 3.3).
     const derive = (use: string) =>
       createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', `troop 1 ${use}`, 32)))
     this.id = createHmac('sha256', secret).update('troop key id').digest('hex').slice(0, 16)
     this.#text = text
-    this.#start = `${sealedPrefix}1$${this.id}$`
+    this.#start = `$troop$1$${this.id}$`
     this.#forCipher = derive('cipher')
     this.#forNonces = derive('nonce')
     this.#forDigests = derive('digest')
@@ -159,6 +161,11 @@ export class Keyring {
   open(place: Place, sealed: string): string | undefined {
     return this.find(keyIdOf(sealed))?.open(place, sealed)
   }
+}
+
+/** Returns true if a text begins like a sealed one, even if the rest is damaged. */
+export function looksSealed(text: string): boolean {
+  return sealedStart.test(text)
 }
 
 /** Returns the id of the key that has sealed a text; undefined for any other text. */

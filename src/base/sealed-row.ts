@@ -5,7 +5,8 @@
 // Opening never fails. A value that cannot be opened stays as it is, so that nothing is lost, and
 // `findSealed` finds it.
 import { isObject, type Json, type JsonObject, mapObject, type Row } from './json.ts'
-import { type Keyring, keyIdOf, type Place, type SealingKey, sealedPrefix } from './keyring.ts'
+import { type Keyring, keyIdOf, looksSealed, type Place, type SealingKey } from './keyring.ts'
+import { isStorable } from './text.ts'
 
 export const sealedMember = '$sealed'
 const referencesMember = '$references'
@@ -27,10 +28,11 @@ export interface SealedValue {
  * @param isKey  true if rows are found by the value. All such values are sealed, references too.
  */
 export function sealValue(key: SealingKey, place: Place, value: Json, isKey: boolean): Json {
+  // Postgres must refuse what it cannot store in clear, or the keyring could never be switched off.
+  if (!canBeStored(value)) return value
   if (isObject(value)) return sealObject(key, place, value)
   if (typeof value !== 'string' || (!isKey && wholeReference.test(value))) return value
-  // Postgres refuses a zero byte. Sealed, it would be stored, and could never be stored in clear again.
-  return value.includes('\0') ? value : key.seal(place, value)
+  return key.seal(place, value)
 }
 
 /** Returns the same row if it has nothing to open. */
@@ -76,8 +78,14 @@ export function whyUnopened(keyring: Keyring, { keyId }: SealedValue): string {
 }
 
 function sealedTextOf(value: Json): string | undefined {
-  if (typeof value === 'string') return value.startsWith(sealedPrefix) ? value : undefined
+  if (typeof value === 'string') return looksSealed(value) ? value : undefined
   return isObject(value) && sealedMember in value ? String(value[sealedMember]) : undefined
+}
+
+function canBeStored(value: Json): boolean {
+  if (typeof value === 'string') return isStorable(value)
+  if (typeof value !== 'object' || value === null) return true
+  return Object.entries(value).every(([name, member]) => isStorable(name) && canBeStored(member as Json))
 }
 
 function sealObject(key: SealingKey, place: Place, value: JsonObject): JsonObject {

@@ -106,7 +106,7 @@ export class PostgresRegistry implements Registry {
 
   async replaceSecret(former: string, secret: string): Promise<Credentials> {
     await this.#writeSecret(
-      (seal) => sql`update cluster set secret = ${seal(secret)} where secret = ${seal(former)}`,
+      (seal) => sql`update cluster set secret = ${seal(secret)} where secret in (${seal(former)}, ${former})`,
     )
     return this.credentials(secret)
   }

@@ -17,7 +17,7 @@ import type { Tables } from '../postgres/tables.ts'
 import { toRefusal } from '../rows/constraints.ts'
 import { ActivationRefused } from './errors.ts'
 import { countRows, findTables, type SealedTable } from './sealed-tables.ts'
-import { rewriteTable } from './table-rewrite.ts'
+import { lockTables, rewriteTable } from './table-rewrite.ts'
 
 export interface ActivationRequest {
   /** Null switches the keyring off. */
@@ -151,6 +151,7 @@ async function rewrite(
 ): Promise<number> {
   const columns = Object.fromEntries(keyId === null ? [] : tables.map(({ name, kinds }) => [name, kinds]))
   const sealing = new Sealing(keyring, { id: 0, key_id: keyId, columns })
+  await lockTables(trx, rewritten)
   const rows = await countRows(trx, rewritten)
   let done = 0
   onProgress({ done, rows })

@@ -26,7 +26,16 @@ const rowsAtOnce = 1000
 const keyLengthMax = 2680
 
 /**
- * Yields the number of rows after each batch.
+ * Must come before the first rewrite, whose triggers may lock the log. A writer that holds a later table and
+ * waits for the log would then be in a deadlock.
+ */
+export async function lockTables(trx: Trx, tables: readonly SealedTable[]): Promise<void> {
+  for (const { name } of tables)
+    await sql`lock table ${sql.id(name)} in share row exclusive mode`.execute(trx)
+}
+
+/**
+ * Yields the number of rows after each batch. The table must be locked.
  * @param sealing  of the new activation
  * @throws {ActivationRefused} with the row that is in the way
  */
@@ -37,7 +46,6 @@ export async function* rewriteTable(
   sealing: Sealing,
 ): AsyncGenerator<number> {
   const name = sql.id(table.name)
-  await sql`lock table ${name} in share row exclusive mode`.execute(trx)
   const triggers = await findTriggers(trx, table)
   for (const trigger of triggers)
     await sql`alter table ${name} disable trigger ${sql.id(trigger)}`.execute(trx)
@@ -55,6 +63,10 @@ export async function* rewriteTable(
     await sql`alter table ${name} enable always trigger ${sql.id(trigger)}`.execute(trx)
   const key = keyring.find(sealing.activation.key_id ?? undefined)
   if (key) await refuseOtherKeys(trx, table, key.start)
+  // The statistics of the planner quote values, which would stay in clear or under the former key.
+  await sql`analyze ${name} (${sql.join(Object.keys(table.kinds).map((column) => sql.id(column)))})`.execute(
+    trx,
+  )
 }
 
 /** Dropping a trigger would stop readers, so those of a former key are only disabled. */
@@ -90,8 +102,11 @@ function reseal({ name, kinds }: SealedTable, row: StoredRow, keyring: Keyring, 
   const unopened = findSealed(opened)
   if (unopened) throw refusal(unopened.column, whyUnopened(keyring, unopened))
   const sealed = sealing.sealFilter(name, opened)
+  // A value that does not grow has fitted before.
   const isTooLong = (column: string) =>
-    kinds[column] === 'key' && sealing.isSealed(name, column) && String(sealed[column]).length > keyLengthMax
+    kinds[column] === 'key' &&
+    sealing.isSealed(name, column) &&
+    String(sealed[column]).length > Math.max(keyLengthMax, String(row.values[column]).length)
   const tooLong = Object.keys(kinds).find(isTooLong)
   if (tooLong) throw refusal(tooLong, 'is too long for an index once it is sealed')
   return sealed

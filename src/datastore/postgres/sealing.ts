@@ -44,7 +44,8 @@ export class Sealing {
 
   /** Returns a condition that fails the statement if its snapshot has another activation. */
   get check(): RawBuilder<boolean> | undefined {
-    return this.#keyring.isEmpty ? undefined : sql`require_activation(${sql.lit(this.activation.id)})`
+    const { id, key_id } = this.activation
+    return this.#keyring.isEmpty ? undefined : sql`require_activation(${sql.lit(id)}, ${sql.lit(key_id)})`
   }
 
   isSealed(table: string, column: string): boolean {

@@ -12,7 +12,7 @@ import type { Lookup, Table } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { DatastoreError, isUntranslatable } from '../postgres/errors.ts'
 import type { Sealing } from '../postgres/sealing.ts'
-import { isOvertaken } from '../postgres/sealing-source.ts'
+import { isOvertaken, SealingSource } from '../postgres/sealing-source.ts'
 import type { Tables } from '../postgres/tables.ts'
 import { toRefusal } from './constraints.ts'
 import { PageBatcher } from './page-batcher.ts'
@@ -49,12 +49,15 @@ interface KeySearch {
 export class PostgresStore extends PostgresReader implements Store {
   readonly #database: Database
   readonly #replica: Replica
+  /** The replica may lag behind an activation, and must answer while the primary is away. */
+  readonly #replicaSealing: SealingSource
   readonly #pages: PageBatcher
 
   constructor(database: Database, { clock = systemClock, logger = silentLogger }: Partial<Watch> = {}) {
     super(database.primary, (read) => database.sealing.use(read))
     this.#database = database
     this.#replica = new Replica({ database, clock, logger })
+    this.#replicaSealing = new SealingSource(database.replica, database.keyring)
     this.#pages = new PageBatcher(database.primary)
   }
 
@@ -65,19 +68,19 @@ export class PostgresStore extends PostgresReader implements Store {
     source: ReadSource,
     relations: readonly Relation[] = [],
   ): Promise<FoundRows> {
-    return this.#database.sealing.use((sealing) => {
-      const hasKeys = (some: readonly Key[]) => ({
-        where: matchesAny(sealing, entity, filtersOf(lookup, some)),
-        check: sealing.check,
-      })
-      const search = { entity, keys, hasKeys }
-      const read = async (db: Kysely<Tables>) => {
+    const { primary, sealing: ofPrimary } = this.#database
+    const read = (db: Kysely<Tables>) =>
+      (db === primary ? ofPrimary : this.#replicaSealing).use(async (sealing) => {
+        const hasKeys = (some: readonly Key[]) => ({
+          where: matchesAny(sealing, entity, filtersOf(lookup, some)),
+          check: sealing.check,
+        })
+        const search = { entity, keys, hasKeys }
         const found = (await tryWithRelated(db, search, relations)) ?? (await readUnderKeys(db, search))
         return openFound(sealing, entity, found)
-      }
-      if (source === 'primary') return read(this.#database.primary)
-      return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
-    })
+      })
+    if (source === 'primary') return read(primary)
+    return source === 'replica' ? this.#replica.read(read) : this.#replica.readAlone(read)
   }
 
   scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {

@@ -1,6 +1,9 @@
 // The store across activations of the keyring, which another process makes.
+import { hash } from 'node:crypto'
 import { expect } from 'chai'
+import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
+import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import { activateKey, readKeyring } from '../../../src/datastore/keyring/keyring.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { migrateUp } from '../../../src/datastore/postgres/migrate.ts'
@@ -33,11 +36,11 @@ describe('a store with a keyring', () => {
     activateKey(database.options, { keyId, columns: sealedColumnsOf(kong08Plugins), actor: 'test' })
   const insert = (key: string) => store.write('test', (rows) => rows.insert(keys, { consumer, key }))
   const activeKey = async () => (await readKeyring(database)).active
-  const untilWaiting = (count: number) =>
+  const untilWaiting = (count: number, event = 'advisory') =>
     askUntil(
       () =>
         test.query(
-          `select from pg_stat_activity where datname = current_database() and wait_event = 'advisory'`,
+          `select from pg_stat_activity where datname = current_database() and wait_event = '${event}'`,
         ),
       ({ length }) => length === count,
     )
@@ -134,6 +137,117 @@ describe('a store with a keyring', () => {
     expect((await test.query('select body from events where position = $1', [logged]))[0].body).to.contain(
       keys.name,
     )
+  })
+
+  it('rotates the longest key that it has accepted @slow', async () => {
+    await activate(first.id)
+    // Postgres cannot compress this text.
+    const text = Array.from({ length: 50 }, (_, i) => hash('sha256', `${i}`, 'base64')).join('')
+    await insert(text.slice(0, 1970))
+    await activate(second.id)
+    expect(await store.read(keys, { key: text.slice(0, 1970) })).to.include({ consumer })
+  })
+
+  it('refuses the texts that Postgres refuses in clear, so that it can be switched off @slow', async () => {
+    await activate(first.id)
+    for (const text of ['a\0', 'a\ud800']) {
+      const plugin = { name: 'request-termination', protocols: [], config: { deep: [{ text }] } }
+      const written = [
+        insert(text),
+        store.write('test', (rows) => rows.insert(gatewayTables.plugins, plugin)),
+      ]
+      const outcomes = await Promise.allSettled(written)
+      expect(outcomes.map((one) => 'reason' in one && one.reason.sqlState.slice(0, 2))).to.deep.equal([
+        '22',
+        '22',
+      ])
+    }
+    await activate(null)
+  })
+
+  it('leaves no clear key in the statistics of Postgres @slow', async () => {
+    await insert('secret too')
+    await test.query('analyze')
+    const statistics = async () =>
+      JSON.stringify(
+        await test.query(`select histogram_bounds::text from pg_stats where tablename = $1`, [keys.name]),
+      )
+    expect(await statistics()).to.contain('secret too')
+    await activate(first.id)
+    expect(await statistics()).not.to.contain('secret')
+  })
+
+  it('notices another key at the same position, as after a restore @slow', async () => {
+    await activate(first.id)
+    await store.read(keys, { key: 'secret' })
+    await activate(second.id)
+    await test.query(`delete from datastore_keyring where key_id = '${first.id}'`)
+    await test.query('update datastore_keyring set id = id - 1')
+    expect(await store.read(keys, { key: 'secret' })).to.include({ consumer })
+  })
+
+  it('reads from the replica after an activation while the primary is away @slow', async () => {
+    await activate(first.id)
+    const { host, port, user, password, database: name } = test
+    const readUrl = `postgres://${user}:${password}@${host}:${port}/${name}`
+    const alone = openDatabase(test, { ...patientDatabase, keyringKeys: [first.text], readUrl })
+    try {
+      alone.sealing.read = () => Promise.reject(new Error('the primary is away'))
+      const found = await new PostgresStore(alone).find(keys, byKey, [['secret']], 'replica-only')
+      expect(found.value.map(({ key }) => key)).to.deep.equal(['secret'])
+    } finally {
+      await alone.stop()
+    }
+  })
+
+  it('replaces a secret of the cluster that SQL has set @slow', async () => {
+    const registry = new PostgresRegistry(database)
+    await activate(first.id)
+    await registry.credentials('offered')
+    await test.query(`update cluster set secret = 'by SQL'`)
+    expect((await registry.replaceSecret('by SQL', 'new')).secret).to.equal('new')
+  })
+
+  it('leaves the log to a writer for whose table it waits @slow', async () => {
+    // Sealing this row ends a requirement of a version, which locks the log.
+    const plugin = {
+      name: 'request-transformer',
+      protocols: [],
+      config: { add: { headers: ['a:$(1 + 1)'] } },
+    }
+    await store.write('test', (rows) => rows.insert(gatewayTables.plugins, plugin))
+    const writer = new pg.Client({ ...test })
+    await writer.connect()
+    await writer.query('begin; delete from oauth2_tokens')
+    const activated = activate(first.id)
+    await untilWaiting(1, 'relation')
+    const { rows } = await writer.query(
+      `select pg_try_advisory_xact_lock(hashtextextended('troop:public', 0)) as got`,
+    )
+    await Promise.all([writer.end(), activated])
+    expect(rows).to.deep.equal([{ got: true }])
+  })
+
+  it('rotates the table of a plugin that the activating node lacks, and forgets a dropped one @slow', async () => {
+    await test.query(`create table badges (code text unique); insert into badges values ('gold'), (null)`)
+    const codes = async () =>
+      (await test.query('select code from badges order by code')).map(({ code }) => code)
+    await activateKey(database.options, {
+      keyId: first.id,
+      columns: { badges: { code: 'value' } },
+      actor: 'test',
+    })
+    await activate(second.id)
+    expect((await codes())[0]).to.contain(second.id)
+    await activate(null)
+    expect(await codes()).to.deep.equal(['gold', null])
+    await activateKey(database.options, {
+      keyId: first.id,
+      columns: { badges: { code: 'key' } },
+      actor: 'test',
+    })
+    await test.query('drop table badges')
+    await activate(second.id)
   })
 
   it('keeps older nodes away until the log has no sealed event @slow', async () => {

@@ -1,0 +1,35 @@
+// The released version 0.4.0 and this one: 0.4.0 cannot open sealed values.
+import { expect } from 'chai'
+import { asking } from '../../support/admin/users.ts'
+import { testKey } from '../../support/node/keyring.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { checkOutRelease } from '../../support/node/released-checkout.ts'
+
+describe('a keyring beside version 0.4.0', () => {
+  it('seals nothing while that version runs, and keeps it from starting afterwards', async function () {
+    await using resources = new AsyncDisposableStack()
+    const release = resources.adopt(await checkOutRelease(this, '7fb5500b'), (made) => made.remove())
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const older = await NodeProcess.prepare(
+      group.database,
+      { cluster: patientCluster },
+      { checkout: release.dir },
+    )
+    group.nodes.push(older)
+    await older.launch()
+    const key = testKey('first')
+    const ask = asking(await group.start({ keyring_keys: [key.text] }), '')
+
+    await ask('POST /consumers', { username: 'mira' })
+    await ask('POST /consumers/mira/key-auth', { key: 'clear' })
+    expect((await older.askGateway('GET', '/key-auths/clear')).status).to.equal(200)
+    expect((await ask('POST /keyring/activate', { key: key.id })).text).to.include('did not confirm the key')
+
+    older.signal('SIGTERM')
+    await older.ended()
+    expect((await ask('POST /keyring/activate', { key: key.id })).status).to.equal(200)
+    expect(await older.launch().catch(String)).to.include('requires troop 0.5.0')
+  })
+})
