@@ -39,6 +39,7 @@ import * as windowCounts from './gateway/0023_window_counts.ts'
 import * as standbyTargets from './gateway/0024_standby_targets.ts'
 import * as users from './gateway/0025_users.ts'
 import * as keyring from './gateway/0026_keyring.ts'
+import * as fileVaults from './gateway/0027_file_vaults.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -90,4 +91,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0024_standby_targets': standbyTargets,
   '0025_users': users,
   '0026_keyring': keyring,
+  '0027_file_vaults': fileVaults,
 }

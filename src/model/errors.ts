@@ -7,6 +7,8 @@ import { isMalformed } from './regex/regex.ts'
 import { takesNoMask } from './tables/masks.ts'
 import { takesNoReference } from './tables/reference-text.ts'
 
+export const insteadOfHcv = "let Vault's agent write files for the vault fs (docs/guides/vault.md)"
+
 export interface ErrorResponse {
   readonly status: number
   readonly body: JsonObject
@@ -113,7 +115,7 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
   'secret-mask': () => takesNoMask,
   'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',
   'secret-placeholder': () => 'this placeholder was not filled, and would itself be the secret',
-  'vault-name': (name) => `vault '${name}' is not installed`,
+  'vault-name': (name) => `vault '${name}' is not installed${name === 'hcv' ? `: ${insteadOfHcv}` : ''}`,
   'sni-repeated': (name) => `${name} is duplicated`,
   'sni-taken': (name, certificate) => `${name} already associated with existing certificate '${certificate}'`,
   'route-protocols': () => "must match the associated route's protocols",

@@ -1,12 +1,16 @@
 // Reads a configuration. The environment overrides the file, which overrides Kong's variables and the
 // defaults.
+
 import { existsSync } from 'node:fs'
-import { access, constants, readFile } from 'node:fs/promises'
+import { access, constants, readFile, realpath } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { homeDir } from '../base/os/home.ts'
+import { readVaultFolder } from '../base/os/vault-folder.ts'
 import { decodeText } from '../base/text.ts'
+import { pathBelow } from '../base/vault-files.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { ignoreVariables, kongVariables, translateVariables } from './kong-env/kong-env.ts'
+import { isFileReference } from './kong-env/references.ts'
 import { readKongSources } from './kong-env/sources.ts'
 import {
   type ParsedSource,
@@ -62,14 +66,26 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
     ? await readKongSources(env, cwd)
     : { variables: kongVariables(env), faults: [], confPath: undefined }
   const around = { own: own.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
-  const ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
+  let ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
+  if (readsKong && variables.some(({ text }) => isFileReference(text))) {
+    // One of Kong's variables can name the folder, so it is known only now.
+    const folder = merge([ofKong, ...own], { home, cwd }).values.vault_fs_prefix
+    if (folder !== undefined)
+      ofKong = translateVariables(variables, { ...around, vaultFiles: await readVaultFolder(folder) })
+  }
   const merged = await withSecretFiles(merge([ofKong, ...own], { home, cwd }))
   const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
   const fromKong = ofKong.given.map(({ name }) => name)
   const templates = await checkTemplates(merged, fromKong)
   return {
     ...merged,
-    faults: [...faults, ...merged.faults, ...(await unreadableFiles(merged, hidden)), ...templates.faults],
+    faults: [
+      ...faults,
+      ...merged.faults,
+      ...(await unreadableFiles(merged, hidden)),
+      ...(await keyringInVault(merged)),
+      ...templates.faults,
+    ],
     warnings: [...ofKong.warnings, ...merged.warnings, ...templates.warnings],
     fromKong,
     kongConfPath: confPath,
@@ -169,6 +185,21 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
   const outcome = parseSetting(setting, setting.default, bases)
   if ('reason' in outcome) throw new TypeError(`a default is not valid: ${outcome.reason}`)
   return outcome.value
+}
+
+/** An administrator can send any file of the vault to a server of their own. */
+async function keyringInVault({ values, origins }: Merged): Promise<ConfigIssue[]> {
+  const { vault_fs_prefix: folder, keyring_keys_file: file } = values
+  if (folder === undefined || file === undefined) return []
+  const real = (path: string) => realpath(path).catch(() => path)
+  if ((pathBelow(folder, file) ?? pathBelow(await real(folder), await real(file))) === undefined) return []
+  const [property, reason] = [
+    'keyring_keys_file',
+    'the file lies in vault_fs_prefix, where references can read it',
+  ] as const
+  return [
+    { property, reason, value: file, place: origins.get(property), remedy: 'move it to another folder' },
+  ]
 }
 
 /** @param hidden  settings that hold a value from a secret */

@@ -141,7 +141,7 @@ export const vaults: Kind = {
   variant: 'env',
   nameOf: named('prefix'),
   mainFields: ['prefix', 'config', 'description', 'tags'],
-  labels: { 'config.prefix': 'Prefix of variables' },
+  labels: { 'config.prefix': 'Prefix of variables or files' },
   deletion: 'References to it no longer find their secrets.',
 }
 

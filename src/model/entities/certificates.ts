@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Json, Row } from '../../base/json.ts'
 import { whyTlsRefuses } from '../../base/net/certificate.ts'
+import type { PemPair } from '../../base/vault-files.ts'
 import { certificate, isVaultReference, privateKey } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, list, required, sni, text } from '../fields.ts'
@@ -12,6 +13,12 @@ const optional = { required: false } as const
 
 /** Marks the certificates and server names that the plugin acme has made, as in Kong. */
 export const acmeTag = 'managed-by-acme'
+
+/** The fields that have a certificate and its key. */
+export const pairFields = [
+  ['cert', 'key'],
+  ['cert_alt', 'key_alt'],
+] as const
 
 export const certificates: Entity = {
   name: 'certificates',
@@ -53,6 +60,15 @@ export const certificates: Entity = {
   ],
 }
 
+/** Also false if one of the texts is no PEM. */
+export function isKeyPair([cert, key]: PemPair): boolean {
+  try {
+    return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
+  } catch {
+    return false
+  }
+}
+
 function warnOfRefusal(pem: string): string | undefined {
   const reason = whyTlsRefuses(pem)
   return reason && `TLS refuses this certificate (${reason}), so every connection that needs it fails`
@@ -68,9 +84,7 @@ function keyPair(certField: string, keyField: string): EntityCheck {
     custom_entity_check: { field_sources: [certField, keyField] },
     check({ [certField]: cert, [keyField]: key }: Row) {
       if (!isPem(cert) || !isPem(key)) return undefined
-      return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
-        ? undefined
-        : new Fault('key-pair')
+      return isKeyPair([cert, key]) ? undefined : new Fault('key-pair')
     },
   }
 }

@@ -48,11 +48,11 @@ export function findUnusableCredential(
   if (field === undefined || !needsSecret(row)) return undefined
   const text = row[field] as string
   if (!tablesWithVaults.includes(table) || !isVaultReference(text)) return { field, reason: takesNoReference }
-  const { variable, value } = read(text)
+  const { variable, value, isFile, cause } = read(text)
   if (value !== undefined && !checkConstraints(sharedSecret, value)) return undefined
-  const source =
-    variable === undefined ? 'a vault that does not exist' : `$${variable}, which has no valid value`
-  return { field, reason: `refers to ${source}` }
+  if (!isFile && variable === undefined) return { field, reason: 'refers to a vault that does not exist' }
+  const source = isFile ? text : `$${variable}`
+  return { field, reason: `refers to ${source}, which has no valid value${cause ? `: ${cause}` : ''}` }
 }
 
 /** Public keys of jwt and public clients of oauth2 work without their secret. */

@@ -1,5 +1,6 @@
-// The values that `{vault://…}` stands for. The only kind of vault are the environment variables of the node.
+// The values that `{vault://…}` stands for: environment variables of the node, or the texts of its files.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { findFileValue, memberOf, type VaultFiles } from '../../base/vault-files.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import type { Field, Fields } from '../schema.ts'
 
@@ -41,39 +42,53 @@ function withoutNulls(record: JsonObject): JsonObject {
 }
 
 export interface VaultValue {
-  /** Name of the environment variable; undefined if there is no such vault. */
+  /** Name of the environment variable; undefined for a file, and if there is no such vault. */
   readonly variable: string | undefined
   readonly value: string | undefined
+  /** True if the reference names a file. */
+  readonly isFile?: true
+  /** A clause that says why there is no value, unless a variable or a vault is simply missing. */
+  readonly cause?: string
 }
 
+/** What the settings give to the vaults `env` and `fs`, which have no rows. */
+export interface VaultSources {
+  /** The setting `vault_env_prefix`. */
+  readonly envPrefix?: string | undefined
+  /** Undefined without the setting `vault_fs_prefix`. */
+  readonly files?: VaultFiles | undefined
+}
+
+/** An administrator can send the value of any reference to a server of their own. */
+const keyringVariables: readonly string[] = ['TROOP_KEYRING_KEYS', 'TROOP_KEYRING_KEYS_FILE']
+
 /**
- * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON.
- * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables,
- *   which `?prefix=` in the reference replaces
- * @param envPrefix  the prefix of the vault `env`, which has no row
+ * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON, and
+ * `{vault://fs/my-key}` the text of a file.
+ * @param findVault  returns the vault with a prefix. Its `config` can have one for the names of variables or
+ *   files, which `?prefix=` in the reference replaces
  */
 export function readReference(
   reference: string,
   findVault: (prefix: string) => Row | undefined,
   environment: Readonly<Record<string, string | undefined>>,
-  envPrefix = '',
+  { envPrefix = '', files }: VaultSources = {},
 ): VaultValue {
   const { host = '', pathname = '', searchParams } = URL.parse(reference.slice(1, -1)) ?? {}
-  const config = host === 'env' ? { prefix: envPrefix } : findVault(host)?.config
+  // Released versions allow a stored vault with the prefix `fs`, so it comes before the built-in one.
+  const vault: Row | undefined =
+    host === 'env'
+      ? { config: { prefix: envPrefix } }
+      : (findVault(host) ?? (host === 'fs' ? { name: 'fs', config: {} } : undefined))
   const [, name = '', member] = pathname.split('/')
-  if (!isObject(config) || name === '') return { variable: undefined, value: undefined }
-  const prefix = searchParams?.get('prefix') ?? config.prefix ?? ''
+  if (!vault || !isObject(vault.config) || name === '') return { variable: undefined, value: undefined }
+  const prefix = String(searchParams?.get('prefix') ?? vault.config.prefix ?? '')
+  if (vault.name === 'fs')
+    return { variable: undefined, isFile: true, ...findFileValue(files, reference, prefix) }
   const variable = `${prefix}${name}`.toUpperCase().replaceAll('-', '_')
+  // The system ends the name of a variable at a zero byte.
+  if (keyringVariables.includes(variable.split('\0')[0] as string))
+    return { variable, value: undefined, cause: 'no reference may read the keyring' }
   const value = environment[variable]
   return { variable, value: member && value !== undefined ? memberOf(value, member) : value }
-}
-
-function memberOf(text: string, name: string): string | undefined {
-  try {
-    const json: Json = JSON.parse(text)
-    const member = isObject(json) && Object.hasOwn(json, name) ? json[name] : undefined
-    return typeof member === 'string' ? member : undefined
-  } catch {
-    return undefined
-  }
 }

@@ -9,6 +9,7 @@ import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { RowChange } from '../../event-log/event.ts'
+import type { VaultSources } from '../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { JobFailure, JobRows, JobTools, Transacted } from '../../plugins/api/job.ts'
@@ -29,6 +30,7 @@ export interface PluginJobsDeps {
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
   readonly config: () => Config
+  readonly vaultSources: () => VaultSources
   readonly authorities: () => string | undefined
   readonly outgoingProxy: () => JobTools['outgoingProxy']
   readonly clock: Clock
@@ -38,6 +40,7 @@ export interface PluginJobsDeps {
 interface RunningJob {
   readonly row: Row
   readonly stopping: AbortController
+  readonly vaults: Vaults
   failures: readonly JobFailure[]
 }
 
@@ -84,6 +87,12 @@ export class PluginJobs {
     this.#restart()
   }
 
+  /** A restart can cost a job its work, so only the jobs that have read a file begin again. */
+  onVaultFilesChanged(): void {
+    for (const [name, { vaults }] of this.#jobs) if (vaults.usesFiles) this.#end(name)
+    this.#follow()
+  }
+
   async stop(): Promise<void> {
     this.#watch?.end()
     this.#withJobs = []
@@ -126,7 +135,9 @@ export class PluginJobs {
   }
 
   #begin(plugin: Plugin, row: Row): void {
-    const job = { row, stopping: new AbortController(), failures: [] }
+    const vaults = new Vaults(this.#deps.vaultSources)
+    for (const vault of this.#deps.agent.catalog.rows(gatewayTables.vaults)) vaults.insert(vault)
+    const job = { row, stopping: new AbortController(), vaults, failures: [] }
     this.#jobs.set(plugin.name, job)
     const run = this.#run(plugin, job).finally(() => this.#runs.delete(run))
     this.#runs.add(run)
@@ -144,10 +155,8 @@ export class PluginJobs {
   }
 
   #toolsOf(plugin: Plugin, job: RunningJob): JobTools {
-    const { agent, random, authorities, outgoingProxy, config } = this.#deps
-    const { row, stopping } = job
-    const vaults = new Vaults(() => ({ envPrefix: config().vault_env_prefix }))
-    for (const vault of agent.catalog.rows(gatewayTables.vaults)) vaults.insert(vault)
+    const { agent, random, authorities, outgoingProxy } = this.#deps
+    const { row, stopping, vaults } = job
     return {
       plugin: row,
       config: fillConfig(plugin, completeConfig(plugin, row.config as Row), row, vaults),

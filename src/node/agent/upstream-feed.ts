@@ -17,7 +17,7 @@ const { upstreams, targets, certificates, vaults, services, routes } = gatewayTa
 export class UpstreamFeed implements ChangeListener {
   readonly #catalog: Pick<AgentCatalog, 'rows'>
   readonly #monitor: Pick<HealthMonitor, 'update'>
-  readonly #vaultOptions: VaultOptions
+  readonly #vaultOptions: () => VaultOptions
   #upstreams = new Map<string, UpstreamRow>()
   #certificates = new Map<string, Row>()
   #vaults: Vaults
@@ -26,12 +26,12 @@ export class UpstreamFeed implements ChangeListener {
   constructor(
     catalog: Pick<AgentCatalog, 'rows'>,
     monitor: Pick<HealthMonitor, 'update'>,
-    vaultOptions: VaultOptions = {},
+    vaultOptions: () => VaultOptions = () => ({}),
   ) {
     this.#catalog = catalog
     this.#monitor = monitor
     this.#vaultOptions = vaultOptions
-    this.#vaults = new Vaults(() => vaultOptions)
+    this.#vaults = new Vaults(vaultOptions)
   }
 
   receive(message: ChangeMessage): void {
@@ -39,11 +39,20 @@ export class UpstreamFeed implements ChangeListener {
     else if (message.kind === 'changes') this.#apply(message.patches)
   }
 
+  onVaultFilesChanged(): void {
+    const ids = this.#withCertificates()
+    if (ids.length > 0) this.#update(new Set(ids), false)
+  }
+
+  #withCertificates(): string[] {
+    return [...this.#upstreams.values()].filter((row) => row.client_certificate).map(({ id }) => id)
+  }
+
   #replaceAll(): void {
     const before = this.#upstreams.keys()
     this.#upstreams = byId(this.#catalog.rows(upstreams) as readonly UpstreamRow[])
     this.#certificates = byId(this.#catalog.rows(certificates))
-    this.#vaults = new Vaults(() => this.#vaultOptions)
+    this.#vaults = new Vaults(this.#vaultOptions)
     for (const row of this.#catalog.rows(vaults)) this.#vaults.insert(row)
     this.#targets = groupedTargets()
     for (const row of this.#catalog.rows(targets) as readonly TargetRow[]) this.#targets.insert(row)
@@ -68,8 +77,7 @@ export class UpstreamFeed implements ChangeListener {
       } else if (entity === vaults.name) {
         if (row) this.#vaults.insert(row)
         else this.#vaults.remove(id)
-        for (const upstream of this.#upstreams.values())
-          if (upstream.client_certificate) changed.add(upstream.id)
+        for (const upstream of this.#withCertificates()) changed.add(upstream)
       }
     }
     if (changed.size > 0) this.#update(changed, patches.some(isRerouting))

@@ -4,6 +4,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { describeEnd } from '../../base/net/certificate.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
@@ -15,7 +16,8 @@ import { type RowCheck, rowChecks } from '../problems/row-checks.ts'
 
 export interface ForecastOptions {
   readonly plugins: readonly ShippedPlugin[]
-  readonly config: Pick<Config, 'proxy.upstream_verify' | 'vault_env_prefix'>
+  readonly config: Pick<Config, 'proxy.upstream_verify' | 'vault_env_prefix'> &
+    Partial<Pick<Config, 'vault_fs_prefix'>>
   readonly clock: Clock
 }
 
@@ -31,10 +33,10 @@ export class Forecast {
   readonly #pluginsInUse = new Set<unknown>()
   readonly #verifiedServices: string[] = []
 
-  constructor(options: ForecastOptions) {
+  constructor(options: ForecastOptions, files?: VaultFiles) {
     this.#options = options
     this.#checks = new Map(rowChecks(options.plugins).map((check) => [check.entity, check]))
-    this.#vaults = new Vaults(() => ({ envPrefix: options.config.vault_env_prefix }))
+    this.#vaults = new Vaults(() => ({ envPrefix: options.config.vault_env_prefix, files }))
   }
 
   /** Takes note of a stored row, and returns its warnings. Vaults must come before other rows. */

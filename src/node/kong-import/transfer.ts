@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
+import { readVaultFolder } from '../../base/os/vault-folder.ts'
 import type { Committed, Database } from '../../datastore/postgres/database.ts'
 import { WaitInterrupted } from '../../datastore/postgres/errors.ts'
 import { one } from '../../datastore/postgres/migration-session.ts'
@@ -104,13 +105,15 @@ async function tryLock(trx: Kysely<Tables>): Promise<boolean> {
   return (await one(trx, sql<{ got: boolean }>`select pg_try_advisory_xact_lock(${key}) as got`)).got
 }
 
-function withKong<T>(
+async function withKong<T>(
   { source, plugins, config, services, report, onFinding }: Transfer,
   use: (snapshot: KongSnapshot, options: ReaderOptions) => Promise<T>,
 ): Promise<T> {
   const streamListeners = config.stream_listen ?? []
   const model = new GatewayModel({ plugins: pluginTypes(plugins), streamListeners, ...services })
-  const forecast = new Forecast({ plugins, config, clock: services.clock })
+  const files =
+    config.vault_fs_prefix === undefined ? undefined : await readVaultFolder(config.vault_fs_prefix)
+  const forecast = new Forecast({ plugins, config, clock: services.clock }, files)
   return withKongSnapshot(source, (snapshot) => {
     report(`Reading Kong's tables in the schema ${snapshot.schema}`)
     return use(snapshot, { model, forecast, onFinding })

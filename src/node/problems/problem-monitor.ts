@@ -10,6 +10,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { SuspectTable } from '../../datastore/rows/suspect-rows.ts'
 import type { RowChange } from '../../event-log/event.ts'
+import type { VaultSources } from '../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { isStreamRoute } from '../../model/stream-plugins.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
@@ -23,8 +24,7 @@ export interface ProblemMonitorDeps {
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
   /** Returns problems that no check of a row finds: failed jobs of plugins, and lost changes. */
   readonly otherProblems?: () => readonly RowProblem[]
-  /** The setting `vault_env_prefix`. */
-  readonly envPrefix?: string | undefined
+  readonly vaultSources?: () => VaultSources
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -89,9 +89,14 @@ export class ProblemMonitor {
     return this.#scan()
   }
 
+  onVaultFilesChanged(): void {
+    if (this.#watch) void this.#scan()
+  }
+
   stop(): void {
     this.#scans++
     this.#watch?.end()
+    this.#watch = undefined
     this.#retry?.cancel()
     this.#expiryCheck?.cancel()
   }
@@ -200,7 +205,7 @@ export class ProblemMonitor {
 
   /** The vaults get no logger, since a missing value is reported as a problem. */
   #newVaults(): Vaults {
-    return new Vaults(() => ({ envPrefix: this.#deps.envPrefix }))
+    return new Vaults(() => this.#deps.vaultSources?.() ?? {})
   }
 }
 

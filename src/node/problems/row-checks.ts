@@ -2,8 +2,10 @@
 
 import type { Json, Row } from '../../base/json.ts'
 import { type Validity, validityOf } from '../../base/net/certificate.ts'
+import { pairKey, pathInVault } from '../../base/vault-files.ts'
 import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
 import { findPatternFault } from '../../model/regex/route-patterns.ts'
 import { isPlaceholder, placeholderStarts } from '../../model/secrets/placeholder-secrets.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
@@ -47,6 +49,7 @@ export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
     pluginCheck(apiPlugin, 'api_plugins', plugins, ['ssl']),
     ...entitiesOf(plugins).flatMap(credentialChecks),
     { table: gatewayTables.certificates, entity: 'certificates', find: checkCertificate },
+    { table: gatewayTables.vaults, entity: 'vaults', find: checkVault },
     {
       table: gatewayTables.ca_certificates,
       entity: 'ca_certificates',
@@ -125,14 +128,31 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
   const filled = vaults.fillCertificate(row)
   const missing = Object.keys(row).filter((field) => row[field] !== null && filled[field] === null)
   return [
-    ...missing.map((field) => ({
-      field,
-      closes: false,
-      reason: `${row[field]} has no valid value on this node`,
-    })),
+    ...missing.map((field) => {
+      const { cause } = vaults.read(String(row[field]))
+      const reason = `${row[field]} has no valid value on this node${cause ? `: ${cause}` : ''}`
+      return { field, closes: false, reason }
+    }),
+    ...pairFields.flatMap((fields) =>
+      fields.some((field) => missing.includes(field)) ? [] : checkPair(row, fields, vaults),
+    ),
     ...endOf('cert', filled.cert),
     ...endOf('cert_alt', filled.cert_alt),
   ]
+}
+
+function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults): Finding[] {
+  const pair = vaults.readPair(row, fields)
+  if (!pair || isKeyPair(pair)) return []
+  const kept = vaults.files?.formerPairs?.has(pairKey(pair)) ? '; the former pair stays in use' : ''
+  return [{ field: fields[1], closes: false, reason: `it does not fit the certificate${kept}` }]
+}
+
+function checkVault({ name, config }: Row, { files }: Vaults): Finding[] {
+  if (name !== 'fs') return []
+  if (!files) return [{ field: null, closes: false, reason: 'vault_fs_prefix is not set on this node' }]
+  if (pathInVault(files, String((config as Row).prefix ?? '')) !== undefined) return []
+  return [{ field: 'config.prefix', closes: false, reason: `it does not lie below ${files.folder}` }]
 }
 
 export function endOf(field: string | null, pem: Json | undefined): Finding[] {

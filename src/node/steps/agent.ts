@@ -8,6 +8,7 @@ import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
 import { NodePermits } from '../../limits/concurrency/node-permits.ts'
+import type { VaultSources } from '../../model/secrets/vault-values.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
@@ -22,6 +23,7 @@ import { copyOptions } from '../agent/copy-options.ts'
 import { probeTls } from '../agent/probe-tls.ts'
 import { TargetMarks } from '../agent/target-marks.ts'
 import { UpstreamFeed } from '../agent/upstream-feed.ts'
+import type { VaultWatcher } from '../agent/vault-watcher.ts'
 import { openCopyFolder } from '../host/copy-folder.ts'
 import { identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
@@ -41,6 +43,10 @@ export interface WithAgent extends WithDatabase {
   readonly permits: NodePermits
   readonly lostChanges: LostChangesFiles
   readonly staleness: ClusterOptions['staleness']
+  /** Undefined without `vault_fs_prefix`. */
+  readonly vault: VaultWatcher | undefined
+  /** Returns the present files each time. */
+  readonly vaultSources: () => VaultSources
 }
 
 export async function createAgent(node: WithDatabase): Promise<WithAgent> {
@@ -90,9 +96,53 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     'places',
     new NodePermits(agent.cluster, clock, ackTimeoutMs),
   )
-  const vaultOptions = { logger: logger.scope('balancing'), envPrefix: config.vault_env_prefix }
-  agent.catalog.attach(new UpstreamFeed(agent.catalog, upstreams, vaultOptions))
-  return { ...node, agent, upstreams, resolver, targetMarks, permits, lostChanges, staleness }
+  const vault = await watchVault(node, agent, () => feed.onVaultFilesChanged())
+  const vaultSources = () => ({ envPrefix: config.vault_env_prefix, files: vault?.files })
+  const vaultLogger = logger.scope('balancing')
+  const feed: UpstreamFeed = new UpstreamFeed(agent.catalog, upstreams, () => ({
+    ...vaultSources(),
+    logger: vaultLogger,
+  }))
+  agent.catalog.attach(feed)
+  return {
+    ...node,
+    agent,
+    upstreams,
+    resolver,
+    targetMarks,
+    permits,
+    lostChanges,
+    staleness,
+    vault,
+    vaultSources,
+  }
+}
+
+/** @param onChange  called before the later parts hear of a change */
+async function watchVault(
+  { setup, services, life, later }: WithDatabase,
+  { catalog }: Agent,
+  onChange: () => void,
+): Promise<VaultWatcher | undefined> {
+  const { vault_fs_prefix: folder, vault_env_prefix: envPrefix } = setup.config
+  if (folder === undefined) return undefined
+  const { VaultWatcher } = await import('../agent/vault-watcher.ts')
+  const watcher: VaultWatcher = new VaultWatcher({
+    folder,
+    envPrefix,
+    keyringKeys: () => setup.config.keyring_keys,
+    catalog,
+    onChange() {
+      onChange()
+      later.workers?.takeVaultFiles(watcher.files)
+      later.jobs?.onVaultFilesChanged()
+      later.problems?.onVaultFilesChanged()
+    },
+    clock: services.clock,
+    logger: services.logger.scope('node'),
+  })
+  await life.resources.use('files of the vault', watcher).start()
+  return watcher
 }
 
 function createMonitor(

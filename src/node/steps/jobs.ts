@@ -15,6 +15,7 @@ export function startJobs(node: WithProxy): WithJobs {
     hosts: node.pluginHosts,
     plugins: () => setup.plugins,
     config: () => setup.config,
+    vaultSources: node.vaultSources,
     authorities: () => setup.proxy.upstreamTls.authorities,
     outgoingProxy: () => setup.proxy.outgoingProxy,
   })

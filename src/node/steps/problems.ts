@@ -35,9 +35,10 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
       ...node.kongWatcher.problems,
       ...(later.jobs?.problems ?? []),
       ...node.lostChanges.problems,
+      ...(node.vault?.problems ?? []),
       ...loginProblems(node.database.logins.refusal),
     ],
-    envPrefix: setup.config.vault_env_prefix,
+    vaultSources: node.vaultSources,
     clock,
     logger: logger.scope('node'),
   })

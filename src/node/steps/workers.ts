@@ -39,6 +39,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     apisMax: config['metrics.apis_max'],
     rowWriter: writer,
     writeLines: node.logs.write,
+    vaultFiles: () => node.vaultSources().files,
     setup: {
       cacheBytes: cacheBytesOf(config).workers / count,
       nodeId,

@@ -10,6 +10,7 @@ import { type Listener, nameListeners } from '../../base/net/listener.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/threads/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/threads/shared-counters.ts'
 import { sharedDictionaryBuffer } from '../../base/threads/shared-dictionary.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { type CacheCounters, cacheCounterNames } from '../../catalog/cache/cache.ts'
 import type { AnswerLimits } from '../../cluster/answer-limits.ts'
@@ -60,6 +61,8 @@ export interface WorkerPoolOptions {
   /** Time that a worker may block before it is replaced; 0 for no limit. */
   readonly stallLimitMs: number
   readonly answerLimits: () => AnswerLimits
+  /** Returns the present files of the vault `fs`, for a worker that starts. */
+  readonly vaultFiles?: () => VaultFiles | undefined
   readonly setup: Pick<
     WorkerSetup,
     'nodeId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
@@ -294,6 +297,10 @@ export class WorkerPool {
     return { counts: answers.flatMap(({ value }) => value ?? []), isComplete }
   }
 
+  takeVaultFiles(files: VaultFiles): void {
+    for (const thread of this.#threads()) thread.takeVaultFiles(files)
+  }
+
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void {
     this.#keepsAlive = false
@@ -338,6 +345,7 @@ export class WorkerPool {
         number,
         stats,
         proxy: this.#proxy,
+        vaultFiles: this.#options.vaultFiles?.(),
         balancing: balancing.connect(number),
         subjectSlots: this.#subjectSlots,
         localCounters: this.#localCounters,

@@ -3,6 +3,7 @@
 import type { ErrorTemplateOptions } from '../../base/http/error-templates.ts'
 import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PermitReply } from '../../limits/concurrency/permit-client.ts'
 import type { OutgoingProxyOptions } from '../../plugins/api/host.ts'
@@ -81,6 +82,8 @@ export interface WorkerSetup {
   /** The worker refuses requests after this deadline (base/threads/deadline.ts). */
   readonly freshness: SharedArrayBuffer | undefined
   readonly proxy: ProxySetup
+  /** As of the worker's start. Undefined without the vault `fs`. */
+  readonly vaultFiles: VaultFiles | undefined
   readonly version: string
 }
 
@@ -112,6 +115,7 @@ export interface WorkerMethods {
   /** @param openSinceMs  undefined to count no open requests */
   takeActivity(openSinceMs: number | undefined): WorkerActivity
   answerPermits(replies: readonly PermitReply[]): void
+  takeVaultFiles(files: VaultFiles): void
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void
   /** Accepts no more requests and resolves once the open ones have finished; `cut` limits their time. */

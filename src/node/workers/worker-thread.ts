@@ -9,6 +9,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../catalog/worker-link.ts'
 import type { NodePermits } from '../../limits/concurrency/node-permits.ts'
@@ -158,6 +159,11 @@ export class WorkerThread implements WatchedThread {
   async endRequests(owner: RequestOwner, limitMs: number): Promise<EndedCounts | undefined> {
     if (!this.#mayHaveRequests) return undefined
     return this.#limit(this.#worker.call('endRequests', owner), limitMs, 'end the requests')
+  }
+
+  /** A worker that blocks takes them when it continues. */
+  takeVaultFiles(files: VaultFiles): void {
+    this.#worker.notify('takeVaultFiles', files)
   }
 
   /** Does not wait for the worker, which may block or have ended. */

@@ -15,6 +15,7 @@ import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
@@ -121,7 +122,11 @@ class ProxyWorker implements WorkerMethods {
     const logger = workerLogger((line) => agent.log(line), config.log_level)
     this.#logger = logger
     this.#hosts = createResolver(config, systemClock, new ProxyCounters(new Float64Array(stats.proxy)))
-    this.#routes = new RouteTables({ logger: logger.scope('proxy'), envPrefix: config.vault_env_prefix })
+    this.#routes = new RouteTables({
+      logger: logger.scope('proxy'),
+      envPrefix: config.vault_env_prefix,
+      files: setup.vaultFiles,
+    })
     this.#counters = new Float64Array(stats.proxy)
     this.#bodyBudget = new BodyBudget({
       ...bodyRoomOf(config),
@@ -268,6 +273,10 @@ class ProxyWorker implements WorkerMethods {
 
   answerPermits(replies: readonly PermitReply[]): void {
     this.#permits.receive(replies)
+  }
+
+  takeVaultFiles(files: VaultFiles): void {
+    this.#routes.takeVaultFiles(files)
   }
 
   endKeepAlive(): void {

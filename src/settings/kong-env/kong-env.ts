@@ -1,5 +1,6 @@
 // Translates Kong's variables into settings. Pure functions; table.ts has the meaning of each variable.
 import { joinWithAnd } from '../../base/list.ts'
+import type { VaultFiles } from '../../base/vault-files.ts'
 import type { ConfigIssue } from '../errors.ts'
 import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'
 import type { Setting } from '../setting.ts'
@@ -7,7 +8,13 @@ import { environmentName, type SettingName, settings } from '../settings.ts'
 import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
 import { serverVariables } from './postgres-rows.ts'
-import { type Environment, isReference, resolveReference } from './references.ts'
+import {
+  type Environment,
+  isFileReference,
+  isReference,
+  resolveFileReference,
+  resolveReference,
+} from './references.ts'
 import type { Context, Outcome, Refusal, Row, SettingTexts } from './row.ts'
 import { kongDefaults, rowOf, rows } from './table.ts'
 
@@ -26,6 +33,7 @@ export interface Surroundings {
   readonly workingDir: string
   /** References are resolved from here. */
   readonly env: Environment
+  readonly vaultFiles?: VaultFiles | undefined
   readonly exists: Context['exists']
 }
 
@@ -63,7 +71,7 @@ export function kongVariables(env: Environment): KongVariable[] {
 export function translateVariables(variables: readonly KongVariable[], around: Surroundings): Translation {
   const written = knownAmong(variables)
   const prefix = written.find(({ name }) => name === 'VAULT_ENV_PREFIX')?.text ?? ''
-  const known = written.map((one) => resolved(one, around.env, prefix))
+  const known = written.map((one) => resolved(one, around, prefix))
   const context = contextOf(known, around)
   const given = rawSettings(kongDefaults(context), { origin: kongDefaultOrigin })
   const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
@@ -109,9 +117,11 @@ function rankOf(name: string): number {
   return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
 }
 
-function resolved(one: Known, env: Environment, prefix: string): Known {
+function resolved(one: Known, { env, vaultFiles }: Surroundings, prefix: string): Known {
   if (['unneeded', 'difference'].includes(one.row.kind) || !isReference(one.text)) return one
-  const result = resolveReference(one.text, env, prefix)
+  const result = isFileReference(one.text)
+    ? resolveFileReference(one.text, vaultFiles)
+    : resolveReference(one.text, env, prefix)
   return typeof result === 'string' ? { ...one, text: result, isSecret: true } : { ...one, refusal: result }
 }
 

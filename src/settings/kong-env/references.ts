@@ -1,10 +1,29 @@
-// Resolves `{vault://env/name}` and `{vault://env/name/key}` in the values of Kong's variables.
+// Resolves `{vault://env/name}`, `{vault://env/name/key}` and `{vault://fs/path}` in the values of Kong's
+// variables.
+import { splitList } from '../../base/list.ts'
+import { findFileValue, memberOf, type VaultFiles } from '../../base/vault-files.ts'
 import type { Refusal } from './row.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 export function isReference(text: string): boolean {
   return /(^|,)\s*\{vault:/.test(text)
+}
+
+export function isFileReference(text: string): boolean {
+  return /^\{vault:\/\/fs\/[^?#{}]+\}$/.test(text.trim())
+}
+
+/** @param vaults  the value of `KONG_VAULTS` */
+export function allowsFileVault(vaults: string | undefined): boolean {
+  return splitList(vaults || 'bundled').some((name) => name === 'bundled' || name === 'fs')
+}
+
+/** @param files  undefined without `vault_fs_prefix` */
+export function resolveFileReference(reference: string, files: VaultFiles | undefined): string | Refusal {
+  const found = findFileValue(files, reference)
+  if (found.value !== undefined) return found.value.trim()
+  return { reason: `refers to a file, but ${found.cause}`, remedy: 'see docs/reference/vaults.md' }
 }
 
 /**
@@ -23,14 +42,4 @@ export function resolveReference(reference: string, env: Environment, prefix: st
   const text = key === undefined ? env[variable] : memberOf(env[variable] ?? '', key)
   const lack = key === undefined ? 'is not set' : `is no JSON object with the text ${key}`
   return text?.trim() || { reason: `refers to ${variable}, which ${lack}`, remedy: `set ${variable}` }
-}
-
-function memberOf(json: string, key: string): string | undefined {
-  try {
-    const member = JSON.parse(json)[key]
-    return typeof member === 'string' ? member : undefined
-  } catch {
-    // The error of the parser would quote the secret.
-    return undefined
-  }
 }

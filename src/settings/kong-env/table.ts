@@ -1,6 +1,7 @@
 // Every property of Kong 3.9, by the name of its variable without `KONG_`. The start, `troop check` and
 // docs/reference/kong-variables.md use this table. Of Kong Enterprise, it has the properties that guard
 // something.
+
 import { isAbsolute, join } from 'node:path'
 import { splitList } from '../../base/list.ts'
 import type { SettingName } from '../settings.ts'
@@ -13,6 +14,7 @@ import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
 import { pluginRows } from './plugin-rows.ts'
 import { postgresDefaults, postgresRows } from './postgres-rows.ts'
+import { allowsFileVault } from './references.ts'
 import {
   type Context,
   each,
@@ -137,13 +139,21 @@ const roleRows: Record<string, Row> = {
   FIPS: guard('Troop has no FIPS mode', 'remove the variable if you can do without it', switchedOff),
   VAULTS: guard(
     "Troop's vault `env` is always on, so that administrators can refer to variables of the node",
-    'keep other secrets out of the environment, and remove the variable',
+    'keep other secrets out of the environment, and add env to the list',
     {
       help: 'it lists `bundled` or `env`',
       test: (text) => /^(?!off\b)(.*,)?\s*(bundled|env)\s*(,|$)/.test(text),
     },
   ),
   VAULT_ENV_PREFIX: setting('vault_env_prefix', 'It also holds for references in the other variables.'),
+  VAULT_FS_PREFIX: translated(
+    ['vault_fs_prefix'],
+    'It has no effect if `KONG_VAULTS` lists neither `bundled` nor `fs`.',
+    (text, { textOf }) =>
+      allowsFileVault(textOf('VAULTS'))
+        ? { texts: { vault_fs_prefix: text } }
+        : { unused: 'KONG_VAULTS does not list fs' },
+  ),
 }
 
 /** If two variables give the same setting, the later row wins. */

@@ -26,7 +26,12 @@ export const nodeSettings = {
   vault_env_prefix: {
     type: 'text',
     defaultText: 'no prefix',
-    help: 'Text that is put before the name of the variable in a [reference](admin-api.md#secrets-from-the-environment) such as `{vault://env/name}`. Give all nodes the same value.',
+    help: 'Text that is put before the name of the variable in a [reference](vaults.md) such as `{vault://env/name}`. Give all nodes the same value.',
+  },
+  vault_fs_prefix: {
+    type: 'path',
+    defaultText: 'no vault `fs`',
+    help: 'The folder whose [files](vaults.md#files) references such as `{vault://fs/name}` can read. Keep all other secrets out of it.',
   },
   apply: {
     type: 'paths',

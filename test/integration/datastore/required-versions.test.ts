@@ -118,6 +118,21 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
+  it('prevent a vault of the kind fs, but no other vault with that prefix', async () => {
+    const addVault = (name: string, prefix: string) =>
+      owned.query(`insert into gateway_vaults (name, prefix, config) values ($1, $2, '{}')`, [name, prefix])
+    await register('old', '0.4.0')
+    await addVault('env', 'fs')
+    const message = 'nodes with a version before 0.5.0 cannot serve a vault of the kind fs: old'
+    expect(await refusal(addVault('fs', 'files'))).to.include({ message })
+    expect(await refusal(owned.query(`update gateway_vaults set name = 'fs'`))).to.include({ message })
+    await owned.query('delete from nodes')
+    await addVault('fs', 'files')
+    expect(await requirements()).to.include('requires-0.5.0')
+    await owned.query(`delete from gateway_vaults where name = 'fs'`)
+    expect(await requirements()).to.not.include('requires-0.5.0')
+  })
+
   describe('for a secret that refers to a vault', () => {
     const reference = '{vault://env/a}'
     const addSecret = (secret: string, algorithm = 'HS256') =>

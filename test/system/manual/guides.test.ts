@@ -28,6 +28,8 @@ const secret = 'change-me'
 const commandMsMax = 120_000
 /** They run in this order, since the last one stops the node. */
 const forThreeNodes = ['upgrade.md', 'backup.md', 'lost-database.md', 'large-cluster.md']
+/** test/clients/vault-agent.test.ts follows this guide, since it needs Vault. */
+const withOwnTest = 'vault.md'
 const guides = readdirSync(join(root, 'docs/guides'))
 
 /**
@@ -154,7 +156,7 @@ describe('guides of the manual', function () {
   })
 
   describe('on one node', () => {
-    for (const guide of guides.filter((name) => !forThreeNodes.includes(name))) {
+    for (const guide of guides.filter((name) => !forThreeNodes.includes(name) && name !== withOwnTest)) {
       it(`gives the output of ${guide}`, async () => {
         const needsUsers = read(guide).includes('You need a gateway with [users]')
         try {

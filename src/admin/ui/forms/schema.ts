@@ -65,16 +65,23 @@ export async function inRunOrder(rows: readonly Row[]): Promise<readonly Row[]> 
   return rows.toSorted((one, other) => priority(other) - priority(one))
 }
 
+/** A form makes vaults of one kind, and must not change the kind of a stored one. */
+export function variantOf({ variant }: Kind, stored: Row | null | undefined): string | undefined {
+  return variant && String(stored?.name ?? variant)
+}
+
 /**
  * Returns the fields that people can set, those of records in the place of these.
  * @param plugin  its name, for a plugin configuration
  * @param stored  the row that a form edits
  */
 export async function readFields(
-  { entity, owner, variant, labels, secrets, expires }: Kind,
+  kind: Kind,
   plugin?: string,
   stored: Row | null = null,
 ): Promise<readonly FormField[]> {
+  const { entity, owner, labels, secrets, expires } = kind
+  const variant = variantOf(kind, stored)
   const parts = await Promise.all([
     readOnce<FieldSchema>(`/schemas/${entity}`),
     ...(variant ? [readOnce<FieldSchema>(`/schemas/${entity}/${variant}`)] : []),

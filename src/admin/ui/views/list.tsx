@@ -205,7 +205,7 @@ const purposes: Readonly<Record<string, string>> = {
   certificates: 'Clients get the certificate that has the name they ask for.',
   snis: 'A server name (SNI) says which certificate a TLS client gets.',
   ca_certificates: 'A CA certificate verifies the certificates of services and clients.',
-  vaults: 'A vault gives fields their secrets from environment variables.',
+  vaults: 'A vault gives fields their secrets from environment variables or files.',
   keys: 'Plugins such as acme use these keys. API keys are found with their consumers.',
   key_sets: 'A key set is a named group of cryptographic keys.',
   upstreams: 'An upstream spreads the requests of a service over several targets.',

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../../base/json.ts'
+import type { VaultFiles } from '../../../base/vault-files.ts'
 import type { Projection, ProjectionBuilder } from '../../../catalog/catalog.ts'
 import type { ServiceRow } from '../../../model/entity-rows.ts'
 import type { Route } from '../router/route.ts'
@@ -27,7 +28,7 @@ interface Table {
 }
 
 export class RouteTables {
-  readonly #vaultOptions: VaultOptions
+  #vaultOptions: VaultOptions
   #revision = 0
   readonly #services = this.#follow(() => new RowTable<ServiceRow>())
   readonly #certificates = this.#follow(() => new CertificateTable())
@@ -54,6 +55,11 @@ export class RouteTables {
 
   constructor(vaultOptions: VaultOptions = {}) {
     this.#vaultOptions = vaultOptions
+  }
+
+  takeVaultFiles(files: VaultFiles): void {
+    this.#vaultOptions = { ...this.#vaultOptions, files }
+    this.#revision++
   }
 
   /** Rises with every change. */

@@ -1,26 +1,35 @@
 // The vaults, and records with the values that they have for references such as `{vault://env/name}`.
-import type { JsonObject, Row } from '../../../base/json.ts'
+import { isDeepStrictEqual } from 'node:util'
+import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
+import { type PemPair, pairKey, type VaultFiles } from '../../../base/vault-files.ts'
 import { checkConstraints } from '../../../model/checks/constraints.ts'
-import { certificates } from '../../../model/entities/certificates.ts'
+import { isVaultReference } from '../../../model/checks/formats.ts'
+import { certificates, pairFields } from '../../../model/entities/certificates.ts'
 import type { NamedRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
-import { readReference, type VaultValue, withVaultValues } from '../../../model/secrets/vault-values.ts'
+import {
+  readReference,
+  type VaultSources,
+  type VaultValue,
+  withVaultValues,
+} from '../../../model/secrets/vault-values.ts'
 import { tableLimits } from '../router/table-limits.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
-export interface VaultOptions {
+export interface VaultOptions extends VaultSources {
   /** For references without a value. */
   readonly logger?: Pick<Logger, 'warn'> | undefined
-  /** The setting `vault_env_prefix`. */
-  readonly envPrefix?: string | undefined
 }
 
 export class Vaults extends GroupedRows {
   readonly #options: () => VaultOptions
-  #filled = new WeakMap<JsonObject, JsonObject>()
+  /** By the stored record. An entry of an earlier version may be outdated. */
+  readonly #filled = new WeakMap<JsonObject, { readonly version: object; readonly record: JsonObject }>()
+  #version: { readonly files: VaultFiles | undefined } | undefined
+  #usesFiles = false
 
-  /** @param options  a function, so that an owner can make its vaults before its constructor runs */
+  /** @param options  a function, so that it can return newer files */
   constructor(options: () => VaultOptions) {
     super(({ prefix }) => String(prefix), tableLimits.mapMax)
     this.#options = options
@@ -28,40 +37,92 @@ export class Vaults extends GroupedRows {
 
   override insert(row: Row): void {
     super.insert(row)
-    this.#filled = new WeakMap()
+    this.#version = undefined
   }
 
   override remove(id: string): void {
     super.remove(id)
-    this.#filled = new WeakMap()
+    this.#version = undefined
   }
 
-  /** Another object after each change. */
+  /** Another object after each change of a vault or a file. */
   get version(): object {
-    return this.#filled
+    const { files } = this
+    if (!this.#version || this.#version.files !== files) this.#version = { files }
+    return this.#version
   }
 
+  get files(): VaultFiles | undefined {
+    return this.#options().files
+  }
+
+  /** True once a reference to a file has been read. */
+  get usesFiles(): boolean {
+    return this.#usesFiles
+  }
+
+  /** Like `fill`. While the files of a certificate and its key do not fit, it has the former pair. */
   fillCertificate(row: Row): Row {
-    return this.fill(row, certificates.fields, row)
+    return (
+      this.#current(row) ??
+      this.#keep(row, this.#withValues(this.#withFormerPairs(row), certificates.fields, row))
+    )
   }
 
   /**
-   * Returns the same object until a vault changes: connections and the state of plugins are kept by it.
-   * Missing and invalid values are null, and logged once.
+   * Returns the same object until one of its values changes: connections and the state of plugins are kept by
+   * it. Missing and invalid values are null, and logged once for each version.
    * @param owner  the certificate or plugin that the record belongs to
    */
   fill(record: JsonObject, fields: Fields, owner: Unchecked<NamedRow>): JsonObject {
-    let filled = this.#filled.get(record)
-    if (!filled) {
-      filled = withVaultValues(record, fields, (reference, field) => this.#readValid(reference, field, owner))
-      this.#filled.set(record, filled)
-    }
-    return filled
+    return this.#current(record) ?? this.#keep(record, this.#withValues(record, fields, owner))
   }
 
   /** Returns what a reference stands for on this node. */
   read(reference: string): VaultValue {
-    return readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options().envPrefix)
+    const found = readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options())
+    if (found.isFile) this.#usesFiles = true
+    return found
+  }
+
+  /**
+   * Returns a certificate and its key as the vaults have them, unchecked. It is undefined if neither is a
+   * reference, or if one is missing.
+   */
+  readPair(row: Row, fields: (typeof pairFields)[number]): PemPair | undefined {
+    const stored = fields.map((field) => row[field] ?? null)
+    if (!stored.some(isVaultReference)) return undefined
+    const read = (value: Json) => (isVaultReference(value) ? this.read(value as string).value : value)
+    const [cert, key] = stored.map(read)
+    return typeof cert === 'string' && typeof key === 'string' ? [cert, key] : undefined
+  }
+
+  #current(stored: JsonObject): JsonObject | undefined {
+    const known = this.#filled.get(stored)
+    return known?.version === this.version ? known.record : undefined
+  }
+
+  #keep(stored: JsonObject, filled: JsonObject): JsonObject {
+    const former = this.#filled.get(stored)?.record
+    const record = former && isDeepStrictEqual(former, filled) ? former : filled
+    this.#filled.set(stored, { version: this.version, record })
+    return record
+  }
+
+  #withFormerPairs(row: Row): Row {
+    const formerPairs = this.files?.formerPairs
+    if (!formerPairs?.size) return row
+    let kept = row
+    for (const fields of pairFields) {
+      const pair = this.readPair(row, fields)
+      const former = pair && formerPairs.get(pairKey(pair))
+      if (former) kept = { ...kept, [fields[0]]: former[0], [fields[1]]: former[1] }
+    }
+    return kept
+  }
+
+  #withValues(record: JsonObject, fields: Fields, owner: Unchecked<NamedRow>): JsonObject {
+    return withVaultValues(record, fields, (reference, field) => this.#readValid(reference, field, owner))
   }
 
   #readValid(
@@ -69,11 +130,12 @@ export class Vaults extends GroupedRows {
     field: Field,
     { name = 'certificate', id }: Unchecked<NamedRow>,
   ): string | null {
-    const { variable, value } = this.read(reference)
+    const { variable, value, cause } = this.read(reference)
     if (value !== undefined && !checkConstraints(field, value)) return value
     this.#options().logger?.warn('a vault reference has no valid value', {
       reference,
       variable,
+      ...(cause && { cause }),
       of: name,
       id,
     })

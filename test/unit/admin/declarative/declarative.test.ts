@@ -438,7 +438,7 @@ vaults: [{name: hcv, prefix: safe}]
 filter_chains: [{name: f}]`),
     ).to.deep.equal([
       'kong.yml:2: plugins opa (2 times) and saml: this gateway does not have them',
-      'kong.yml:4: vault hcv: this gateway does not have it',
+      "kong.yml:4: vault hcv: this gateway does not have it / let Vault's agent write files for the vault fs (docs/guides/vault.md)",
       'kong.yml:5: filter_chains: this gateway does not have them',
     ])
   })

@@ -26,6 +26,20 @@ describe('readReference', () => {
       expect(read(path).value, path).to.equal(value)
   })
 
+  it("refuses the variables with the keyring's keys, however their names are put together", () => {
+    const withKeys = { TROOP_KEYRING_KEYS: 'k', TROOP_KEYRING_KEYS_FILE: '/k' }
+    for (const path of [
+      'troop-keyring-keys',
+      'keys?prefix=troop_keyring_',
+      'TROOP_KEYRING_KEYS_FILE',
+      'a?prefix=troop_keyring_keys%00',
+    ])
+      expect(
+        readReference(`{vault://env/${path}}`, () => undefined, withKeys),
+        path,
+      ).to.include({ value: undefined, cause: 'no reference may read the keyring' })
+  })
+
   it('names the variable of what is missing, if the vault exists', () => {
     for (const [path, variable] of [
       ['env/other', 'OTHER'],

@@ -1,0 +1,83 @@
+// The files of the vault `fs` as one value in memory, and what a reference finds in them. No file is read
+// here.
+import { isAbsolute, relative, resolve, sep } from 'node:path'
+import { isObject, type Json } from './json.ts'
+
+export interface VaultFiles {
+  /** The setting `vault_fs_prefix`. */
+  readonly folder: string
+  /** The same folder, with its links resolved. */
+  readonly realFolder: string
+  /** By the path below the folder. */
+  readonly texts: ReadonlyMap<string, string>
+  /** The pairs that stay in use, by the `pairKey` of a certificate and a key that do not fit each other. */
+  readonly formerPairs?: ReadonlyMap<string, PemPair>
+}
+
+export type PemPair = readonly [certificate: string, key: string]
+
+export type FileValue =
+  | { readonly value: string }
+  /** The cause is a clause, and repeats nothing of a file's text. */
+  | { readonly value: undefined; readonly cause: string }
+
+export function pairKey(pair: PemPair): string {
+  return pair.join('\0')
+}
+
+/**
+ * A path that names a file gives its text. Otherwise its last segment is a member of the file's JSON.
+ * @param reference  such as `{vault://fs/db/shop.json/password}`
+ * @param prefix     the folder where the path starts: absolute, or relative to the vault's folder
+ */
+export function findFileValue(files: VaultFiles | undefined, reference: string, prefix = ''): FileValue {
+  if (!files) return lacking('vault_fs_prefix is not set')
+  const [start, segments] = [pathInVault(files, prefix), segmentsOf(reference)]
+  if (start === undefined || segments.includes('..')) return lacking('the path leaves its folder')
+  const path = [...start.split(sep), ...segments].filter((segment) => segment !== '' && segment !== '.')
+  const text = files.texts.get(path.join('/'))
+  if (text !== undefined) return { value: text }
+  const [file, member = ''] = [path.slice(0, -1).join('/'), path.at(-1)]
+  const json = files.texts.get(file)
+  if (json === undefined) return lacking(`${resolve(files.folder, ...path)} is no file with a value`)
+  const value = memberOf(json, member)
+  return value ? { value } : lacking(`${resolve(files.folder, file)} is no JSON with the text ${member}`)
+}
+
+/** Returns the path from the vault's folder to `prefix`, or undefined if `prefix` lies outside. */
+export function pathInVault({ folder, realFolder }: VaultFiles, prefix: string): string | undefined {
+  const path = resolve(folder, prefix)
+  return pathBelow(folder, path) ?? pathBelow(realFolder, path)
+}
+
+/** Compares the names alone, and follows no link. Returns an empty text for the folder itself. */
+export function pathBelow(folder: string, path: string): string | undefined {
+  const below = relative(folder, path)
+  return below.split(sep)[0] === '..' || isAbsolute(below) ? undefined : below
+}
+
+/** Returns undefined unless `json` is an object in which that member is a text. */
+export function memberOf(json: string, name: string): string | undefined {
+  try {
+    const parsed: Json = JSON.parse(json)
+    const member = isObject(parsed) && Object.hasOwn(parsed, name) ? parsed[name] : undefined
+    return typeof member === 'string' ? member : undefined
+  } catch {
+    // The error of the parser would quote the secret.
+    return undefined
+  }
+}
+
+function lacking(cause: string): FileValue {
+  return { value: undefined, cause }
+}
+
+/** `URL` is of no use here, since it silently drops a `..` that leaves the folder. */
+function segmentsOf(reference: string): string[] {
+  const [, path = ''] = /^\{vault:\/\/[^/?#]*([^?#]*).*\}$/s.exec(reference) ?? []
+  try {
+    return decodeURIComponent(path).split('/')
+  } catch {
+    return path.split('/')
+  }
+}
