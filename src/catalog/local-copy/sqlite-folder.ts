@@ -4,7 +4,7 @@
 // one rename.
 import { existsSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { SealingKey } from '../../base/keyring.ts'
+import type { SealingKey } from '../../base/keyring.ts'
 import { flushSync } from '../../base/os/sync-folder.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import type { RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
@@ -29,7 +29,9 @@ export class SqliteFolder {
   }
 
   /** A key is never removed: a copy must stay readable until its successor is compared with it. */
-  addKey(text: string): void {
+  async addKey(text: string): Promise<void> {
+    // Ciphers cost this thread a megabyte, which a node without keys saves.
+    const { SealingKey } = await import('../../base/keyring.ts')
     const key = new SealingKey(text)
     this.#keys.set(key.id, key)
   }

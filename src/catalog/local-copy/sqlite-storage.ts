@@ -12,8 +12,9 @@ import type { SqliteFolder } from './sqlite-folder.ts'
 
 interface Thread {
   readonly worker: Worker
-  readonly rpc: ThreadRpc<SqliteFolder>
-  /** The keys that the thread has. */
+  /** Resolves once the thread has the keys. Calls that wait for it keep their order. */
+  rpc: Promise<ThreadRpc<SqliteFolder>>
+  /** The keys that were sent to the thread. */
   readonly keyIds: Set<string>
 }
 
@@ -24,9 +25,9 @@ const closeLimitMs = 2000
 
 export class SqliteStorage implements CopyStorage {
   readonly former: CopyRows = {
-    commit: async (...commit) => this.#rpc().call('commit', 'former', ...commit),
-    find: async (...query) => this.#rpc().call('find', 'former', ...query),
-    page: async (...range) => this.#rpc().call('page', 'former', ...range),
+    commit: async (...commit) => (await this.#rpc()).call('commit', 'former', ...commit),
+    find: async (...query) => (await this.#rpc()).call('find', 'former', ...query),
+    page: async (...range) => (await this.#rpc()).call('page', 'former', ...range),
   }
   readonly #path: string
   readonly #clock: Clock
@@ -46,28 +47,28 @@ export class SqliteStorage implements CopyStorage {
   }
 
   async readState(): Promise<StoredCopy | undefined> {
-    return this.#rpc().call('readState')
+    return (await this.#rpc()).call('readState')
   }
 
   async beginSuccessor(): Promise<void> {
     this.#hasLostThread = false
-    return this.#rpc().call('beginSuccessor')
+    return (await this.#rpc()).call('beginSuccessor')
   }
 
   async promote(keepsFormer: boolean): Promise<string | undefined> {
-    return this.#rpc().call('promote', keepsFormer, this.#clock.now())
+    return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now())
   }
 
   async commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
-    return this.#rpc().call('commit', 'newest', state, writes)
+    return (await this.#rpc()).call('commit', 'newest', state, writes)
   }
 
   async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
-    return this.#rpc().call('find', 'newest', entity, lookup, keys)
+    return (await this.#rpc()).call('find', 'newest', entity, lookup, keys)
   }
 
   async page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]> {
-    return this.#rpc().call('page', 'newest', entity, after, size)
+    return (await this.#rpc()).call('page', 'newest', entity, after, size)
   }
 
   /** Closes the file after the calls that were made, and ends the thread. Later calls reject. */
@@ -75,14 +76,14 @@ export class SqliteStorage implements CopyStorage {
     this.#isStopped = true
     if (!this.#thread) return
     const { worker, rpc } = this.#thread
-    const closed = rpc.call('close').catch(() => undefined)
+    const closed = rpc.then((ready) => ready.call('close')).catch(() => undefined)
     await waitAtMost(this.#clock, closeLimitMs, closed)
     // A thread that waits for the disk can't be ended, and must not hold up the stop.
     worker.unref()
     void worker.terminate()
   }
 
-  #rpc(): ThreadRpc<SqliteFolder> {
+  #rpc(): Thread['rpc'] {
     if (this.#isStopped) throw new CopyUnusable('the local copy is closed')
     if (this.#hasLostThread) throw new CopyUnusable('the thread of the local copy ended')
     this.#thread ??= this.#startThread()
@@ -90,11 +91,11 @@ export class SqliteStorage implements CopyStorage {
     return this.#thread.rpc
   }
 
-  #sendNewKeys({ rpc, keyIds }: Thread): void {
+  #sendNewKeys(thread: Thread): void {
     for (const key of this.#keyring.keys) {
-      if (keyIds.has(key.id)) continue
-      keyIds.add(key.id)
-      rpc.notify('addKey', key.reveal())
+      if (thread.keyIds.has(key.id)) continue
+      thread.keyIds.add(key.id)
+      thread.rpc = thread.rpc.then((rpc) => rpc.call('addKey', key.reveal()).then(() => rpc))
     }
   }
 
@@ -122,6 +123,6 @@ export class SqliteStorage implements CopyStorage {
       this.#hasLostThread = true
       rpc.abort(new CopyUnusable('the thread of the local copy ended', cause))
     })
-    return { worker, rpc, keyIds: new Set() }
+    return { worker, rpc: Promise.resolve(rpc), keyIds: new Set() }
   }
 }

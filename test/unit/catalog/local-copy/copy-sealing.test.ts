@@ -32,7 +32,7 @@ describe('a sealed copy', () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-sealed-'))
     path = join(dir, 'rows.db')
     folder = new SqliteFolder(path)
-    folder.addKey(keyText)
+    await folder.addKey(keyText)
   })
   afterEach(async () => {
     folder.close()
@@ -100,7 +100,7 @@ describe('a sealed copy', () => {
     expect(await diskShowsSecret()).to.equal(false)
   })
 
-  it('names its key while that is missing, and is whole when it comes', () => {
+  it('names its key while that is missing, and is whole when it comes', async () => {
     folder.commit('newest', sealed, [write])
     folder.close()
     folder = new SqliteFolder(path)
@@ -110,7 +110,7 @@ describe('a sealed copy', () => {
       () => folder.commit('newest', sealed, []),
     ]
     for (const use of uses) expect(use).to.throw(`sealed with the key ${keyId}`)
-    folder.addKey(keyText)
+    await folder.addKey(keyText)
     expect([folder.readState(), find('keys:s3cret')]).to.deep.equal([sealed, [image]])
   })
 

@@ -1,7 +1,7 @@
 // The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
 
 import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -17,6 +17,7 @@ import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.t
 import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
 import { commonFields, defineEntity, type Table } from '../../../../src/model/tables/define.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { testKey } from '../../../support/node/keyring.ts'
 import {
   api,
   byKey,
@@ -236,6 +237,51 @@ describe('the local copy', () => {
       const { find } = await fillingNode()
       goAway()
       expect(await find('k1')).to.equal('unknown')
+    })
+
+    describe('with a keyring', () => {
+      const { text, id } = testKey('copy')
+      const keyring = new Keyring([text])
+      keyring.assumeActive(id)
+      const sealedKey = (n: number, text: string) =>
+        key(n, keyring.active?.seal({ table: credential.name, column: 'key' }, text))
+
+      /** Commits a row whose event has the image `logged`. */
+      function commitAs(row: Row, logged: Row): void {
+        const [event] = datastore.transaction(datastore.commit(create(credential, row)))
+        Object.assign(event ?? {}, {
+          body: JSON.stringify({ ...JSON.parse(event?.body ?? ''), new: logged }),
+        })
+      }
+
+      beforeEach(() => disk.file.addKey(text))
+
+      it('takes no secret from behind an activation', async () => {
+        const [event] = datastore.transaction(datastore.commit(remove(credential, key(1))))
+        Object.assign(event ?? {}, { body: '{"entity":"log","operation":"reset","old":null,"new":null}' })
+        commitAs(key(7, 's3cret'), sealedKey(7, 's3cret'))
+        const { write } = await fillingNode({ keyring })
+        write(create(credential, key(8, 's3cret-2')))
+        await settle()
+        expect(await readdir(folder)).to.include.members(['rows.db', 'next.db-wal'])
+        for (const name of await readdir(folder))
+          expect((await readFile(join(folder, name))).includes('s3cret'), name).to.equal(false)
+      })
+
+      it('opens the events that it reads from the log, and stops at one that stays sealed', async () => {
+        await (await filledNode({ keyring })).copy.stop()
+        commitAs(key(7), sealedKey(7, 'k7'))
+        const opening = await fillingNode({ keyring })
+        goAway()
+        expect(await opening.find('k7')).to.equal(7)
+        await endFill()
+        await opening.copy.stop()
+
+        commitAs(key(8), key(8, `${sealedKey(8, 'k8').key}damaged`))
+        const stopping = await fillingNode({ keyring })
+        goAway()
+        expect(await stopping.find('k8')).to.equal('unknown')
+      })
     })
 
     it('is not set aside for another history with the same rows', async () => {
