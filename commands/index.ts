@@ -21,6 +21,9 @@ import { Dev } from './dev.ts'
 import { EndRequests } from './end-requests.ts'
 import { Explain } from './explain.ts'
 import { History } from './history.ts'
+import { KeyringActivate } from './keyring/activate.ts'
+import { KeyringGenerate } from './keyring/generate.ts'
+import { KeyringList } from './keyring/list.ts'
 import { MigrationsList } from './migrations/list.ts'
 import { MigrationsReset } from './migrations/reset.ts'
 import { MigrationsUp } from './migrations/up.ts'
@@ -64,6 +67,9 @@ export const commands = {
   'users:add': UsersAdd,
   'users:list': UsersList,
   'users:remove': UsersRemove,
+  'keyring:generate': KeyringGenerate,
+  'keyring:list': KeyringList,
+  'keyring:activate': KeyringActivate,
   'cluster:members': ClusterMembers,
   'cluster:positions': ClusterPositions,
   'cluster:reachability': ClusterReachability,

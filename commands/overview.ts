@@ -21,6 +21,7 @@ const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
     'undo',
     'end-requests',
     ['users', 'Manage the users of the Admin API: add, list, remove'],
+    ['keyring', 'Seal the secrets in Postgres: generate, list, activate'],
   ],
   CLUSTER: ['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
     (name) => `cluster ${name}`,

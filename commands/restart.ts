@@ -4,6 +4,7 @@ import { printErrors, withRemedy } from '../src/cli/config/error-list.ts'
 import { readGateway } from '../src/cli/config/read-gateway.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import type { NodeStatus } from '../src/node/control/control.ts'
 import { startTimeoutMs } from '../src/node/host/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/host/node-client.ts'
 import { appliedNames, type LoadedConfig, loadConfig } from '../src/settings/config.ts'
@@ -29,7 +30,7 @@ export class Restart extends TroopCommand {
       Object.assign(process.env, { ...status?.variables, ...process.env })
       loaded = await loadConfig({ path: loaded.path })
       if (await this.#refuseFiles(loaded)) return
-      if (status?.ready && !flags.force && (await this.#refuseOutage(loaded, node))) return
+      if (status?.ready && !flags.force && (await this.#refuseOutage(loaded, node, status))) return
     }
     if (node && flags.graceful) await this.endNode(node, 'quit', quitTimeoutMs)
     else if (node) await this.endNode(node, 'stop', stopTimeoutMs)
@@ -40,12 +41,14 @@ export class Restart extends TroopCommand {
     }
   }
 
-  /** Returns true if the disk is full, or if neither Postgres nor the local copy lets the node start. */
-  async #refuseOutage(loaded: LoadedConfig, node: NodeClient): Promise<boolean> {
+  /** Returns true if the node could not start again. */
+  async #refuseOutage(loaded: LoadedConfig, node: NodeClient, { activeKey }: NodeStatus): Promise<boolean> {
     const { requireRestartable } = await import('../src/node/host/restart-check.ts')
     try {
       // Versions up to 0.2.0 do not know the question.
-      await requireRestartable(loaded, () => node.ask((client) => client.wouldPause()).catch(() => false))
+      await requireRestartable(loaded, activeKey, () =>
+        node.ask((client) => client.wouldPause()).catch(() => false),
+      )
       return false
     } catch (error) {
       process.exitCode = 1

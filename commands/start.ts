@@ -57,7 +57,13 @@ export class Start extends TroopCommand {
   async #runInForeground({ config, path }: LoadedConfig): Promise<void> {
     const { startNode } = await import('../src/node/node.ts')
     const report = (line: string) => this.printer.line('info', line)
-    const node = await startNode({ config, configPath: path, report, foreground: true })
+    const node = await startNode({
+      config,
+      configPath: path,
+      env: takeEnvironment(),
+      report,
+      foreground: true,
+    })
     this.printer.line('ok', 'Started')
     await ended(node)
   }
@@ -68,7 +74,13 @@ export class Start extends TroopCommand {
       const { config, path } = await this.loadConfiguration(configPath)
       const { startNode } = await import('../src/node/node.ts')
       const report = (line: string) => void tellLauncher({ kind: 'progress', line })
-      const node = await startNode({ config, configPath: path, report, foreground: false })
+      const node = await startNode({
+        config,
+        configPath: path,
+        env: takeEnvironment(),
+        report,
+        foreground: false,
+      })
       await tellLauncher({ kind: 'serving' })
       if (process.connected) process.disconnect()
       await ended(node)
@@ -80,6 +92,16 @@ export class Start extends TroopCommand {
       throw error
     }
   }
+}
+
+/**
+ * Returns the variables for reloads, and removes the keys of the keyring from those that workers, plugins and
+ * child processes inherit.
+ */
+function takeEnvironment(): NodeJS.ProcessEnv {
+  const env = { ...process.env }
+  delete process.env.TROOP_KEYRING_KEYS
+  return env
 }
 
 /** A thread that blocks in a system call would keep the process alive. */

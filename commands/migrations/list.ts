@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core'
+import { describeError } from '../../src/base/errors.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 /** The codes of `kong migrations list`, which start scripts test. */
@@ -19,10 +20,11 @@ export class MigrationsList extends TroopCommand {
     if (flags.json) this.printToStderr()
     const loaded = await this.loadConfiguration(flags.config)
     const { withSchema } = await import('../../src/cli/schema.ts')
-    const { modules, where } = await withSchema(loaded, async (schema) => ({
-      modules: await schema.list(),
-      where: schema.description,
-    }))
+    const { modules, where } = await withSchema(loaded, async (schema) => {
+      // The list needs no key, and start scripts read its exit code.
+      await schema.requireKey().catch((error) => this.printer.line('warn', describeError(error)))
+      return { modules: await schema.list(), where: schema.description }
+    })
     const executed = modules.filter((module) => module.executed.length > 0)
     if (flags['exit-code'] && modules.some(({ pending }) => pending.length > 0))
       process.exitCode = executed.length > 0 ? exitCodes.pending : exitCodes.empty

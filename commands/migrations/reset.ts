@@ -18,6 +18,7 @@ export class MigrationsReset extends TroopCommand {
     const { withSchema } = await import('../../src/cli/schema.ts')
     await withSchema(loaded, async (schema) => {
       this.printer.line('info', `Resetting schema for ${schema.description}`)
+      await schema.requireKey()
       if (!flags.yes && !(await isSure())) return
       await schema.reset((line) => this.printer.line('info', line))
       await schema.agree()

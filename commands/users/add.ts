@@ -3,7 +3,8 @@ import { parseDuration } from '../../src/base/duration.ts'
 import { TroopError } from '../../src/base/errors.ts'
 import { isObject } from '../../src/base/json.ts'
 import { failureOf, type Reply } from '../../src/cli/admin-client.ts'
-import { nameArg, UsersCommand, usersFlags } from '../../src/cli/users-command.ts'
+import { adminFlags, deliveryOf } from '../../src/cli/admin-command.ts'
+import { nameArg, UsersCommand } from '../../src/cli/users-command.ts'
 import { type CreatedUser, roleNames } from '../../src/reports/users.ts'
 
 export class UsersAdd extends UsersCommand {
@@ -23,7 +24,7 @@ export class UsersAdd extends UsersCommand {
       parse: async (text) => parseTtl(text),
     })(),
     comment: Flags.string({ helpValue: '<text>', description: 'a note for the list of users' }),
-    ...usersFlags,
+    ...adminFlags,
   }
 
   override async run(): Promise<void> {
@@ -34,7 +35,7 @@ export class UsersAdd extends UsersCommand {
     const reply = await this.askUsers(admin, '', { body, accepts: [409] })
     if (reply.status !== 201) throw isNameTaken(reply) ? userExists(name) : failureOf(admin.url, reply)
     const user = reply.body as CreatedUser
-    const delivery = this.takeDelivery(reply)
+    const delivery = this.takeDelivery(deliveryOf(reply))
     if (flags.json) return this.printJson({ ...user, ...delivery, errors: [] })
     const place = `${delivery.applied} of ${delivery.nodes} nodes`
     this.printer.plain(`Added ${name} as ${flags.role}, on ${place}. The token is shown only now.`)

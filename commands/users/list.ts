@@ -1,7 +1,8 @@
 import { type AdminAccess, withQuery } from '../../src/cli/admin-client.ts'
+import { adminFlags } from '../../src/cli/admin-command.ts'
 import { spanCell } from '../../src/cli/cells.ts'
 import { type Column, tableLines, unknownCell } from '../../src/cli/table.ts'
-import { UsersCommand, usersFlags } from '../../src/cli/users-command.ts'
+import { UsersCommand } from '../../src/cli/users-command.ts'
 import type { User } from '../../src/reports/users.ts'
 
 /** The limit of one request. */
@@ -19,7 +20,7 @@ const columns: readonly Column<User>[] = [
 export class UsersList extends UsersCommand {
   static override summary = 'List the users of the Admin API'
   static override description = 'The tokens in the settings of the nodes are no users, and are not listed.'
-  static override flags = usersFlags
+  static override flags = adminFlags
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(UsersList)

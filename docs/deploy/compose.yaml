@@ -9,6 +9,8 @@ x-node: &node
     TROOP_POSTGRES_HOST: postgres
     TROOP_POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?set it in .env}
     TROOP_ADMIN_API_TOKEN: ${ADMIN_TOKEN:?set it in .env}
+    # With keys in .env, secrets are sealed in the volumes.
+    TROOP_KEYRING_KEYS: ${KEYRING_KEYS:-}
     TROOP_ADMIN_LISTEN: 0.0.0.0:8001
     TROOP_STATUS_LISTEN: 0.0.0.0:8100
     TROOP_PROXY_ACCESS_LOG: /dev/stdout

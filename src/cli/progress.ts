@@ -20,7 +20,7 @@ export class Progress {
 
   /** @param line  of the node's report. Most name what is done, not what is waited for. */
   step(line: string): void {
-    const isWaiting = /^(Migrating|Waiting) /.test(line)
+    const isWaiting = /^(Migrating|Rewriting|Waiting) /.test(line)
     this.#step = isWaiting ? `${line.charAt(0).toLowerCase()}${line.slice(1)}, ` : ''
   }
 

@@ -31,6 +31,11 @@ export interface Schema {
   readonly description: string
   readonly database: Database
   list(): Promise<ModuleMigrations[]>
+  /**
+   * Commands have no gate, so each step that writes begins with this.
+   * @throws {DatastoreUnusable} if the datastore is sealed with a key that the settings lack
+   */
+  requireKey(): Promise<void>
   /** @param report  called with a line for each step */
   migrate(report: (line: string) => void): Promise<void>
   /** See `importIfDue`. */
@@ -62,11 +67,16 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
     const options = { ...datastore.options, poolSize: 2, queryTimeoutMs: statementLimitMs }
     const database = resources.use('database', new Database(options, { logger }))
     await requirePostgres15(database.primary)
+    const requireKey = () => database.sealing.requireKey()
     return await use({
       description: datastore.description,
       database,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
-      migrate: (report) => migrateDatastore(database, plugins, services, report),
+      requireKey,
+      migrate: async (report) => {
+        await requireKey()
+        await migrateDatastore(database, plugins, services, report)
+      },
       importIfDue: (report) => importIfDue(database, config, { plugins, services, report }),
       reportKongTables: async (report) => {
         if (!(await isImportDue(database, config))) await reportKongTables(database, { services, report })
@@ -88,8 +98,7 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
         }),
       configuration: async () => {
         const { openConfiguration } = await import('../node/host/stored-configuration.ts')
-        // Commands have no gate that would demand the key.
-        await database.sealing.read()
+        await requireKey()
         return openConfiguration(database, plugins, services)
       },
     })

@@ -18,6 +18,8 @@ export type ActivationReport = {
 
 export type KeyringReport = {
   readonly active: string | null
+  /** The position of the last activation in the log, or 0. */
+  readonly position: number
   /** The keys of the answering node. */
   readonly ids: readonly string[]
   /** The active key, the keys that any node has, and those that the log needs. */

@@ -83,7 +83,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
       ...faults,
       ...merged.faults,
       ...(await unreadableFiles(merged, hidden)),
-      ...(await keyringInVault(merged)),
+      ...(await misplacedKeyring(merged)),
       ...templates.faults,
     ],
     warnings: [...ofKong.warnings, ...merged.warnings, ...templates.warnings],
@@ -187,19 +187,27 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
   return outcome.value
 }
 
-/** An administrator can send any file of the vault to a server of their own. */
-async function keyringInVault({ values, origins }: Merged): Promise<ConfigIssue[]> {
-  const { vault_fs_prefix: folder, keyring_keys_file: file } = values
-  if (folder === undefined || file === undefined) return []
+/** The folders that may not hold the keyring's file, each with the end of the message. */
+const openFolders = [
+  ['vault_fs_prefix', 'where references can read it'],
+  ['working_dir', 'beside the local copy that it protects'],
+] as const
+
+async function misplacedKeyring({ values, origins }: Merged): Promise<ConfigIssue[]> {
+  const property = 'keyring_keys_file'
+  const file = values[property]
+  if (file === undefined) return []
   const real = (path: string) => realpath(path).catch(() => path)
-  if ((pathBelow(folder, file) ?? pathBelow(await real(folder), await real(file))) === undefined) return []
-  const [property, reason] = [
-    'keyring_keys_file',
-    'the file lies in vault_fs_prefix, where references can read it',
-  ] as const
-  return [
-    { property, reason, value: file, place: origins.get(property), remedy: 'move it to another folder' },
-  ]
+  for (const [name, danger] of openFolders) {
+    const folder = values[name]
+    if (folder === undefined) continue
+    if ((pathBelow(folder, file) ?? pathBelow(await real(folder), await real(file))) === undefined) continue
+    const reason = `the file lies in ${name}, ${danger}`
+    return [
+      { property, reason, value: file, place: origins.get(property), remedy: 'move it to another folder' },
+    ]
+  }
+  return []
 }
 
 /** @param hidden  settings that hold a value from a secret */

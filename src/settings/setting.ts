@@ -75,6 +75,7 @@ export type Form =
   | 'proxy-url'
   | 'domain-or-range'
   | 'key'
+  | 'keyring-key'
   | 'token'
   | 'postgres-url'
   | 'replica-url'

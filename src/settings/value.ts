@@ -258,13 +258,8 @@ const forms: Readonly<
     parse: (text) => (validateRange(text) === undefined ? text : parseDomain(text)),
     reason: (text) => `${text} is not a domain, an IP address or a CIDR range, without scheme and port`,
   },
-  key: {
-    parse: (text) =>
-      /^[A-Za-z0-9+/]+={0,2}$/.test(text) && [16, 32].includes(Buffer.from(text, 'base64').length)
-        ? text
-        : undefined,
-    reason: () => 'must be 16 or 32 bytes in base64',
-  },
+  key: keyForm([16, 32], 'must be 16 or 32 bytes in base64'),
+  'keyring-key': keyForm([32], 'must be 32 bytes in base64, as "troop keyring generate" prints them'),
   token: {
     parse: (text) => (/^[\x21-\x7e]+$/.test(text) ? text : undefined),
     reason: () => 'must be visible ASCII characters without blanks',
@@ -314,6 +309,13 @@ const forms: Readonly<
     parse: (text) => (/^(?!pg_)[\w-]{1,57}$/.test(text) ? text : undefined),
     reason: () => 'must be at most 57 letters, digits, _ and -, and not begin with pg_',
   },
+}
+
+/** @param sizes  in bytes */
+function keyForm(sizes: readonly number[], reason: string): (typeof forms)[Form] {
+  const isKey = (text: string) =>
+    /^[A-Za-z0-9+/]+={0,2}$/.test(text) && sizes.includes(Buffer.from(text, 'base64').length)
+  return { parse: (text) => (isKey(text) ? text : undefined), reason: () => reason }
 }
 
 /** The value is one of `words`, in lower case. */

@@ -6,7 +6,13 @@ import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { testDatabase } from '../support/datastore/postgres.ts'
-import { certificate, certificateKey } from '../support/network/certificate.ts'
+import {
+  certificate,
+  certificateKey,
+  sitesCertificate,
+  sitesCertificateKey,
+} from '../support/network/certificate.ts'
+import { testKey } from '../support/node/keyring.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import { chart, RenderedPod, render } from './support/chart.ts'
@@ -194,6 +200,7 @@ describe('a node in a pod with a Postgres server', () => {
         postgres: { host: sandbox.dir, user, database, ...patientPostgres },
         cluster: { 'auto-join': false },
         log: { keep_events: 2_000_000 },
+        vault_fs_prefix: '/etc/troop/vault',
         trusted_ips: ['10.0.0.0/8', '172.16.0.0/12'],
       },
       secrets: {
@@ -201,13 +208,23 @@ describe('a node in a pod with a Postgres server', () => {
         adminTokens: key('writers'),
         adminReadTokens: key('readers'),
         clusterKeys: key('keys'),
+        keyringKeys: key('keyring'),
       },
       declarative: { text: kongFile },
+      extraVolumes: [{ name: 'vault', secret: { secretName: 'vault' } }],
+      extraVolumeMounts: [{ name: 'vault', mountPath: '/etc/troop/vault', readOnly: true }],
       tlsSecret: 'certificate',
       streams: [{ containerPort: 9000 }, { containerPort: 9443, servicePort: 8883, tls: true }],
     }
     const secrets = {
-      troop: { password, writers: 'deploy:writes', readers: 'oncall:reads', keys: btoa('sixteen bytes...') },
+      troop: {
+        password,
+        writers: 'deploy:writes',
+        readers: 'oncall:reads',
+        keys: btoa('sixteen bytes...'),
+        keyring: testKey('chart').text,
+      },
+      vault: { crt: sitesCertificate, key: sitesCertificateKey },
       certificate: { 'tls.crt': certificate, 'tls.key': certificateKey },
     }
     pod = new RenderedPod(await render(sandbox.dir, values), outerAddress)
@@ -257,6 +274,18 @@ describe('a node in a pod with a Postgres server', () => {
     expect((await askAdmin('/consumers', 'reads')).status).to.equal(200)
     expect((await askAdmin('/consumers', 'reads', ...write)).status).to.equal(403)
     expect((await askAdmin('/consumers', 'writes', ...write)).status).to.equal(201)
+  })
+
+  it('serves a certificate from an extra volume, by the vault fs', async () => {
+    const form = 'cert={vault://fs/crt}&key={vault://fs/key}&snis[]=shop.example'
+    expect((await askAdmin('/certificates', 'writes', '--data', form)).status).to.equal(201)
+    const trust = ['--cacert', node.place('/etc/troop/vault/crt')]
+    const route = ['--connect-to', `::${pod.behind('troop-proxy', 443)}`]
+    expect((await node.ask('https://shop.example/hello', ...trust, ...route)).body).to.equal('hello')
+  })
+
+  it('seals a new datastore with the key of the Secret', async () => {
+    expect(JSON.parse((await askAdmin('/keyring', 'reads')).body).active).to.equal(testKey('chart').id)
   })
 
   it("has the settings of the values, and advertises the pod's address", async () => {

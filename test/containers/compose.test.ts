@@ -4,6 +4,7 @@ import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { type TestDatabase, testDatabase } from '../support/datastore/postgres.ts'
+import { testKey } from '../support/node/keyring.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { root } from '../support/sources.ts'
@@ -21,6 +22,7 @@ interface Service {
 
 type Services = Record<'node-1' | 'node-2' | 'node-3' | 'postgres', Service>
 
+const key = testKey('compose')
 const address = '198.51.100.2'
 
 describe('the compose file', () => {
@@ -33,7 +35,9 @@ describe('the compose file', () => {
     requireProgram(this, 'docker-compose')
     sandbox = await Sandbox.start(this)
     const server = await testDatabase()
-    services = await readServices(`POSTGRES_PASSWORD='${server.password}'\nADMIN_TOKEN=token\n`)
+    services = await readServices(
+      `POSTGRES_PASSWORD='${server.password}'\nADMIN_TOKEN=token\nKEYRING_KEYS=${key.text}\n`,
+    )
     await addNetworkDevice()
     await standInForPostgres(server, services.postgres)
     node = await startNode(services['node-1'])
@@ -119,6 +123,13 @@ describe('the compose file', () => {
     await node.answers(`http://${behind(8000)}/hello`, 200)
     expect((await node.ask(`https://${behind(8443)}/hello`, '--insecure')).status).to.equal(200)
     await node.printed(/"GET \/hello HTTP\/1.1" 200/)
+  })
+
+  it('seals the datastore with the keys in .env, and does without them', async () => {
+    const { body } = await node.ask(`http://${behind(8001)}/keyring`, '--oauth2-bearer', 'token')
+    expect(JSON.parse(body).active).to.equal(key.id)
+    const { environment } = (await readServices('POSTGRES_PASSWORD=a\nADMIN_TOKEN=a'))['node-1']
+    expect(environment.TROOP_KEYRING_KEYS).to.equal('')
   })
 
   it('keeps the name of a node on its volume', async () => {

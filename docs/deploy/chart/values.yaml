@@ -39,6 +39,7 @@ secrets: {}
   # adminTokens: {name: troop, key: admin-tokens}
   # adminReadTokens: {name: troop, key: read-tokens}
   # clusterKeys: {name: troop, key: cluster-keys}
+  # keyringKeys: {name: troop, key: keyring-keys}
 
 # The kong.yml that describes the gateway, from at most one source. Pods follow a change without a restart.
 declarative:

@@ -36,7 +36,7 @@ export function agreementToOpenings(plan: UndoReport, mayAsk: boolean): Promise<
 }
 
 /** @param unasked  the reason if the question cannot be asked */
-async function agreement(
+export async function agreement(
   question: string,
   mayAsk: boolean,
   unasked: Refusal,

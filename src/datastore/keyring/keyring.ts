@@ -88,21 +88,23 @@ export async function prepareKeyring(database: Database, columns: SealedColumns)
 
 export interface KeyringState {
   readonly active: string | null
+  /** The position of the last activation, or 0. */
+  readonly position: number
   /** By the id of each former key that events still have: the position of the last such event at most. */
   readonly neededUntil: ReadonlyMap<string, number>
 }
 
 export async function readKeyring({ primary }: Database): Promise<KeyringState> {
-  const { rows } = await sql<Pick<Activation, 'key_id'> & { until: number | null; oldest: number }>`
-    select key_id, lead(id) over (order by id) - 1 as until, (select min(position) from events) as oldest
+  const { rows } = await sql<Pick<Activation, 'id' | 'key_id'> & { until: number | null; oldest: number }>`
+    select id, key_id, lead(id) over (order by id) - 1 as until, (select min(position) from events) as oldest
     from datastore_keyring order by id`.execute(primary)
-  const active = rows.at(-1)?.key_id ?? null
+  const { id: position, key_id: active } = rows.at(-1) ?? noActivation
   const needed = rows.flatMap(({ key_id, until, oldest }) =>
     key_id !== null && key_id !== active && until !== null && until >= oldest
       ? [[key_id, until] as const]
       : [],
   )
-  return { active, neededUntil: new Map(needed) }
+  return { active, position, neededUntil: new Map(needed) }
 }
 
 /** Returns the number of rows that an activation would look at. */

@@ -104,13 +104,15 @@ export class Gate {
   }
 
   /**
-   * Migrations may run on a datastore without tables or of an older version, if it would be ours afterwards.
+   * Migrations may run on a datastore without tables or of an older version, if it would be ours afterwards,
+   * and if its key is at hand.
    * @throws {DatastoreUnusable}
    */
   async requireMigratable(inspection: Inspection): Promise<void> {
     const { flaw } = inspection
     if (flaw?.kind === 'incomplete' || flaw?.kind === 'locked') throw refusalOf(flaw)
     await this.#requireOurs(inspection)
+    if (this.#keyring) requireKey(this.#keyring, inspection.keyId ?? null)
   }
 
   /** Callers that come during an inspection share it. */

@@ -27,6 +27,15 @@ export class SealingSource {
     return this.#known
   }
 
+  /**
+   * Also takes a datastore that is empty, or older than the keyring.
+   * @throws as `read`
+   */
+  async requireKey(): Promise<void> {
+    const table = sql`select from pg_tables where schemaname = current_schema() and tablename = 'datastore_keyring'`
+    if ((await table.execute(this.#db)).rows.length > 0) await this.read()
+  }
+
   async #repeat<T>(read: (sealing: Sealing) => Promise<T>): Promise<T> {
     for (let sealing = this.#known ?? (await this.read()); ; sealing = await this.read()) {
       try {

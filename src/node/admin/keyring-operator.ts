@@ -50,11 +50,15 @@ export class KeyringOperator implements KeyringControl {
 
   async report(): Promise<KeyringReport> {
     const { database, plugins } = this.#deps
-    const [{ active, neededUntil }, held] = await Promise.all([readKeyring(database), this.#askNodes()])
+    const [{ active, position, neededUntil }, held] = await Promise.all([
+      readKeyring(database),
+      this.#askNodes(),
+    ])
     const nodes = [...held.keys()]
     const ids = new Set([active ?? [], ...neededUntil.keys(), ...held.values()].flatMap((some) => some ?? []))
     return {
       active,
+      position,
       ids: database.keyring.ids,
       keys: [...ids].map((id) => ({
         id,
@@ -80,6 +84,10 @@ export class KeyringOperator implements KeyringControl {
       })
       logger.info('key of the keyring activated', { keyId, rows, position: committed.stamp.position })
       return { rows, written: { ...committed, rows: [] } }
+    } catch (error) {
+      // After minutes, the caller may be gone.
+      logger.warn('activation of the keyring failed', { keyId, error })
+      throw error
     } finally {
       this.#running = null
     }

@@ -58,6 +58,8 @@ const nodeStatus = z.object({
   problems: z.array(rowProblem).readonly().exactOptional(),
   /** Missing unless it was asked for by `comparesAccess`. */
   accessDifferences: z.array(accessDifference).exactOptional(),
+  /** The id of the active key of the keyring, without which the node cannot start again. */
+  activeKey: z.string().exactOptional(),
   /** Environment variables that a restart keeps. */
   variables: z.record(z.string(), z.string()).exactOptional(),
 })

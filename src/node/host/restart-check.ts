@@ -2,6 +2,7 @@
 import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { Keyring } from '../../base/keyring.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom } from '../../base/random.ts'
 import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../catalog/local-copy/receipt.ts'
@@ -21,16 +22,20 @@ import { loadUsablePlugins, pluginVersions } from './plugins.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
 /**
+ * @param activeKey  the id of the key that the running node uses
  * @param wouldPause  asks the running node whether it would keep its lease
- * @throws the error with which a start would fail: the disk is full, or neither Postgres nor the local copy
- *   permits one
+ * @throws the error with which a start would fail: the disk is full, a key is missing, or neither Postgres
+ *   nor the local copy permits one
  */
 export async function requireRestartable(
   loaded: LoadedConfig,
+  activeKey: string | undefined,
   wouldPause: () => Promise<boolean>,
 ): Promise<void> {
   const { config } = loaded
   await prepareWorkingDir(config.working_dir, systemRandom)
+  // The running node may have the last instance of a key that was removed from the settings.
+  requireKey(new Keyring(config.keyring_keys), activeKey ?? null)
   // The embedded Postgres starts with the node.
   if (config.database === undefined) return
   const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
@@ -66,7 +71,6 @@ async function requireUsable(database: Database): Promise<void> {
   const inspection = await inspect(database.ungated, neededMigrations(ownModules))
   await database.gate.requireMigratable(inspection)
   if (inspection.flaw) return
-  requireKey(database.keyring, inspection.keyId ?? null)
   await database.requireWritable()
 }
 

@@ -78,6 +78,7 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
   const { life, later } = node
   const history = await node.historyReach.read()
   const waitsFor = later.waitingRoom?.reason
+  const activeKey = node.database.keyring.active?.id
   return {
     pid: process.pid,
     version: node.version,
@@ -90,6 +91,7 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
     ...(waitsFor !== undefined && { waitsFor }),
     ...(history && { history }),
     problems: later.problems?.problems.slice(0, problemsMax) ?? [],
+    ...(activeKey && { activeKey }),
     ...flagVariables(node.options.env ?? process.env),
   }
 }

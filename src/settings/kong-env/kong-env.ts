@@ -136,6 +136,7 @@ function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroun
     exists,
     isOwn: (name) => ownNames.has(name),
     usesPostgres: database === undefined ? serverVariables.some(textOf) : database !== 'off',
+    hasKeyring: own.some(({ name, raw }) => heldBy(name) === 'keyring_keys' && /\w/.test(String(raw))),
     prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),
   }
 }

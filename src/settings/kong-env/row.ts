@@ -33,6 +33,8 @@ export interface Context {
   exists(path: string): boolean
   /** False if the node stands in for a Kong without a database. */
   readonly usesPostgres: boolean
+  /** True if Troop's own file or variables give a key for the keyring, or a file of them. */
+  readonly hasKeyring: boolean
   /** Relative paths of logs start here. */
   readonly prefix: string
 }

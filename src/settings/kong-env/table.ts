@@ -9,6 +9,7 @@ import { differingRows } from './differences.ts'
 import { dnsRows } from './dns-rows.ts'
 import { errorRows } from './error-rows.ts'
 import { keepaliveRows } from './keepalive-rows.ts'
+import { keyringRows } from './keyring-rows.ts'
 import { luaRows } from './lua-rows.ts'
 import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
@@ -132,10 +133,7 @@ const roleRows: Record<string, Row> = {
     'use admin_access_log and the log of events, and remove the variable',
     switchedOff,
   ),
-  ...each(
-    'KEYRING_ENABLED DECLARATIVE_CONFIG_ENCRYPTION_MODE',
-    guard('Troop stores secrets unencrypted', 'encrypt the disks, and remove the variable', switchedOff),
-  ),
+  ...keyringRows,
   FIPS: guard('Troop has no FIPS mode', 'remove the variable if you can do without it', switchedOff),
   VAULTS: guard(
     "Troop's vault `env` is always on, so that administrators can refer to variables of the node",

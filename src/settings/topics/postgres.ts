@@ -123,16 +123,16 @@ export const postgresSettings = {
   keyring_keys: {
     type: 'list',
     default: [],
-    items: 'key',
+    items: 'keyring-key',
     secret: true,
     reload: true,
-    help: 'Keys that seal secrets in Postgres and in the local copy: 32 bytes in base64 each. A new datastore takes the first. Without the active key, the configuration is lost.',
+    help: 'Keys that [seal secrets](secrets.md) in Postgres and in the local copy: 32 bytes in base64 each. A new datastore takes the first. Without the active key, the configuration is lost.',
   },
   keyring_keys_file: {
     type: 'secret-file',
     holds: 'keyring_keys',
     defaultText: 'none',
     reload: true,
-    help: '[File](#secrets-from-files) with the values of `keyring_keys`, one in each line.',
+    help: '[File](#secrets-from-files) with the values of `keyring_keys`, one in each line. It may not lie in `working_dir`.',
   },
 } as const satisfies Record<string, Setting>

@@ -46,6 +46,7 @@ function gatewayValues(): JsonObject {
       adminTokens: key,
       adminReadTokens: key,
       clusterKeys: key,
+      keyringKeys: key,
     }),
     declarative: table({
       text,

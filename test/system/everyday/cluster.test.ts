@@ -2,6 +2,7 @@
 // away.
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { SealingKey } from '../../../src/base/keyring.ts'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
@@ -65,6 +66,16 @@ describe('a cluster of two nodes', () => {
     for (const member of members) expect(member).to.include({ applied: position, lag: 0 })
     expect(await cluster.troop('cluster', 'reachability')).to.include('[OK]')
     expect(await cluster.troop('cluster', 'verify')).to.include('[OK]')
+  })
+
+  it('generates a key, and activates none that the nodes lack', async () => {
+    const { stdout: key, stderr } = await cluster.line.run(['keyring', 'generate'])
+    const { id } = new SealingKey(key)
+    expect(key).to.match(/^\S{44}\n$/)
+    expect(stderr).to.include(id).and.not.include(key.trim())
+    const refused = await cluster.line.run(['keyring', 'activate', id, '--yes', '-c', cluster.one.configPath])
+    expect([refused.code, refused.stderr.includes(`${id} is missing on`)]).to.deep.equal([1, true])
+    expect(await cluster.troop('keyring', 'list')).to.include('No key is active')
   })
 
   it('adds a user whose token works on the other node until the user is removed', async () => {

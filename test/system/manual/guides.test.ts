@@ -156,7 +156,9 @@ describe('guides of the manual', function () {
   })
 
   describe('on one node', () => {
-    for (const guide of guides.filter((name) => !forThreeNodes.includes(name) && name !== withOwnTest)) {
+    // No undo reaches back across an activation of the keyring, so that guide comes last.
+    const others = guides.filter((name) => ![...forThreeNodes, withOwnTest, 'keyring.md'].includes(name))
+    for (const guide of [...others, 'keyring.md']) {
       it(`gives the output of ${guide}`, async () => {
         const needsUsers = read(guide).includes('You need a gateway with [users]')
         try {

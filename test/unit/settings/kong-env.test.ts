@@ -581,6 +581,16 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ KONG_ENFORCE_RBAC: 'entity' })).to.match(/no permissions for single entities/)
   })
 
+  it("demand keys for Kong's keyring, and say that its other variables do nothing", async () => {
+    const env = { KONG_KEYRING_ENABLED: 'on' }
+    for (const keys of [{}, { TROOP_KEYRING_KEYS: ',' }])
+      expect(await faultsOf({ ...env, ...keys })).to.match(/needs keyring_keys/)
+    const withKeys = { ...env, TROOP_KEYRING_KEYS: Buffer.alloc(32).toString('base64') }
+    expect(await noticesOf(withKeys)).to.deep.equal([])
+    expect(await noticesOf({ KONG_KEYRING_ENABLED: 'off' })).to.deep.equal([])
+    expect(await noticesOf({ ...withKeys, KONG_KEYRING_STRATEGY: 'vault' })).to.match(/keyring_keys alone/)
+  })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ROLE: 'data_plane',

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -149,6 +149,32 @@ describe('secrets in the settings', () => {
       expect(after.config['cluster.encrypt']).to.deep.equal(keys)
       expect(after.faults).to.have.length(1)
     }
+  })
+
+  it('take only keys of 32 bytes for the keyring, and keep them while the file is not valid', async () => {
+    expect(await reasons({ TROOP_KEYRING_KEYS: keys.join() })).to.match(/^must be 32 bytes/)
+    await write('keyring', `\ufeff# first\r\n${keys[0]}\r\n`)
+    const { config } = await load({ TROOP_KEYRING_KEYS_FILE: 'keyring' })
+    expect(JSON.stringify([maskConfiguration(config), withoutSecrets(config)])).not.to.include(keys[0])
+    for (const text of ['', keys.join('\n')]) {
+      await write('keyring', text)
+      const after = await rotatedConfig(config)
+      expect([after.config.keyring_keys, after.faults.length]).to.deep.equal([[keys[0]], 1])
+    }
+  })
+
+  it('refuse a file of the keyring in working_dir, also by a link', async () => {
+    await mkdir(join(dir, 'work'))
+    for (const name of ['work/..keys', 'work-keys']) await write(name, keys[0] as string)
+    await symlink('work/..keys', join(dir, 'file-link'))
+    await symlink('work', join(dir, 'folder-link'))
+    const at = (folder: string, file: string) => ({
+      TROOP_WORKING_DIR: folder,
+      TROOP_KEYRING_KEYS_FILE: file,
+    })
+    for (const env of [at('work', 'work/..keys'), at('work', 'file-link'), at('folder-link', 'work/..keys')])
+      expect(await reasons(env)).to.include('lies in working_dir')
+    expect((await load(at('work', 'work-keys'))).config.keyring_keys).to.have.length(1)
   })
 
   it('take a new password from a URL, but no other server', async () => {

@@ -69,6 +69,9 @@ admin_api_tokens_file: /etc/troop/secrets/adminTokens
 {{- if $secrets.adminReadTokens }}
 admin_api_read_tokens_file: /etc/troop/secrets/adminReadTokens
 {{- end }}
+{{- if $secrets.keyringKeys }}
+keyring_keys_file: /etc/troop/secrets/keyringKeys
+{{- end }}
 cluster:
   advertise: "{{ $isIpv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:7946"
   {{- if $secrets.clusterKeys }}

@@ -37,6 +37,7 @@ const key = objectOf({
 })
 const report = objectOf({
   active: nullable('string'),
+  position: { ...count, description: 'of the last activation, or 0' },
   ids: { ...names, description: 'the keys of this node' },
   keys: { type: 'array', items: key },
   nodes: names,

@@ -1,0 +1,135 @@
+import { Args, Flags } from '@oclif/core'
+import { systemClock } from '../../src/base/clock.ts'
+import { codeOf, TroopError } from '../../src/base/errors.ts'
+import { SealingKey } from '../../src/base/keyring.ts'
+import type { AdminAccess } from '../../src/cli/admin-client.ts'
+import { adminFlags } from '../../src/cli/admin-command.ts'
+import { agreement } from '../../src/cli/config/confirmation.ts'
+import { type ActivationResult, activate } from '../../src/cli/keyring/activation.ts'
+import { KeyringCommand } from '../../src/cli/keyring/keyring-command.ts'
+import { nodesWithout, planLines, remainderLines } from '../../src/cli/keyring/keyring-words.ts'
+import { isTerminal } from '../../src/cli/printer.ts'
+import { Progress } from '../../src/cli/progress.ts'
+import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
+import type { KeyringReport } from '../../src/reports/keyring.ts'
+
+/** The time between two lines of progress without a terminal. */
+const lineIntervalMs = 10_000
+
+const listHint = '"troop keyring list" has the ids'
+
+export class KeyringActivate extends KeyringCommand {
+  static override summary = 'Seal all secrets with a key, or store them in clear again'
+  static override description =
+    'It switches the keyring on, to another key, or off, in one transaction. Writes wait meanwhile. The exit code is 3 if a node has not confirmed it, and 4 if the outcome is unknown.'
+  static override examples = ['troop keyring activate 5f0c3a9e17b2d846', 'troop keyring activate none --yes']
+  static override args = {
+    id: Args.string({ ignoreStdin: true, description: 'the id of a key that all nodes have, or none' }),
+  }
+  static override flags = {
+    yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
+    timeout: timeoutFlag('after a lost connection, the time to wait for the nodes', 60_000),
+    ...adminFlags,
+  }
+
+  override async run(): Promise<void> {
+    const { args, flags } = await this.parse(KeyringActivate)
+    const id = parseKeyId(args.id ?? '')
+    const admin = await this.findAdmin(flags)
+    const before = await this.readKeyring(admin)
+    requirePossible(before, id)
+    if (id === null && before.active === null) {
+      if (flags.json) return this.printJson({ outcome: 'unchanged', active: null, errors: [] })
+      return this.output.plain('Nothing to change. No key is active.')
+    }
+    for (const line of planLines(before, id)) this.printer.plain(line)
+    if (!flags.yes) await requireAgreement(id, !flags.json)
+    const { delivery, ...result } = await this.#activate(admin, before, id, flags.timeout)
+    this.takeDelivery(delivery)
+    const remainder = remainderLines(before.active, id, result)
+    if (flags.json) {
+      this.printJson({ outcome: 'saved', active: id, ...result, ...delivery, errors: [] })
+      for (const line of remainder) this.printer.plain(line)
+      return
+    }
+    const state = id === null ? 'Secrets are stored in clear' : `The key ${id} is active`
+    this.printLines([`${state}, on ${delivery.applied} of ${delivery.nodes} nodes.`, ...remainder])
+    this.printLagging(delivery, 'The activation is saved, and a node follows it when it reaches Postgres.')
+  }
+
+  async #activate(
+    admin: AdminAccess,
+    before: KeyringReport,
+    id: string | null,
+    patienceMs: number,
+  ): Promise<ActivationResult> {
+    const progress = isTerminal(process.stderr) ? new Progress(process.stderr, 'Activating') : undefined
+    let printedAtMs = systemClock.monotonic()
+    const report = (step: string) => {
+      progress?.step(step)
+      if (progress || systemClock.monotonic() - printedAtMs < lineIntervalMs) return
+      printedAtMs = systemClock.monotonic()
+      this.printer.plain(step)
+    }
+    const onInterrupt = () => {
+      progress?.stop()
+      this.printer.line(
+        'warn',
+        'The node goes on with the activation. "troop keyring list" shows how far it is.',
+      )
+      process.exit(130)
+    }
+    process.once('SIGINT', onInterrupt)
+    try {
+      return await activate(admin, { id, after: before.position, patienceMs, report })
+    } finally {
+      process.off('SIGINT', onInterrupt)
+      progress?.stop()
+    }
+  }
+
+  protected override async catch(error: Error): Promise<void> {
+    await super.catch(error)
+    if (codeOf(error) === 'outcome-unknown') process.exitCode = 4
+  }
+}
+
+/** No message repeats the text, which may be a key or a part of one. */
+function parseKeyId(given: string): string | null {
+  const text = given.trim()
+  if (/^none$/i.test(text)) return null
+  if (/^[\da-f]{16}$/i.test(text)) return text.toLowerCase()
+  if (/^[A-Za-z0-9+/]{43}=?$/.test(text))
+    throw new TroopError('key-id-invalid', `that is a key, whose id is ${new SealingKey(text).id}`, {
+      hint: 'it was not sent, but the history of your shell may have it now; activate a key by its id',
+    })
+  throw new TroopError('key-id-invalid', 'expected the id of a key, which has 16 hex digits, or none', {
+    hint: listHint,
+  })
+}
+
+/** The node checks this too. Nobody should agree to an activation that is bound to be refused. */
+function requirePossible(report: KeyringReport, id: string | null): void {
+  const refusal = (reason: string, hint: string) =>
+    new TroopError('activation-refused', `nothing was changed: ${reason}`, { hint })
+  if (report.activation) throw refusal('another activation is running', 'wait for its end')
+  if (id === null) return
+  const lacking = nodesWithout(report, id)
+  if (lacking !== '')
+    throw refusal(
+      `the key ${id} is ${lacking}`,
+      `each registered node must run, and have it in keyring_keys; ${listHint}`,
+    )
+}
+
+async function requireAgreement(id: string | null, mayAsk: boolean): Promise<void> {
+  const refusal = await agreement(id === null ? 'Switch the keyring off?' : `Activate ${id}?`, mayAsk, {
+    code: 'no-answer',
+    message: 'an activation needs a yes, and nobody can be asked here',
+    hint: 'run it with --yes',
+  })
+  if (refusal)
+    throw new TroopError(refusal.code, `nothing was changed: ${refusal.message}`, {
+      hint: refusal.hint ?? undefined,
+    })
+}

@@ -1,0 +1,35 @@
+// The common part of the commands that make a change through the Admin API, and name the nodes that lack it.
+import type { Reply } from './admin-client.ts'
+import { laggingExitCode, shortNodeName } from './config/applying-command.ts'
+import { Printer } from './printer.ts'
+import { adminFlag, configFlag, jsonFlag, TroopCommand } from './troop-command.ts'
+
+export const adminFlags = { admin: adminFlag, config: configFlag, json: jsonFlag }
+
+export interface Delivery {
+  readonly applied: number
+  readonly nodes: number
+  readonly lagging: readonly string[]
+}
+
+export abstract class AdminCommand extends TroopCommand {
+  protected override printer = new Printer(process.stderr, true)
+  protected override printsJsonErrors = this.argv.includes('--json')
+
+  /** Sets the exit code if a node lacks the change. */
+  protected takeDelivery(delivery: Delivery): Delivery {
+    if (delivery.applied < delivery.nodes) process.exitCode = laggingExitCode
+    return delivery
+  }
+
+  protected printLagging({ lagging }: Delivery, effect: string): void {
+    if (lagging.length > 0)
+      this.printer.line('error', `Not yet on ${lagging.map(shortNodeName).join(', ')}.`, [effect])
+  }
+}
+
+/** Reads the headers of a change. */
+export function deliveryOf({ headers }: Reply): Delivery {
+  const [applied = 0, nodes = 0] = headers.get('X-Troop-Applied')?.split('/').map(Number) ?? []
+  return { applied, nodes, lagging: headers.get('X-Troop-Lagging')?.split(', ') ?? [] }
+}

@@ -1,0 +1,127 @@
+// Asks for an activation of the keyring, and follows it to its end. The node goes on if the response is lost,
+// and `fetch` waits only five minutes for one. So the outcome is then read from `GET /keyring`.
+import { systemClock as clock } from '../../base/clock.ts'
+import { describeError, TroopError } from '../../base/errors.ts'
+import type { Activated, KeyringReport } from '../../reports/keyring.ts'
+import type { MemberPosition } from '../../reports/node-reports.ts'
+import { type AdminAccess, askAdmin, failureOf, type Reply } from '../admin-client.ts'
+import { type Delivery, deliveryOf } from '../admin-command.ts'
+import { describeProgress } from './keyring-words.ts'
+
+export interface ActivationOptions {
+  /** Null switches the keyring off. */
+  readonly id: string | null
+  /** The position of the previous activation. */
+  readonly after: number
+  /** Without a response, it bounds the silence of the Admin API, and then the wait for the nodes. */
+  readonly patienceMs: number
+  /** Called with the present step, about once per second. */
+  readonly report: (step: string) => void
+}
+
+export interface ActivationResult {
+  readonly position: number
+  /** Null if the response was lost. */
+  readonly cluster_key_replaced: boolean | null
+  readonly delivery: Delivery
+}
+
+type Member = Pick<MemberPosition, 'name' | 'status' | 'applied'>
+
+const intervalMs = 1000
+
+/** A look asks all nodes, and waits for those that hang. */
+const lookLimitMs = 15_000
+
+/** These statuses prove that nothing has changed. A 503 or a proxy's 504 may follow the commit. */
+const refusals = [400, 401, 403, 404, 409, 429]
+
+/** @throws {AdminFailed} if nothing has changed, or an error with the code `outcome-unknown` */
+export async function activate(admin: AdminAccess, options: ActivationOptions): Promise<ActivationResult> {
+  const reply = await post(admin, options).catch((error) => describeError(error))
+  if (typeof reply === 'string') {
+    const position = await waitForEnd(admin, options, reply)
+    return { position, cluster_key_replaced: null, delivery: await waitForNodes(admin, options, position) }
+  }
+  if (reply.status !== 200) throw failureOf(admin.url, reply)
+  return {
+    position: Number(reply.headers.get('X-Troop-Position')),
+    cluster_key_replaced: (reply.body as Activated).cluster_key_replaced,
+    delivery: deliveryOf(reply),
+  }
+}
+
+async function post(admin: AdminAccess, options: ActivationOptions): Promise<Reply> {
+  const answered = new AbortController()
+  void showProgress(admin, options, answered.signal)
+  try {
+    return await askAdmin(admin, '/keyring/activate', {
+      body: { key: options.id ?? 'none' },
+      accepts: refusals,
+    })
+  } finally {
+    answered.abort()
+  }
+}
+
+async function showProgress(admin: AdminAccess, { after, report }: ActivationOptions, signal: AbortSignal) {
+  await clock.sleep(intervalMs, signal)
+  while (!signal.aborted) {
+    const state = await look<KeyringReport>(admin, '/keyring', signal)
+    if (state?.activation) report(describeProgress(state.activation))
+    else if (state && state.position > after) report('Waiting for the nodes')
+    await clock.sleep(intervalMs, signal)
+  }
+}
+
+/**
+ * Returns the position of the activation.
+ * @param reason  why there is no response
+ */
+async function waitForEnd(admin: AdminAccess, options: ActivationOptions, reason: string): Promise<number> {
+  const { id, after, patienceMs, report } = options
+  let seenAtMs = clock.monotonic()
+  // Behind a load balancer, another node may answer, which knows of the activation only after its commit.
+  while (true) {
+    const state = await look<KeyringReport>(admin, '/keyring')
+    if (state && state.position > after && state.active === id) return state.position
+    if (state?.activation) seenAtMs = clock.monotonic()
+    else if (clock.monotonic() - seenAtMs >= patienceMs) break
+    report(state?.activation ? describeProgress(state.activation) : 'Waiting for the outcome')
+    await clock.sleep(intervalMs)
+  }
+  throw new TroopError('outcome-unknown', `the activation is not confirmed: ${reason}`, {
+    hint: 'it happens wholly or not at all: see "troop keyring list" and the log of the node, and run it again',
+  })
+}
+
+async function waitForNodes(
+  admin: AdminAccess,
+  { patienceMs, report }: ActivationOptions,
+  position: number,
+): Promise<Delivery> {
+  const endMs = clock.monotonic() + patienceMs
+  let delivery: Delivery = { applied: 0, nodes: 1, lagging: [] }
+  while (true) {
+    const page = await look<{ data: readonly Member[] }>(admin, '/cluster/positions')
+    if (page) delivery = deliveryAt(position, page.data)
+    if (delivery.applied === delivery.nodes || clock.monotonic() >= endMs) return delivery
+    report('Waiting for the nodes')
+    await clock.sleep(intervalMs)
+  }
+}
+
+function deliveryAt(position: number, members: readonly Member[]): Delivery {
+  const present = members.filter(({ status }) => status !== 'left')
+  const lagging = present.filter(({ applied }) => (applied ?? 0) < position).map(({ name }) => name)
+  return { applied: present.length - lagging.length, nodes: present.length, lagging }
+}
+
+/** Returns undefined after any failure, since waiting writes can keep a node too busy to answer. */
+async function look<Body>(admin: AdminAccess, path: string, stop?: AbortSignal): Promise<Body | undefined> {
+  const signal = AbortSignal.any([AbortSignal.timeout(lookLimitMs), ...(stop ? [stop] : [])])
+  return askAdmin(admin, path, { signal }).then(
+    ({ body }) => body as Body,
+    () => undefined,
+  )
+}

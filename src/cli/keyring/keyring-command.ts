@@ -1,0 +1,25 @@
+// The common part of `troop keyring`.
+import { Errors } from '@oclif/core'
+import { TroopError } from '../../base/errors.ts'
+import type { KeyringReport } from '../../reports/keyring.ts'
+import { type AdminAccess, askAdmin } from '../admin-client.ts'
+import { AdminCommand } from '../admin-command.ts'
+
+/** No flag or id has so many of these characters in a row. */
+const keyLike = /[A-Za-z0-9+/]{20,}=*/g
+
+export abstract class KeyringCommand extends AdminCommand {
+  protected async readKeyring(admin: AdminAccess): Promise<KeyringReport> {
+    const { status, body } = await askAdmin(admin, '/keyring', { accepts: [404] })
+    if (status !== 404) return body as KeyringReport
+    throw new TroopError('admin-failed', `the Admin API at ${admin.url} has no keyring`, {
+      hint: 'name the admin_listen of a node of version 0.5.0 or later',
+    })
+  }
+
+  /** The errors of oclif repeat the words that it did not expect, and one may be a key. */
+  protected override async catch(error: Error): Promise<void> {
+    if (error instanceof Errors.CLIError) error.message = error.message.replace(keyLike, '******')
+    await super.catch(error)
+  }
+}
