@@ -9,6 +9,7 @@ import { AuditLog } from './audit-log.ts'
 import { checkContentLength } from './body.ts'
 import { badRequest, NodeStarts, notFound, SignInUnavailable, toErrorResponse, unexpected } from './errors.ts'
 import { createGuard, type GuardOptions } from './guard.ts'
+import { loggedPath } from './logged-path.ts'
 import { send } from './reply.ts'
 import { requireRight } from './rights.ts'
 
@@ -88,6 +89,7 @@ function handleErrors({ logger, clock, hasSignIn }: OpenServerOptions): Middlewa
   const audit = new AuditLog({ logger, clock })
   return async (ctx, next) => {
     const start = clock.monotonic()
+    const path = loggedPath(ctx.path)
     try {
       await next()
     } catch (error) {
@@ -95,7 +97,7 @@ function handleErrors({ logger, clock, hasSignIn }: OpenServerOptions): Middlewa
       const isQuiet = error instanceof NodeStarts || error instanceof SignInUnavailable
       if (!response || (response.status === 503 && !isQuiet)) {
         const { requestId } = ctx.state
-        logger.error('admin request failed', { method: ctx.method, path: ctx.path, requestId, error })
+        logger.error('admin request failed', { method: ctx.method, path, requestId, error })
       }
       const { status, body, headers = {} } = response ?? unexpected
       ctx.set(headers)
@@ -107,7 +109,7 @@ function handleErrors({ logger, clock, hasSignIn }: OpenServerOptions): Middlewa
     }
     const ms = Math.round(clock.monotonic() - start)
     const { requestId, caller } = ctx.state
-    const fields = { method: ctx.method, path: ctx.path, status: ctx.status, ms, requestId, caller }
+    const fields = { method: ctx.method, path, status: ctx.status, ms, requestId, caller }
     logger.debug('admin request answered', fields)
   }
 }

@@ -1,15 +1,12 @@
 // The lines of `admin_access_log`.
 import type { Socket } from 'node:net'
 import type { Context, Middleware } from 'koa'
+import { loggedPath } from '../../admin/server/logged-path.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { AccessLog } from '../../proxy/access-log/access-log.ts'
 import { clientClosedRequest } from '../../proxy/access-log/line-formats.ts'
 import { parsedHead, type RequestHead, unparsedHead } from '../../proxy/access-log/request-head.ts'
-import { redacted } from '../../proxy/access-log/secret-parameters.ts'
 import { plainAddress } from '../../proxy/http/client-address.ts'
-
-/** Matches the paths that address an item by a secret, such as `/key-auths/{key}`. */
-const secretInPath = /(\/(?:key-auths?|oauth2_tokens|sessions|cache)\/+)[^?]+?(?=\/consumer\/?(?:\?|$)|\?|$)/i
 
 export class AdminAccessLog {
   readonly #log: AccessLog
@@ -59,7 +56,7 @@ export class AdminAccessLog {
 }
 
 function masked(head: RequestHead): RequestHead {
-  return { ...head, target: head.target?.replace(secretInPath, `$1${redacted}`) }
+  return { ...head, target: head.target && loggedPath(head.target) }
 }
 
 /** @param written  stands in for the length of a stream, although it includes head and framing */
