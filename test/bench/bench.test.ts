@@ -43,6 +43,7 @@ describe('benchmarks', () => {
       'config-file',
       'copy',
       'history',
+      'keyring',
       'log',
       'plugins',
       'proxy',

@@ -11,14 +11,30 @@ export interface Usage {
 const msPerTick = 10
 
 export async function usageOf(pid: number): Promise<Usage> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
-  // The fields follow the program's name, which is in parentheses and may contain blanks.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  const fields = await statOf(pid)
   const status = await readFile(`/proc/${pid}/status`, 'utf8')
   return {
     cpuMs: (Number(fields[11]) + Number(fields[12])) * msPerTick,
     residentBytes: Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024,
   }
+}
+
+/** User and system time of the child processes that have ended. */
+export async function childrenCpuMs(pid: number): Promise<number> {
+  const fields = await statOf(pid)
+  return (Number(fields[13]) + Number(fields[14])) * msPerTick
+}
+
+export async function hasChild(pid: number): Promise<boolean> {
+  const pids = (await readdir('/proc')).map(Number).filter(Number.isInteger)
+  const stats = await Promise.all(pids.map((other) => statOf(other).catch(() => [])))
+  return stats.some(([, parent]) => Number(parent) === pid)
+}
+
+/** The fields follow the program's name, which is in parentheses and may contain blanks. */
+async function statOf(pid: number): Promise<string[]> {
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }
 
 /** User and system time of all threads except the main one. */

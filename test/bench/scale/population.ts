@@ -70,7 +70,7 @@ export function routeOf(i: number): { readonly host: string; readonly path: stri
   return { host: 'nobody.example.org', path: `/team-${i % 100}/service-${i}/any` }
 }
 
-async function pastTheLog(
+export async function pastTheLog(
   database: TestDatabase,
   table: string,
   write: () => Promise<unknown>,

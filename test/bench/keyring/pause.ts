@@ -1,0 +1,75 @@
+// The longest time without a successful write, while a node switches the keyring on and rotates it.
+import assert from 'node:assert/strict'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { TestDatabase, TestServer } from '../../support/datastore/postgres.ts'
+import { testKey } from '../../support/node/keyring.ts'
+import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import type { BenchOptions } from '../bench.ts'
+import { pastTheLog } from '../scale/population.ts'
+
+const [first, second] = [testKey('first'), testKey('second')]
+
+/** The writes take their processor time from the activation. */
+const writePauseMs = 50
+
+export async function measurePauses(
+  server: TestServer,
+  program: string,
+  { toy, quick, long, report = () => {} }: BenchOptions,
+): Promise<string[][]> {
+  const rows = [['API keys', 'Switching on stops writes for, s', 'Rotating, s']]
+  for (const count of toy ? [100] : quick ? [100_000] : [100_000, 1_000_000]) {
+    await using releases = new AsyncDisposableStack()
+    const database = releases.adopt(await server.database(), (made) => made.drop())
+    await addKeys(database, count)
+    // The first fill of a copy would take a minute per million keys, and compete with the activation.
+    const settings = {
+      keyring_keys: [first.text, second.text],
+      cluster: { ...patientCluster, start_without_postgres: 'never' },
+    }
+    const node = releases.adopt(await NodeProcess.prepare(database, settings, { program }), (made) =>
+      made.remove(),
+    )
+    await node.launch()
+    const switchingOn = await pauseOf(node, first.id)
+    rows.push([
+      String(count),
+      switchingOn,
+      count < 1_000_000 || long ? await pauseOf(node, second.id) : 'with --long',
+    ])
+    report(String(rows.at(-1)?.join('  ')))
+  }
+  return rows
+}
+
+/** The consumers have events, so the datastore is not new, and takes no key by itself. */
+async function addKeys(database: TestDatabase, count: number): Promise<void> {
+  await database.query(
+    `insert into gateway_consumers (id, username) select md5('c' || i)::uuid, 'user-' || i from generate_series(0, 99) i`,
+  )
+  await pastTheLog(database, 'gateway_keyauth_credentials', () =>
+    database.query(`insert into gateway_keyauth_credentials (consumer, key)
+      select md5('c' || i % 100)::uuid, md5(i::text) from generate_series(1, ${count}) i`),
+  )
+}
+
+async function pauseOf(node: NodeProcess, key: string): Promise<string> {
+  let isOver = false
+  const activation = node.askGateway('POST', '/keyring/activate', { key }).finally(() => {
+    isOver = true
+  })
+  let [lastMs, longestMs] = [systemClock.monotonic(), 0]
+  for (let isLast = false; !isLast; await systemClock.sleep(writePauseMs)) {
+    isLast = isOver
+    const { status, text } = await node.askGateway('PATCH', '/consumers/user-0', {
+      custom_id: String(lastMs),
+    })
+    assert(status === 200 || (status === 503 && !isLast), text)
+    if (status === 503) continue
+    longestMs = Math.max(longestMs, systemClock.monotonic() - lastMs)
+    lastMs = systemClock.monotonic()
+  }
+  const { status, text } = await activation
+  assert.equal(status, 200, text)
+  return (longestMs / 1000).toFixed(1)
+}
