@@ -78,18 +78,21 @@ export function markedFile(word = marker): JsonObject {
 
 type Ask = (request: string, body?: JsonObject) => Promise<Answer>
 
+const secrets = { access_token: `${marker}-access`, refresh_token: `${marker}-refresh`, expires_in: 0 }
+
 /** Adds what a file cannot have: tokens, a key that no file has named, and the rows of Kong 0.8. */
 export async function addMarkedRows(gateway: Ask, apis: Ask): Promise<void> {
-  const add = async (ask: Ask, path: string, row: JsonObject) => {
-    const { status, text, body } = await ask(`POST ${path}`, row)
-    expect(status, `${path}: ${text}`).to.equal(201)
-    return body
-  }
-  const secrets = { access_token: `${marker}-access`, refresh_token: `${marker}-refresh`, expires_in: 0 }
+  await addMarkedTokens(gateway)
+  await addMarkedApis(apis)
+}
+
+export async function addMarkedTokens(gateway: Ask): Promise<void> {
   const { id } = (await gateway('GET /oauth2/app')).body
   await add(gateway, '/oauth2_tokens', { credential: { id }, ...secrets })
   await add(gateway, '/consumers/mira/key-auth', { key: uuidKey })
+}
 
+export async function addMarkedApis(apis: Ask): Promise<void> {
   const upstream_url = `http://127.0.0.1:1/?token=${marker}`
   await add(apis, '/apis', { name: 'old', request_host: 'old.test', upstream_url })
   const configs = {
@@ -111,4 +114,10 @@ export async function addMarkedRows(gateway: Ask, apis: Ask): Promise<void> {
     credential_id: (await add(apis, '/consumers/mira/oauth2', client)).id,
     ...secrets,
   })
+}
+
+async function add(ask: Ask, path: string, row: JsonObject) {
+  const { status, text, body } = await ask(`POST ${path}`, row)
+  expect(status, `${path}: ${text}`).to.equal(201)
+  return body
 }

@@ -79,7 +79,8 @@ export class DebianPostgres {
     return standby
   }
 
-  async start(): Promise<void> {
+  /** @param changed  settings that differ from those below */
+  async start(changed: Readonly<Record<string, string>> = {}): Promise<void> {
     const settings = {
       port: this.port,
       listen_addresses: '127.0.0.1',
@@ -91,6 +92,7 @@ export class DebianPostgres {
       fsync: 'off',
       shared_buffers: '16MB',
       wal_keep_size: '128MB',
+      ...changed,
     }
     const options = Object.entries(settings).map(([name, value]) => `-c ${name}=${value}`)
     await this.#control('start', '-l', join(this.dir, 'log'), '-o', options.join(' '))
