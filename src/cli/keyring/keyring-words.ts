@@ -77,7 +77,7 @@ export function remainderLines(
     `  - the events of the log before position ${position}, and the files of Postgres`,
     '  - copy-set-aside/ in the working_dir of each node',
     '  - older dumps, backups and archives of the WAL',
-    'To get rid of them, follow docs/reference/erasure.md from step 2. That deletes the history.',
+    'To get rid of them, follow docs/reference/erasure.md. That deletes the history.',
     ...(keepsFormer
       ? [`Until then, keep ${former} in keyring_keys, and keep a copy as long as those dumps.`]
       : []),
