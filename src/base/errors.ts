@@ -25,6 +25,17 @@ export class TroopError extends Error {
   }
 }
 
+/** A value of a row is damaged, or sealed with a key that this node lacks. */
+export class RowUnopened extends TroopError {
+  /** @param reason  continues a sentence that begins with the column */
+  constructor(table: string, id: string, column: string, reason: string) {
+    super('row-unopened', `${column} of the row ${id} in ${table} ${reason}`, {
+      hint: 'replace that entity with PUT, or delete it',
+      expose: true,
+    })
+  }
+}
+
 /** Node adds this to errors about untrusted certificates, for which Troop has settings. */
 const adviceOfNode = /; if the root CA is installed locally, try running Node\.js with +--use-system-ca/
 

@@ -16,6 +16,7 @@ import {
   hkdfSync,
   type KeyObject,
 } from 'node:crypto'
+import { UnopenedRows } from './unopened-rows.ts'
 
 /** It takes any version, so that no node mistakes a later form for a clear value. */
 const sealedStart = /^\$troop\$\d+\$/
@@ -109,6 +110,7 @@ export class SealingKey {
 
 /** The keys of a node. Without any, nothing is sealed or opened. */
 export class Keyring {
+  readonly unopened = new UnopenedRows()
   #configured: ReadonlyMap<string, SealingKey> = new Map()
   #active: SealingKey | undefined
   #isActiveKnown = false

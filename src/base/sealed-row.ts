@@ -4,6 +4,7 @@
 //
 // Opening never fails. A value that cannot be opened stays as it is, so that nothing is lost, and
 // `findSealed` finds it.
+import { RowUnopened } from './errors.ts'
 import { isObject, type Json, type JsonObject, mapObject, type Row } from './json.ts'
 import { type Keyring, keyIdOf, looksSealed, type Place, type SealingKey } from './keyring.ts'
 import { isStorable } from './text.ts'
@@ -16,6 +17,9 @@ const hidden = '******'
 
 /** A whole reference names a secret, and is none. */
 const wholeReference = /^\{vault:\/\/[^\s{}]+\}$/
+
+/** Continues a sentence that begins with a column, where the keys are not at hand to say why. */
+export const unopened = 'is sealed and cannot be opened'
 
 export interface SealedValue {
   readonly column: string
@@ -48,6 +52,18 @@ export function openRow(keyring: Keyring, table: string, row: Row): Row {
   return opened ?? row
 }
 
+/** Opens a row of a table. Unlike the image in an old event, it is a problem if it stays sealed. */
+export function openLiveRow(keyring: Keyring, table: string, row: Row): Row {
+  const opened = openRow(keyring, table, row)
+  if (opened !== row) noteIfSealed(keyring, table, opened)
+  return opened
+}
+
+/** @param row  an opened one */
+export function noteIfSealed(keyring: Keyring, table: string, row: Row): void {
+  if (!keyring.isEmpty && findSealed(row)) keyring.unopened.note(table, row)
+}
+
 export function openValue(keyring: Keyring, place: Place, value: Json): Json {
   const sealed = sealedTextOf(value)
   const text = sealed === undefined ? undefined : keyring.open(place, sealed)
@@ -67,6 +83,23 @@ export function findSealed(row: Row): SealedValue | undefined {
     if (sealed !== undefined) return { column, keyId: keyIdOf(sealed) }
   }
   return undefined
+}
+
+/** In an opened row, such a value could not be opened. */
+export function isSealed(value: Json | undefined): boolean {
+  return sealedTextOf(value ?? null) !== undefined
+}
+
+/**
+ * For those who would otherwise store or hand out the masks of an opened row.
+ * @param changes  of a PATCH, which replaces a text, but would be merged into the masks of an object
+ * @throws {RowUnopened}
+ */
+export function refuseSealed(table: string, row: Row, changes: JsonObject = {}): void {
+  for (const column in row) {
+    if (isSealed(row[column]) && (isObject(row[column]) || changes[column] === undefined))
+      throw new RowUnopened(table, String(row.id), column, unopened)
+  }
 }
 
 /** Continues a sentence that begins with the name of a value which `keyring` could not open. */

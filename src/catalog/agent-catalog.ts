@@ -6,6 +6,7 @@ import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
 import { Keyring } from '../base/keyring.ts'
 import type { Logger } from '../base/logs/logger.ts'
+import { noteIfSealed } from '../base/sealed-row.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 import type { FoundRows, ReadSource, StampedReader, TakeRows } from '../datastore/rows/store.ts'
@@ -470,6 +471,7 @@ export class AgentCatalog implements Subscriber {
     if (!copy) throw new TypeError('the catalog has no copy')
     return this.#loadTables('local-copy', (take) =>
       copy.scan(this.#copySource, this.#options.projected, (entity, rows) => {
+        for (const row of rows) noteIfSealed(this.#keyring, entity.name, row)
         take(
           entity,
           rows.filter((row) => isProjected(entity, row)),
@@ -651,8 +653,7 @@ export class AgentCatalog implements Subscriber {
 
   /**
    * @throws {RowUnopened} if a value stays sealed. The entries that the event changes are then unknown, so
-   *   the
-   *   follower must load all rows, and acknowledges nothing before.
+   *   the follower must load all rows, and acknowledges nothing before.
    */
   #toApplied(event: LogEvent): AppliedChange {
     const change = parseChange(event, this.#keyring)

@@ -46,20 +46,3 @@ export class LinkLost extends TroopError {
     super('link-lost', `this worker receives no more changes: ${reason}`)
   }
 }
-
-/** A value of a row is damaged, or sealed with a key that this node lacks. */
-export class RowUnopened extends TroopError {
-  readonly table: string
-  readonly id: string
-  readonly column: string
-  /** Continues a sentence that begins with the column. */
-  readonly reason: string
-
-  constructor(table: string, id: string, column: string, reason: string) {
-    super('row-unopened', `${column} of the row ${id} in ${table} ${reason}`)
-    this.table = table
-    this.id = id
-    this.column = column
-    this.reason = reason
-  }
-}

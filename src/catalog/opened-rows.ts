@@ -1,9 +1,9 @@
-// Keeps rows with a value that could not be opened out of the caches. A plugin would take the sealed text for
-// the secret, and everybody with a dump knows that text.
+// Keeps rows with a value that could not be opened away from caches and plugins. A plugin would take the
+// sealed text for the secret, and everybody with a dump knows that text.
+import { RowUnopened } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
 import { findSealed, whyUnopened } from '../base/sealed-row.ts'
-import { RowUnopened } from './errors.ts'
 
 /** @throws {RowUnopened} */
 export function requireOpened(keyring: Keyring, table: string, rows: readonly (Row | null)[]): void {
@@ -12,4 +12,10 @@ export function requireOpened(keyring: Keyring, table: string, rows: readonly (R
     const sealed = row && findSealed(row)
     if (sealed) throw new RowUnopened(table, String(row.id), sealed.column, whyUnopened(keyring, sealed))
   }
+}
+
+/** @throws {RowUnopened} */
+export function opened<Found extends Row | null>(keyring: Keyring, table: string, row: Found): Found {
+  requireOpened(keyring, table, [row])
+  return row
 }

@@ -1,4 +1,5 @@
 // What makes a whole row of an input: form text converted, defaults filled in, or the old row changed.
+
 import {
   blankObject,
   isObject,
@@ -9,6 +10,7 @@ import {
   setMember,
 } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
+import { isSealed } from '../base/sealed-row.ts'
 import type { Field, Fields } from './schema.ts'
 
 /** Converts the texts of a form; what cannot be converted stays a text, which the checks refuse. */
@@ -92,6 +94,8 @@ export function isPlaceholder(field: Field, given: Json | undefined): boolean {
  * included.
  */
 export function valuesBehindPlaceholders(fields: Fields, row: Row): (readonly [Field, Json])[] {
+  // A mask must not become a secret.
+  if (isSealed(row)) return []
   return Object.entries(fields).flatMap(([name, field]) => {
     const value = row[name] ?? null
     if (field.fields && isObject(value)) return valuesBehindPlaceholders(field.fields, value)

@@ -20,7 +20,7 @@ import type {
   RequestExplanation,
   RequestQuestion,
 } from '../reports/request-explanation.ts'
-import { RowUnusable } from './http/errors.ts'
+import { unusableRowOf } from './http/errors.ts'
 import { Headers } from './http/headers.ts'
 import { type GatewayResponse, http2Version, type IncomingRequest } from './http/request.ts'
 import { parseTarget, type Target, upstreamTarget } from './http/url.ts'
@@ -250,7 +250,7 @@ function outcomeOf(
   const targets = forecast?.targets ?? []
   const upstream = forecast ? forecast.next : configured
   if (forecast && !upstream) {
-    const message = 'no target is healthy, or too few are'
+    const message = forecast.unusable ?? 'no target is healthy, or too few are'
     return { outcome: 'refused', status: 503, message, target: null, url: null, targets }
   }
   if (request && upstream) {
@@ -270,7 +270,7 @@ function outcomeOf(
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'
   // The response does not name the row, as any client gets it.
-  const message = error instanceof RowUnusable ? error.message : messageOf(own)
+  const message = unusableRowOf(error)?.message ?? messageOf(own)
   return { outcome, status, message, target: null, url: null, targets }
 }
 

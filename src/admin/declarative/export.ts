@@ -4,6 +4,7 @@
 
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import { loadYaml } from '../../base/packages.ts'
+import { refuseSealed } from '../../base/sealed-row.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
 import { configuredKinds, isIssuedRow } from '../../model/stored.ts'
@@ -58,6 +59,7 @@ const parentFields: Readonly<Record<string, readonly string[]>> = {
   plugins: ['route', 'service', 'consumer', 'consumer_group'],
 }
 
+/** @throws {RowUnopened} since a file with masks, or without the row, would pass for the configuration */
 export function exportGateway(options: ExportOptions): string {
   const { entities, stored, tags, format, keepsConsumers, isMasked, isBackup = false, otherRows } = options
   const kinds = configuredKinds(entities)
@@ -77,6 +79,8 @@ export function exportGateway(options: ExportOptions): string {
   const chosen = new Map(
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => isChosen(kind, row))]),
   )
+  // Without the database, nobody can delete a damaged row, and the others must still be saved.
+  if (!isBackup) for (const [kind, rows] of chosen) for (const row of rows) refuseSealed(kind, row)
   const written = new Map<Row, Record<string, Json>>()
   const lists: Record<string, Json[]> = {}
   // A plugin's configuration may refer to a consumer by id, and that consumer must keep its id.

@@ -85,6 +85,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   'nodes-too-old': withHint(409),
   'activation-refused': withHint(409),
   'sealed-input': withHint(400),
+  'row-unopened': withHint(409),
   'user-revoked': (_, effect) => ({
     ...unauthorized().response,
     body: { message: `The user was revoked or has lost a role${effect}` },

@@ -2,7 +2,7 @@
 
 import { type RawBuilder, sql } from 'kysely'
 import { onBehalfOfCaller } from '../../base/actor.ts'
-import { findSealed, openRow, whyUnopened } from '../../base/sealed-row.ts'
+import { isSealed, openLiveRow } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
@@ -65,7 +65,7 @@ export class PostgresRegistry implements Registry {
       left join nodes node on node.name = ${name}`
     const [row] = (await query.execute(this.#database.urgent)).rows
     if (!row) throw new DatastoreError('the log is empty: its genesis event is missing')
-    return { ...row, credentials: row.credentials && this.#open(row.credentials) }
+    return { ...row, credentials: this.#open(row.credentials) }
   }
 
   async leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void> {
@@ -92,16 +92,20 @@ export class PostgresRegistry implements Registry {
     const { primary } = this.#database
     const read = async () => (await sql<Credentials>`select id, secret from cluster`.execute(primary)).rows[0]
     const stored = await read()
-    if (stored) return this.#open(stored)
-    await this.#writeSecret(
-      (seal) => sql`
+    const opened = this.#open(stored)
+    if (opened) return opened
+    // Nothing is lost with a damaged secret, so it counts as missing. A writer has the active key for sure.
+    if (stored) await this.#replaceDamaged(stored, offered)
+    else
+      await this.#writeSecret(
+        (seal) => sql`
       insert into cluster (id, secret)
       select coalesce((select body::jsonb ->> 'cluster' from events where position = 0), gen_random_uuid()::text), ${seal(offered)}
       on conflict do nothing`,
-    )
-    const row = await read()
+      )
+    const row = this.#open(await read())
     if (!row) throw new DatastoreError('the secret of the cluster is missing')
-    return this.#open(row)
+    return row
   }
 
   async replaceSecret(former: string, secret: string): Promise<Credentials> {
@@ -180,13 +184,17 @@ export class PostgresRegistry implements Registry {
     )
   }
 
-  /** @throws {DatastoreError} since a sealed text must not become the key of the cluster */
-  #open({ id, secret }: Credentials): Credentials {
-    const { keyring } = this.#database
-    const opened = openRow(keyring, 'cluster', { secret })
-    const sealed = findSealed(opened)
-    if (sealed) throw new DatastoreError(`the secret in the table cluster ${whyUnopened(keyring, sealed)}`)
-    return { id, secret: opened.secret as string }
+  #replaceDamaged({ secret: damaged }: Credentials, secret: string): Promise<void> {
+    return this.#writeSecret(
+      (seal) => sql`update cluster set secret = ${seal(secret)} where secret = ${damaged}`,
+    )
+  }
+
+  /** Returns null for a damaged secret, since a sealed text must not become the key of the cluster. */
+  #open(stored: Credentials | null | undefined): Credentials | null {
+    if (!stored) return null
+    const { secret } = openLiveRow(this.#database.keyring, 'cluster', { ...stored })
+    return isSealed(secret) ? null : { id: stored.id, secret: secret as string }
   }
 
   /** Equal on physical replicas. Empty if this user may not read it. */

@@ -64,7 +64,7 @@ export interface HeartbeatResult {
   readonly state: RegistrationState
   /** Database time in ms since 1970. */
   readonly now: number
-  /** Null if they were deleted and no node has started since. */
+  /** Null if they were deleted or damaged, and no node has started since. */
   readonly credentials: Credentials | null
   /** See `Registry.instance`. */
   readonly instance: string
@@ -101,7 +101,7 @@ export interface Registry {
   leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void>
   /**
    * Returns the cluster id, from the log's genesis event, and the secret, which is set to `offered` if it is
-   * missing. Any node that can read the datastore may join.
+   * missing or damaged. Any node that can read the datastore may join.
    */
   credentials(offered: string): Promise<Credentials>
   /** Stores `secret` if the stored one is still `former`. Returns the credentials afterwards. */

@@ -22,7 +22,7 @@ import { lockTables, rewriteTable } from './table-rewrite.ts'
 export interface ActivationRequest {
   /** Null switches the keyring off. */
   readonly keyId: string | null
-  /** The columns that this node declares. Those that are sealed already stay sealed. */
+  /** The columns that the nodes declare. Those that are sealed already stay sealed. */
   readonly columns: SealedColumns
   readonly actor: Actor
 }

@@ -96,7 +96,9 @@ function reseal({ name, kinds }: SealedTable, row: StoredRow, keyring: Keyring, 
   const refusal = (column: string, reason: string) =>
     new ActivationRefused(
       `${column} of the row ${row.id ?? row.place} in ${name} ${reason}`,
-      'give that row another value, or delete it',
+      name === 'cluster'
+        ? 'run "troop cluster rotate-key", or restart a node'
+        : 'give that row another value, or delete it',
     )
   const opened = openRow(keyring, name, row.values)
   const unopened = findSealed(opened)

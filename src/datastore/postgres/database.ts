@@ -16,6 +16,7 @@ import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown, UserRevoked } from './errors.ts'
 import { refusesStatement } from './failure.ts'
+import { expectsActivation } from './fingerprint.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
@@ -290,8 +291,8 @@ export class Database {
       if (hasKeys) opening.push(`select pg_advisory_xact_lock_shared(${keyringLock})`)
       if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)
       if (hasKeys) opening.push(newestActivation)
-      const opened = (await connection.query(opening.join('; '))) as unknown as Rows<Activation>[]
-      const sealing = hasKeys ? new Sealing(this.keyring, opened.at(-1)?.rows[0] ?? noActivation) : noSealing
+      const activation = await begin(connection, opening.join('; '), hasKeys === true)
+      const sealing = activation ? new Sealing(this.keyring, activation) : noSealing
       if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
       const scope = new TransactionScope(connection)
       const value = await scope.run(() => work(createKysely(scope), sealing))
@@ -426,6 +427,23 @@ interface Rows<T> {
 function userCheck(actor: Actor | null): string {
   if (actor === null || typeof actor === 'string') return 'select'
   return `select require_user(${literal(actor.userId)}, ${literal(JSON.stringify(actor.roles))})`
+}
+
+/** @param hasKeys  true if the last statement of `opening` selects the activation, which is then returned */
+async function begin(
+  connection: Connection,
+  opening: string,
+  hasKeys: boolean,
+): Promise<Activation | undefined> {
+  for (;;) {
+    const opened = (await connection.query(opening)) as unknown as Rows<Activation>[]
+    if (!hasKeys) return undefined
+    const activation = opened.at(-1)?.rows[0] ?? noActivation
+    if (connection.guard === undefined || expectsActivation(connection.guard, activation.id))
+      return activation
+    // The write has waited for an activation, so its guard is outdated, and would refuse the commit.
+    await connection.rollback()
+  }
 }
 
 async function commit(

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
+import { isSealed } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Sealing } from '../postgres/sealing.ts'
@@ -87,9 +88,13 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
   }
 
   async #lock(entity: Table, where: Filter): Promise<Row | undefined> {
-    const query = sql<Image>`${selectOne(entity, matches(this.#sealing, entity, where))} for update`
-    const [row] = (await query.execute(this.db)).rows
-    return row && this.#sealing.open(entity.name, row.image)
+    // SQL may have stored a secret in clear, which a sealed filter misses. With an id, it is compared here.
+    const secrets = Object.keys(where).filter((one) => where.id && this.#sealing.isSealed(entity.name, one))
+    const others = Object.fromEntries(Object.entries(where).filter(([column]) => !secrets.includes(column)))
+    const query = sql<Image>`${selectOne(entity, matches(this.#sealing, entity, others))} for update`
+    const [found] = (await query.execute(this.db)).rows
+    const row = found && this.#sealing.open(entity.name, found.image)
+    return secrets.every((one) => row?.[one] === where[one] && !isSealed(where[one])) ? row : undefined
   }
 
   async #delete(entity: Table, where: RawBuilder<unknown>): Promise<Row | null> {

@@ -2,7 +2,7 @@
 
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
-import { openRow } from '../../base/sealed-row.ts'
+import { openLiveRow, openRow } from '../../base/sealed-row.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { hasValues } from './postgres-reader.ts'
@@ -44,9 +44,21 @@ export async function readSuspects(
   return new Map(
     [...byTable].map(([name, found]) => [
       name,
-      found.map(({ image }) => openRow(database.keyring, name, image)),
+      found.map(({ image }) => openLiveRow(database.keyring, name, image)),
     ]),
   )
+}
+
+/**
+ * Reads a row of any table, declared or not.
+ * @throws {DatastoreAway} {DatastoreError}
+ */
+export async function readSuspect(database: Database, table: string, id: string): Promise<Row | undefined> {
+  const query = sql<{
+    image: Row
+  }>`select to_jsonb(entity) as image from ${sql.table(table)} entity where id = ${id}`
+  const [found] = (await query.execute(database.primary)).rows
+  return found && openRow(database.keyring, table, found.image)
 }
 
 function conditionOf({ columns, texts, otherNameThan: names }: Suspects): RawBuilder<unknown> {

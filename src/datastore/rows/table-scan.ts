@@ -5,7 +5,7 @@ import { type RawBuilder, sql } from 'kysely'
 import { nextTurn } from '../../base/event-loop.ts'
 import type { Json } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
-import { openValue } from '../../base/sealed-row.ts'
+import { noteIfSealed, openValue } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { ReadBatch } from '../postgres/database.ts'
@@ -51,6 +51,7 @@ export async function scanStamped(
       if (cursor.needsRows) await fetchAhead(read, cursors)
       const rows = cursor.next()
       if (rows.length === 0) continue
+      for (const row of rows) noteIfSealed(keyring, cursor.entity.name, row)
       take(cursor.entity, rows)
       count += rows.length
       await nextTurn()

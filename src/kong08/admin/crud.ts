@@ -16,6 +16,7 @@ import { sendWarnings } from '../../admin/server/warning-header.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
+import { refuseSealed } from '../../base/sealed-row.ts'
 import { isStorable } from '../../base/text.ts'
 import type { Filter, Store, WriteResult } from '../../datastore/rows/store.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
@@ -172,6 +173,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const { entity, scope } = collection
       const revise = (current: Row) => {
         checkIfMatch(ctx, toReply(entity, current))
+        refuseSealed(entity.name, current, given.input)
         return check(collection, given, { mode: 'patch', current })
       }
       const found = { ...where, ...scope }

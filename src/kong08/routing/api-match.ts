@@ -1,8 +1,11 @@
 // The match of a request to an API, and the request that its plugins see (docs/reference/kong-0.8.md).
+
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { Row } from '../../base/json.ts'
+import { isSealed } from '../../base/sealed-row.ts'
 import type { View } from '../../catalog/catalog.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
+import { findDamaged } from '../../proxy/http/damaged-rows.ts'
 import { headerFlags } from '../../proxy/http/field-names.ts'
 import { clientHeaders, notForUpstream } from '../../proxy/http/header-forwarding.ts'
 import type { Headers } from '../../proxy/http/headers.ts'
@@ -61,7 +64,9 @@ export class ApiMatch implements Kong08Match {
   }
 
   plugins(view: View): Chain | Promise<Chain> {
-    return this.answer ? emptyChain : this.#plugins.chainFor(view, this.subject)
+    if (this.answer) return emptyChain
+    if (!isSealed(this.subject.upstream_url)) return this.#plugins.chainFor(view, this.subject)
+    return { steps: [], unusable: findDamaged('api', this.subject, 'upstream_url') }
   }
 
   consumerPlugins(view: View, consumer: Row, general: Chain): Chain | Promise<Chain> {

@@ -1,4 +1,5 @@
 // Reports the keys of all nodes, and activates one if all of them have it.
+
 import { z } from 'zod'
 import type { KeyringControl } from '../../admin/kong3/routes/keyring.ts'
 import type { Actor } from '../../base/actor.ts'
@@ -15,6 +16,7 @@ import {
   readKeyring,
 } from '../../datastore/keyring/keyring.ts'
 import type { Committed, Database } from '../../datastore/postgres/database.ts'
+import type { SealedColumns } from '../../datastore/postgres/sealing.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { ActivationReport, KeyringReport } from '../../reports/keyring.ts'
 import { sealedColumnsOf } from '../host/sealed-columns.ts'
@@ -34,10 +36,19 @@ export interface KeyringOperatorDeps {
 const method = 'keyring'
 
 /** Wire format: fields may only be added. */
-const answer = z.object({ ids: z.array(z.string()) })
+const answer = z.object({
+  ids: z.array(z.string()),
+  /** Those that the node declares. It may have plugins that the activating node lacks. */
+  columns: z.record(z.string(), z.record(z.string(), z.enum(['value', 'key']))),
+})
 
-export function keyringAnswers(keyring: Keyring): Answers {
-  return { [method]: (): z.infer<typeof answer> => ({ ids: keyring.ids }) }
+type Answer = z.infer<typeof answer>
+
+/** By registered node; undefined for a node that does not answer, or is older than 0.5.0. */
+type NodeAnswers = ReadonlyMap<string, Answer | undefined>
+
+export function keyringAnswers(keyring: Keyring, plugins: () => readonly Plugin[]): Answers {
+  return { [method]: (): Answer => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }) }
 }
 
 export class KeyringOperator implements KeyringControl {
@@ -49,11 +60,12 @@ export class KeyringOperator implements KeyringControl {
   }
 
   async report(): Promise<KeyringReport> {
-    const { database, plugins } = this.#deps
-    const [{ active, position, neededUntil }, held] = await Promise.all([
+    const { database } = this.#deps
+    const [{ active, position, neededUntil }, answers] = await Promise.all([
       readKeyring(database),
       this.#askNodes(),
     ])
+    const held = new Map([...answers].map(([name, given]) => [name, given?.ids]))
     const nodes = [...held.keys()]
     const ids = new Set([active ?? [], ...neededUntil.keys(), ...held.values()].flatMap((some) => some ?? []))
     return {
@@ -67,18 +79,19 @@ export class KeyringOperator implements KeyringControl {
       })),
       nodes,
       unanswered: nodes.filter((name) => !held.get(name)),
-      rows: this.#running ? null : await countSealedRows(database, sealedColumnsOf(plugins())),
+      rows: this.#running ? null : await countSealedRows(database, this.#columnsOf(answers)),
       activation: this.#running,
     }
   }
 
   async activate(keyId: string | null, actor: Actor) {
-    const { activateKey, plugins, logger } = this.#deps
+    const { activateKey, logger } = this.#deps
     if (this.#running) throw new ActivationRefused('another activation is running', 'wait for its end')
     this.#running = { key: keyId, done: 0, rows: null }
     try {
-      if (keyId !== null) await this.#requireEverywhere(keyId)
-      const request = { keyId, columns: sealedColumnsOf(plugins()), actor }
+      const answers = keyId === null ? new Map() : await this.#askNodes()
+      if (keyId !== null) this.#requireEverywhere(keyId, answers)
+      const request = { keyId, columns: this.#columnsOf(answers), actor }
       const { value: rows, ...committed } = await activateKey(request, (progress) => {
         this.#running &&= { key: keyId, ...progress }
       })
@@ -105,8 +118,17 @@ export class KeyringOperator implements KeyringControl {
     }
   }
 
-  async #requireEverywhere(keyId: string): Promise<void> {
-    const held = [...(await this.#askNodes())]
+  /** Returns the columns that any node declares. */
+  #columnsOf(answers: NodeAnswers): SealedColumns {
+    const all = { ...sealedColumnsOf(this.#deps.plugins()) }
+    for (const given of answers.values())
+      for (const [table, kinds] of Object.entries(given?.columns ?? {}))
+        all[table] = { ...kinds, ...all[table] }
+    return all
+  }
+
+  #requireEverywhere(keyId: string, answers: NodeAnswers): void {
+    const held = [...answers].map(([name, given]) => [name, given?.ids] as const)
     const lacking = held.filter(([, ids]) => ids && !ids.includes(keyId)).map(([name]) => name)
     if (lacking.length > 0)
       throw new ActivationRefused(
@@ -121,15 +143,12 @@ export class KeyringOperator implements KeyringControl {
       )
   }
 
-  /**
-   * Returns the ids by registered node; undefined for a node that does not answer, or is older than 0.5.0.
-   */
-  async #askNodes(): Promise<ReadonlyMap<string, readonly string[] | undefined>> {
+  async #askNodes(): Promise<NodeAnswers> {
     const replies = [...(await this.#deps.cluster.ask(method, {}))].sort(([a], [b]) => a.localeCompare(b))
     return new Map(
       replies.map(([name, reply]) => [
         name,
-        'value' in reply ? answer.safeParse(reply.value).data?.ids : undefined,
+        'value' in reply ? answer.safeParse(reply.value).data : undefined,
       ]),
     )
   }

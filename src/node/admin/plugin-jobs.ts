@@ -6,7 +6,10 @@ import { onBehalfOfCaller } from '../../base/actor.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Random } from '../../base/random.ts'
+import { refuseSealed } from '../../base/sealed-row.ts'
+import { opened, requireOpened } from '../../catalog/opened-rows.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
@@ -25,7 +28,7 @@ import type { PluginHosts } from './plugin-hosts.ts'
 
 export interface PluginJobsDeps {
   readonly agent: Pick<Agent, 'catalog' | 'events' | 'store' | 'cluster' | 'publish'>
-  readonly database: Pick<Database, 'primary'>
+  readonly database: Pick<Database, 'primary' | 'keyring'>
   readonly hosts: Pick<PluginHosts, 'hostOf'>
   /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
   readonly plugins: () => readonly Plugin[]
@@ -157,6 +160,8 @@ export class PluginJobs {
   #toolsOf(plugin: Plugin, job: RunningJob): JobTools {
     const { agent, random, authorities, outgoingProxy } = this.#deps
     const { row, stopping, vaults } = job
+    refuseSealed(gatewayTables.plugins.name, row)
+    refuseSealed(gatewayTables.vaults.name, vaults.findSealed(row.config as Row) ?? {})
     return {
       plugin: row,
       config: fillConfig(plugin, completeConfig(plugin, row.config as Row), row, vaults),
@@ -188,6 +193,7 @@ export class PluginJobs {
     for (;;) {
       const after = (rows.at(-1)?.id ?? null) as string | null
       const page = await this.#deps.agent.store.listById(table, { after, size: pageSize })
+      requireOpened(this.#deps.database.keyring, table.name, page)
       rows.push(...page)
       if (page.length < pageSize) return rows
     }
@@ -197,7 +203,7 @@ export class PluginJobs {
     const { agent, plugins, config } = this.#deps
     let value!: T
     const run = async (rows: JobRows) => {
-      value = await work(rows)
+      value = await work(openedRows(this.#deps.database.keyring, rows))
     }
     const written = await agent.store.write(onBehalfOfCaller(actor), run, { subject })
     const isLogged = (name: string) => entitiesOf(plugins()).find((one) => one.name === name)?.logged ?? true
@@ -227,5 +233,16 @@ export class PluginJobs {
       onGap: listener,
     })
     signal.addEventListener('abort', () => watch.end())
+  }
+}
+
+/** A job can delete a damaged row, and cannot read it. */
+function openedRows(keyring: Keyring, rows: JobRows): JobRows {
+  return {
+    read: async (table, where) => opened(keyring, table.name, await rows.read(table, where)),
+    insert: (table, row) => rows.insert(table, row),
+    update: (table, where, revise) =>
+      rows.update(table, where, (row) => revise(opened(keyring, table.name, row))),
+    remove: (table, where) => rows.remove(table, where),
   }
 }

@@ -9,6 +9,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { Keyring } from '../../base/keyring.ts'
 import { systemRandom } from '../../base/random.ts'
+import { findSealed } from '../../base/sealed-row.ts'
 import { type CopySnapshot, readSnapshot } from '../../catalog/local-copy/copy-snapshot.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -122,6 +123,11 @@ async function findGaps({ rows }: CopySnapshot, plugins: readonly Plugin[]): Pro
   const missing = await findMissingPlugins(plugins, { distinct })
   return [
     ...absent.map(({ name }) => `The copy does not have the table ${name}, so the file lacks its rows.`),
+    ...[...rows].flatMap(([table, all]) =>
+      all
+        .filter(findSealed)
+        .map(({ id }) => `The row ${id} of ${table} is damaged. Correct it in the file, or remove it.`),
+    ),
     ...missing.map(
       (name) =>
         `The plugin ${name} is configured but not loaded. If the node lacked it, too, the file lacks the rows of its tables.`,

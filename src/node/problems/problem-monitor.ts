@@ -22,7 +22,9 @@ export interface ProblemMonitorDeps {
   readonly catalog: Pick<AgentCatalog, 'rows'>
   readonly log: Pick<LogView, 'watch'>
   readonly readSuspects: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
-  /** Returns problems that no check of a row finds: failed jobs of plugins, and lost changes. */
+  /**
+   * Returns problems that no check of a row finds: failed jobs of plugins, lost changes, and damaged rows.
+   */
   readonly otherProblems?: () => readonly RowProblem[]
   readonly vaultSources?: () => VaultSources
   readonly clock: Clock
@@ -66,7 +68,8 @@ export class ProblemMonitor {
   /** Those that close come first. */
   get problems(): readonly RowProblem[] {
     const { clock, otherProblems } = this.#deps
-    return [...this.#findings.problems(clock.now()), ...(otherProblems?.() ?? [])]
+    const all = [...this.#findings.problems(clock.now()), ...(otherProblems?.() ?? [])]
+    return all.sort((a, b) => Number(b.closes) - Number(a.closes))
   }
 
   /** The next to end comes first. */
@@ -91,6 +94,11 @@ export class ProblemMonitor {
 
   onVaultFilesChanged(): void {
     if (this.#watch) void this.#scan()
+  }
+
+  /** Logs those of `otherProblems` that are new. */
+  logOthers(): void {
+    this.#log(this.#deps.otherProblems?.() ?? [])
   }
 
   stop(): void {

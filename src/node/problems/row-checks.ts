@@ -2,6 +2,7 @@
 
 import type { Json, Row } from '../../base/json.ts'
 import { type Validity, validityOf } from '../../base/net/certificate.ts'
+import { isSealed } from '../../base/sealed-row.ts'
 import { pairKey, pathInVault } from '../../base/vault-files.ts'
 import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
@@ -83,7 +84,8 @@ function pluginCheck(
       otherNameThan: unchecked.map(({ name }) => name),
     },
     find(row, vaults, streamRoutes) {
-      if (row.enabled === false) return []
+      // keyring-problems.ts reports a configuration that is sealed.
+      if (row.enabled === false || isSealed(row.config)) return []
       const plugin = byName.get(row.name as string)
       if (!plugin) return [{ field: null, closes: true, reason: notInstalled }]
       if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)

@@ -76,7 +76,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
         ...targetMarks.answers,
         ...endAnswers,
         ...accessAnswers(() => setup.config),
-        ...keyringAnswers(database.keyring),
+        ...keyringAnswers(database.keyring, () => setup.plugins),
         [permitsMethod]: (params) => permits.receive(params),
         ...laterAnswers(later),
       },

@@ -1,10 +1,12 @@
 // Starts to watch the stored rows for problems, which `troop status` and the page list.
+
 import { withTimeout } from '../../base/clock.ts'
-import { readSuspects } from '../../datastore/rows/suspect-rows.ts'
+import { readSuspect, readSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
 import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
+import { KeyringProblems } from '../problems/keyring-problems.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
 import { loginProblems, problemSources } from '../problems/problem-sources.ts'
 import type { WithFiles } from './files.ts'
@@ -26,11 +28,21 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
   const { clock, logger } = node.services
   const expected = await watchExpectations(node)
   later.expected = expected
-  const problems = new ProblemMonitor({
+  const ofKeyring = new KeyringProblems({
+    keyring: node.database.keyring,
+    log: agent.events,
+    read: (table, id) => readSuspect(node.database, table, id),
+    isAway: () => agent.isAway(),
+    plugins: () => setup.plugins,
+    onNewProblem: () => problems.logOthers(),
+    clock,
+  })
+  const problems: ProblemMonitor = new ProblemMonitor({
     catalog: agent.catalog,
     log: agent.events,
     readSuspects: (tables) => readSuspects(node.database, tables),
     otherProblems: () => [
+      ...ofKeyring.problems,
       ...expected.problems,
       ...node.kongWatcher.problems,
       ...(later.jobs?.problems ?? []),
@@ -42,6 +54,7 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
     clock,
     logger: logger.scope('node'),
   })
+  node.life.resources.use('problems of the keyring', ofKeyring).start()
   later.problems = node.life.resources.use('problems', problems)
   await withTimeout(clock, firstScanMs, problems.start(sourcesOf(setup)), () => new Error()).catch(
     () => undefined,

@@ -56,12 +56,13 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   return { ...node, workers, writer, nodeId }
 }
 
-function createWriter({ agent, setup, services }: WithAgent): RowWriter {
+function createWriter({ agent, database, setup, services }: WithAgent): RowWriter {
   return rowWriter({
     store: agent.store,
     entities: () => entitiesOf(setup.plugins),
     publish: (written, waitMs) => agent.publish(written, waitMs),
     ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
+    keyring: database.keyring,
     logger: services.logger.scope('node'),
   })
 }

@@ -1,7 +1,10 @@
 // Writes rows on behalf of plugins.
+
 import { onBehalfOfCaller } from '../../base/actor.ts'
 import type { Row } from '../../base/json.ts'
+import { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { opened } from '../../catalog/opened-rows.ts'
 import type { Store, WriteResult } from '../../datastore/rows/store.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Where, Writer } from '../../plugins/api/host.ts'
@@ -23,13 +26,16 @@ export interface RowWriterOptions {
   readonly publish: (written: WriteResult, waitMs: number) => Promise<unknown>
   /** Limit of the wait for a new row. */
   readonly ackTimeoutMs: () => number
+  /** Default: no keys. */
+  readonly keyring?: Keyring
   readonly logger: Logger
 }
 
 /** Recorded in events. */
 const actor = () => onBehalfOfCaller('plugins')
 
-export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: RowWriterOptions): RowWriter {
+export function rowWriter(options: RowWriterOptions): RowWriter {
+  const { store, entities, publish, ackTimeoutMs, keyring = new Keyring(), logger } = options
   const entityOf = (name: string): Table => {
     const entity = entities().find((entity) => entity.name === name)
     if (!entity) throw new TypeError(`no plugin has rows ${name}`)
@@ -53,14 +59,14 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
   }
 
   return {
-    read: async (name, where) => store.read(entityOf(name), where),
+    read: async (name, where) => opened(keyring, name, await store.read(entityOf(name), where)),
 
-    async update(name, where, values, options) {
+    async update(name, where, values, how) {
       const entity = entityOf(name)
       const revise = (current: Row) => ({ ...current, ...values })
       const written = await store.write(actor(), (rows) => rows.update(entity, where, revise))
       if (written.rows.length === 0) return false
-      if (options?.waits) await publishRow(entity, written)
+      if (how?.waits) await publishRow(entity, written)
       else void publishCommitted(written, 0)
       return true
     },
@@ -74,7 +80,7 @@ export function rowWriter({ store, entities, publish, ackTimeoutMs, logger }: Ro
     async exchange(from, where, to, values) {
       const [old, next] = [entityOf(from), entityOf(to)]
       const written = await store.write(actor(), async (rows) => {
-        const taken = await rows.take(old, where)
+        const taken = opened(keyring, from, await rows.take(old, where))
         if (taken) await rows.insert(next, { ...commonColumns(taken, next), ...values })
       })
       return publishRow(next, written)

@@ -124,7 +124,7 @@ export class MonitoredUpstream {
     }
   }
 
-  update({ upstream, targets, certificate }: UpstreamRows): void {
+  update({ upstream, targets: stored, certificate }: UpstreamRows): void {
     const { clock, tlsFor, hasTrials = true } = this.#deps
     this.#name = upstream.name
     this.#settings = upstreamSettings(upstream, certificate)
@@ -144,6 +144,7 @@ export class MonitoredUpstream {
           status,
         }),
     }
+    const targets = balancer.unusable ? [] : stored
     const texts = new Set(targets.map(({ target }) => target))
     for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
     for (const row of targets) this.#setTarget(row)

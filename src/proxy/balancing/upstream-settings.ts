@@ -1,5 +1,7 @@
 // Reads how to balance and to check from the row of an upstream (Kong 3's fields).
+
 import type { Row } from '../../base/json.ts'
+import { isSealed, unopened } from '../../base/sealed-row.ts'
 import type { UpstreamRow } from '../../model/entity-rows.ts'
 import type { Checks, ReportLimits } from './health.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
@@ -37,7 +39,8 @@ type PassiveChecks = UpstreamRow['healthchecks']['passive']
 
 /** @param certificate  the row that `client_certificate` names */
 export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | null): UpstreamSettings {
-  const { active, passive, threshold } = objectOf(row.healthchecks)
+  const unusable = findSealedValue(row as Row, certificate)
+  const { active, passive, threshold } = objectOf(unusable ? null : row.healthchecks)
   const passiveChecks = checksOf(objectOf(passive))
   const hostHeader = row.host_header ?? undefined
   const probe = {
@@ -62,11 +65,18 @@ export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | n
         ? { certificate: String(certificate.cert), key: String(certificate.key) }
         : undefined,
       passive: passiveChecks,
+      ...(unusable && { unusable }),
     },
     probe,
     isChecked: probe.healthyMs + probe.unhealthyMs + http + tcp + timeout > 0,
     usesServiceNames: row.use_srv_name === true,
   }
+}
+
+function findSealedValue({ id, name, healthchecks }: Row, certificate: Row | null): string | undefined {
+  if (isSealed(healthchecks)) return `upstream ${name} (${id}): healthchecks ${unopened}`
+  const column = ['cert', 'key'].find((one) => isSealed(certificate?.[one]))
+  return column && `certificate ${certificate?.id}: ${column} ${unopened}`
 }
 
 function sourceOf(row: Partial<UpstreamRow>, field: 'hash_on' | 'hash_fallback'): HashSource {

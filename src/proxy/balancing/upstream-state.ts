@@ -24,6 +24,8 @@ export interface BalancerSettings {
   readonly clientCertificate: { readonly certificate: string; readonly key: string } | undefined
   /** Judge requests. */
   readonly passive: Checks
+  /** Names a damaged row, because of which the upstream uses none of its targets. */
+  readonly unusable?: string
 }
 
 export interface AddressState {

@@ -95,13 +95,25 @@ export class ListenFailed extends TroopError {
  * it.
  */
 export class RowUnusable extends TroopError {
-  readonly id: string
-
-  constructor(kind: 'route' | 'plugin', { id, name }: Unchecked<NamedRow>, reason: string) {
+  constructor(
+    kind: 'route' | 'plugin' | 'api' | 'vault' | 'certificate',
+    { id, name }: Unchecked<NamedRow>,
+    reason: string,
+  ) {
     const label = typeof name === 'string' ? `${name} (${id})` : id
     super('row-unusable', `${kind} ${label}: ${reason}`, { hint: 'troop status lists such rows' })
-    this.id = String(id)
   }
+}
+
+/**
+ * Returns the error that names the row for which a request is refused. Lookups and reads of plugins meet a
+ * damaged row on the main thread, and report it as the reason of their own failure.
+ */
+export function unusableRowOf(error: unknown): Error | undefined {
+  if (error instanceof RowUnusable) return error
+  const { cause, reason } = (error ?? {}) as { cause?: unknown; reason?: unknown }
+  if (reason === 'row-unopened') return error as Error
+  return codeOf(cause) === 'row-unopened' ? (cause as Error) : undefined
 }
 
 /** An error of a plugin. Clients don't see its text. */
@@ -262,7 +274,7 @@ export function resolutionFailed(error: unknown): GatewayResponse {
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)
   if (error instanceof BodyBudgetSpent) return bodyBudgetSpent
-  if (error instanceof RowUnusable) return unavailable('The configuration for this request cannot be used')
+  if (unusableRowOf(error)) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')
   if (codeOf(error) !== 'unknown') return { status: 500, body: { message: failureTexts[500] } }

@@ -195,6 +195,7 @@ export class HttpOutbound implements Outbound {
     const target = balancer.choose([], hashValue(origin, settings))
     return {
       next: target && balancing.upstreams.find(target, upstream, settings).upstream,
+      unusable: settings.unusable,
       targets: addresses.map(({ address: host, port, memory, isStandby }) => ({
         address: formatAddress({ host, port }),
         isHealthy: memory.isAvailable,

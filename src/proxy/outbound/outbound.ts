@@ -100,6 +100,8 @@ export interface Exchange {
 export interface TargetForecast {
   /** Where a request would go; undefined if too few are healthy. */
   readonly next: Upstream | undefined
+  /** See `BalancerSettings`. */
+  readonly unusable?: string | undefined
   readonly targets: readonly {
     readonly address: string
     readonly isHealthy: boolean

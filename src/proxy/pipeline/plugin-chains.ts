@@ -3,15 +3,17 @@
 // kong08/routing/api-plugins.ts for an API.
 
 import type { JsonObject, Row } from '../../base/json.ts'
+import { isSealed } from '../../base/sealed-row.ts'
 import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { tableOf } from '../../model/stored.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
 import { openInScope } from '../../plugins/api/plugin-scope.ts'
 import type { NodeHost, ShippedPhases, ShippedPlugin } from '../../plugins/api/shipped.ts'
+import { findDamaged } from '../http/damaged-rows.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
-import { completeConfig, fillConfig, findConfigFault, notInstalled } from './stored-config.ts'
+import { completeConfig, fillConfig, findConfigFault, mayGuard, notInstalled } from './stored-config.ts'
 
 /** An open plugin. Plugins with a lower `order` run earlier. */
 interface OpenedPlugin {
@@ -36,6 +38,11 @@ export interface PluginStep extends OpenedPlugin {
 
 /** The fields that the rows of plugins have for routes and for APIs alike. */
 type StepRow = Pick<PluginRow, 'id' | 'name' | 'config'>
+
+interface ChainVaults extends VaultValues {
+  /** Returns a vault to which `record` refers, and whose configuration cannot be opened. */
+  findSealed(record: JsonObject): Row | undefined
+}
 
 /** The steps of a list of rows, in order. */
 export interface Chain {
@@ -117,7 +124,7 @@ export class PluginChains {
    * @param rows    two rows of one plugin run in this order
    * @param vaults  to which their configurations can refer
    */
-  makeChain(rows: Iterable<Row>, vaults?: VaultValues): Chain {
+  makeChain(rows: Iterable<Row>, vaults?: ChainVaults): Chain {
     const steps: PluginStep[] = []
     let unusable: RowUnusable | undefined
     let unusableRewrite: RowUnusable | undefined
@@ -126,7 +133,7 @@ export class PluginChains {
       if (step instanceof RowUnusable) {
         unusable ??= step
         if (this.#hasRewrite(row)) unusableRewrite ??= step
-      } else steps.push(step)
+      } else if (step) steps.push(step)
     }
     if (steps.length === 0 && unusable === undefined) return emptyChain
     return { steps: inOrder(steps), unusable, unusableRewrite }
@@ -138,13 +145,18 @@ export class PluginChains {
    */
   #hasRewrite({ name, config }: StepRow): boolean {
     const installed = this.#installed.get(name)
-    return installed?.plugin.rewritesFirst?.(config) ?? installed?.phases.rewrite !== undefined
+    const hasCode = isSealed(config) ? undefined : installed?.plugin.rewritesFirst?.(config)
+    return hasCode ?? installed?.phases.rewrite !== undefined
   }
 
-  #makeStep(row: StepRow, vaults: VaultValues | undefined): PluginStep | RowUnusable {
+  /** Returns undefined for a row without which the requests pass. */
+  #makeStep(row: StepRow, vaults: ChainVaults | undefined): PluginStep | RowUnusable | undefined {
     const installed = this.#installed.get(row.name)
     if (!installed) return new RowUnusable('plugin', row, notInstalled)
     const { plugin, phases } = installed
+    const vault = vaults?.findSealed(row.config)
+    const damaged = findDamaged('plugin', row, 'config') ?? (vault && findDamaged('vault', vault, 'config'))
+    if (damaged) return mayGuard(plugin, row.config) ? damaged : undefined
     const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
     const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)

@@ -16,8 +16,8 @@ import {
   overShare,
   PathAmbiguous,
   PositionNotReached,
-  RowUnusable,
   resolutionFailed,
+  unusableRowOf,
 } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import type { Client, GatewayResponse, IncomingRequest } from '../http/request.ts'
@@ -224,9 +224,10 @@ interface LogLine extends LogFields {
 
 function logLineFor(error: unknown, match: Match | undefined, plugin: string | undefined): LogLine {
   const fields = { error, ...(match && { [match.dialect.subject]: match.subject.id }) }
-  if (error instanceof RowUnusable) {
+  const unusable = unusableRowOf(error)
+  if (unusable) {
     const sentence = 'requests answered 503: this node cannot run a row that concerns them'
-    return { level: 'error', sentence, key: `unusable ${error.id}`, ...fields }
+    return { level: 'error', sentence, key: unusable.message, ...fields }
   }
   if (error instanceof NotFresh)
     return { level: 'warn', sentence: 'requests answered 503: this node may be missing changes' }

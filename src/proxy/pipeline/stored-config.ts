@@ -43,6 +43,14 @@ export function fillConfig(
   return fields && vaults ? vaults.fill(complete, fields, row) : complete
 }
 
+/**
+ * For a configuration that cannot be opened, of which only the flags are known. Requests pass without a
+ * logger, and without a limit that has `fault_tolerant`.
+ */
+export function mayGuard({ streams }: Pick<ShippedPlugin, 'streams'>, config: JsonObject): boolean {
+  return streams !== 'logs' && config.fault_tolerant !== true
+}
+
 /** @param canRefuse  whether the plugin has the phase `access` */
 export function findConfigFault(
   plugin: ShippedPlugin,

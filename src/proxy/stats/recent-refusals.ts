@@ -7,7 +7,7 @@ import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.t
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { type RefusedRequest, shed } from '../../reports/cluster-activity.ts'
 import { referenceTo } from '../../reports/reference.ts'
-import { UpstreamFailed } from '../http/errors.ts'
+import { UpstreamFailed, unusableRowOf } from '../http/errors.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import { parseTarget } from '../http/url.ts'
@@ -98,6 +98,7 @@ export function keepRecent<One extends Pick<Refused, 'route' | 'status'>>(all: r
 export function reasonOf(error: unknown): string | undefined {
   if (error === undefined || error instanceof Refusal) return undefined
   if (error instanceof UpstreamFailed) return error.reason
+  if (unusableRowOf(error)) return 'row-unusable'
   return error instanceof TroopError ? error.code : 'unexpected'
 }
 

@@ -9,6 +9,7 @@ import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import type { Lookup } from '../../../src/model/tables/define.ts'
+import { describeWithKeyring, openWithKeys, variantKeys } from '../../support/datastore/keyring-variants.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { readAll } from '../../support/datastore/read-all.ts'
 import {
@@ -34,14 +35,21 @@ for (const suite of [storeSuite, gatewayStoreSuite])
     return { store: new PostgresStore(database), stop }
   })
 
-describe('Postgres store', () => {
+for (const suite of [storeSuite, gatewayStoreSuite])
+  suite('@slow sealed Postgres', async () => {
+    const test = await testDatabase()
+    const database = await openWithKeys(test, variantKeys)
+    return { store: new PostgresStore(database), stop: () => database.stop().then(() => test.drop()) }
+  })
+
+describeWithKeyring('Postgres store', (keys) => {
   let test: TestDatabase
   let database: Database
   let store: PostgresStore
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test)
+    database = await openWithKeys(test, keys)
     store = new PostgresStore(database)
   })
 
@@ -391,7 +399,7 @@ describe('Postgres store', () => {
       await test.query(`insert into consumers (username) values ('a'), ('b'), ('c')`)
       const { row, stamp } = await addApi()
       const [first, ...later] = await test.query('select id from consumers order by id')
-      const fresh = openDatabase(test)
+      const fresh = openDatabase(test, { keyringKeys: keys })
       const paged = new PostgresStore(fresh)
       const pages = await Promise.all([
         paged.page(consumer, { columns: ['id'], after: null, size: 1 }),

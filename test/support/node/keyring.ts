@@ -12,3 +12,12 @@ export function testKey(name: string): TestKey {
   const text = hash('sha256', name, 'base64')
   return { text, id: new SealingKey(text).id }
 }
+
+/**
+ * Spoils a sealed text or object, as a faulty disk or tool would.
+ * @param where  a condition in SQL
+ */
+export function damageStatement(table: string, column: string, where: string, type = 'text'): string {
+  const start = String.raw`(\$troop\$1\$\w{16}\$)`
+  return `update ${table} set ${column} = regexp_replace(${column}::text, '${start}', '\\1AAAA')::${type} where ${where}`
+}

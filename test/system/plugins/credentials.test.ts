@@ -1,10 +1,12 @@
 // Credentials of all kinds on three real nodes: what is changed about one through any of them counts at all
 // of them, for each of their workers, at the moment at which the write returns. Clients never stop to ask at
 // each node, and hold every answer against what was true at some moment of the request.
+
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { ExpectedState } from '../../support/cluster/expected-state.ts'
+import { describeWithKeyring } from '../../support/datastore/keyring-variants.ts'
 import { basic, oldHash } from '../../support/model/passwords.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { Answer, NodeProcess } from '../../support/node/node-process.ts'
@@ -42,13 +44,13 @@ function outcomeIn({ credentials, called }: State, kind: CredentialKind, shown: 
   return called[found.of]
 }
 
-describe('credentials on three nodes under load', () => {
+describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   let group: NodeGroup
   let nodes: readonly NodeProcess[]
 
   before(async () => {
     group = await NodeGroup.make()
-    for (let i = 0; i < 3; i++) await group.start({ workers: 2 })
+    for (let i = 0; i < 3; i++) await group.start({ workers: 2, keyring_keys })
     nodes = group.nodes
     await eventually(async () =>
       expect((await nodes[0]?.ask('GET', '/cluster?status=alive'))?.body.total).equal(3),
@@ -296,7 +298,9 @@ describe('credentials on three nodes under load', () => {
       expect(await statuses('wrong')).deep.equal([refused])
       expect(await password()).length(40)
       expect(await statuses('sesame')).deep.equal([200])
-      await until(async () => (await password()).startsWith('$argon2id'))
+      await until(async () =>
+        (await password()).startsWith(keyring_keys.length > 0 ? '$troop$' : '$argon2id'),
+      )
       expect(await statuses('sesame')).deep.equal([200])
       expect(await statuses('wrong')).deep.equal([refused])
       const { data } = (await node.ask('GET', `/cluster/events?entity=${entity}&operation=update`)).body

@@ -1,6 +1,7 @@
 // Reports the changes of a plan field by field, with secrets masked.
 
 import { isObject, type Json, type Row } from '../../../base/json.ts'
+import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field } from '../../../model/schema.ts'
 import { maskRow } from '../../../model/secrets/masked-row.ts'
 import { mask } from '../../../model/tables/masks.ts'
@@ -95,7 +96,8 @@ function differencesOf(
 
 function* differences(field: Field | undefined, path: string, old: Json, next: Json): Iterable<Difference> {
   if (isSameValue(field, old, next)) return
-  if (field?.encrypted || field?.elements?.encrypted) yield [path, old && mask, next && mask]
+  const isHidden = field?.encrypted || field?.elements?.encrypted || isSealed(old) || isSealed(next)
+  if (isHidden) yield [path, old && mask, next && mask]
   else if (isObject(next) && (isObject(old) || old === null)) {
     for (const name of new Set([...Object.keys(old ?? {}), ...Object.keys(next)]))
       yield* differences(

@@ -1,8 +1,10 @@
 // Compares the entries of files with the stored rows. The result lists the writes that make the datastore
 // match the files, and the conflicts that prevent them. Planning writes nothing.
+
 import { blankObject, isObject, type Json, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
+import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
 import { configuredKinds, isIssuedRow, tableOf } from '../../../model/stored.ts'
 import {
@@ -396,7 +398,8 @@ const generatingRecords = memoize((fields: Fields): readonly (readonly [name: st
  */
 function withGenerated(fields: Fields, record: Json, stored: Json, generate: () => string): Json {
   if (!isObject(record)) return record
-  const before = isObject(stored) ? stored : {}
+  // A mask must not become a secret.
+  const before = isObject(stored) && !isSealed(stored) ? stored : {}
   const completed: Record<string, Json> = { ...record }
   for (const name in fields) {
     const { auto, fields: inner } = fields[name] as Field

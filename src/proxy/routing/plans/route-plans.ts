@@ -1,6 +1,8 @@
 // What follows from a route: its service, their plugins and the upstream. Worked out at the first request,
 // and again only if a row has changed that it depends on.
+
 import type { Row } from '../../../base/json.ts'
+import { isSealed } from '../../../base/sealed-row.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import { findPatternFault } from '../../../model/regex/route-patterns.ts'
@@ -10,6 +12,7 @@ import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import type { GroupFinder } from '../../../plugins/api/plugin.ts'
 import type { ShippedPhases } from '../../../plugins/api/shipped.ts'
+import { findDamagedCertificate } from '../../http/damaged-rows.ts'
 import { RowUnusable } from '../../http/errors.ts'
 import type { Upstream } from '../../http/upstream.ts'
 import type { Chain, PluginChains } from '../../pipeline/plugin-chains.ts'
@@ -93,9 +96,11 @@ export class RoutePlans {
     const roleOf = ({ name }: PluginRow) => this.#chains.pluginNamed(name)?.streams
     const rows = plugins.filter((row) => concernsRequests(row, roleOf(row)))
     const running = selectPlugins(rows, route, service).flatMap((row) => {
-      const kept = this.#chains
-        .pluginNamed(row.name)
-        ?.keptBeside?.(row, outrankedBy(row, rows, route, service))
+      const { keptBeside } = this.#chains.pluginNamed(row.name) ?? {}
+      if (!keptBeside) return [row]
+      const outranked = outrankedBy(row, rows, route, service)
+      // A configuration that cannot be opened may be one to keep.
+      const kept = outranked.find(({ config }) => isSealed(config)) ?? keptBeside(row, outranked)
       return kept ? [row, kept] : [row]
     })
     return this.#chains.makeChain(running, this.#tables.vaults)
@@ -126,7 +131,11 @@ export class RoutePlans {
     const chain = this.#chainOf(plugins, route, service)
     // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a
     // guard.
-    const unusable = candidate && (findUnusable(candidate) ?? this.planOf(undefined).chain.unusableRewrite)
+    const unusable =
+      candidate &&
+      (findUnusable(candidate) ??
+        findDamagedCertificate(certificate) ??
+        this.planOf(undefined).chain.unusableRewrite)
     const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
     return {
       maker: this,

@@ -1,7 +1,9 @@
 // The vaults, and records with the values that they have for references such as `{vault://env/name}`.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
+import { isSealed } from '../../../base/sealed-row.ts'
 import { type PemPair, pairKey, type VaultFiles } from '../../../base/vault-files.ts'
 import { checkConstraints } from '../../../model/checks/constraints.ts'
 import { isVaultReference } from '../../../model/checks/formats.ts'
@@ -28,6 +30,8 @@ export class Vaults extends GroupedRows {
   readonly #filled = new WeakMap<JsonObject, { readonly version: object; readonly record: JsonObject }>()
   #version: { readonly files: VaultFiles | undefined } | undefined
   #usesFiles = false
+  /** The vaults whose configuration cannot be opened, by id. */
+  readonly #sealed = new Map<string, Row>()
 
   /** @param options  a function, so that it can return newer files */
   constructor(options: () => VaultOptions) {
@@ -37,11 +41,14 @@ export class Vaults extends GroupedRows {
 
   override insert(row: Row): void {
     super.insert(row)
+    if (isSealed(row.config)) this.#sealed.set(row.id as string, row)
+    else this.#sealed.delete(row.id as string)
     this.#version = undefined
   }
 
   override remove(id: string): void {
     super.remove(id)
+    this.#sealed.delete(id)
     this.#version = undefined
   }
 
@@ -61,8 +68,18 @@ export class Vaults extends GroupedRows {
     return this.#usesFiles
   }
 
+  /** Returns a vault to which `record` refers, and whose configuration cannot be opened. */
+  findSealed(record: JsonObject): Row | undefined {
+    if (this.#sealed.size === 0) return undefined
+    const text = JSON.stringify(record)
+    return this.#sealed.values().find(({ prefix }) => text.includes(`{vault://${prefix}/`))
+  }
+
   /** Like `fill`. While the files of a certificate and its key do not fit, it has the former pair. */
   fillCertificate(row: Row): Row {
+    // TLS refuses the references, as it does a damaged value. With null, clients would get another
+    // certificate.
+    if (this.findSealed(row)) return row
     return (
       this.#current(row) ??
       this.#keep(row, this.#withValues(this.#withFormerPairs(row), certificates.fields, row))
@@ -80,6 +97,7 @@ export class Vaults extends GroupedRows {
 
   /** Returns what a reference stands for on this node. */
   read(reference: string): VaultValue {
+    if (this.findSealed({ reference })) return { variable: undefined, value: undefined }
     const found = readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options())
     if (found.isFile) this.#usesFiles = true
     return found

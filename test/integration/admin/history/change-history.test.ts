@@ -1,22 +1,16 @@
 // The history of the configuration and earlier configurations, by the Admin API on Postgres.
+
 import { expect } from 'chai'
 import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
 import { searchChanges } from '../../../../src/admin/history/change-search.ts'
-import { systemClock } from '../../../../src/base/clock.ts'
 import type { Database } from '../../../../src/datastore/postgres/database.ts'
-import { migrateUp } from '../../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../../src/datastore/rows/postgres-store.ts'
 import { record, text } from '../../../../src/model/fields.ts'
-import { migrationModules } from '../../../../src/node/host/datastore.ts'
 import type { ReportedChange } from '../../../../src/reports/configuration-change.ts'
 import type { HistoryPage } from '../../../../src/reports/history.ts'
-import {
-  type GatewayAdmin,
-  patientDatabase,
-  startGatewayAdmin,
-} from '../../../support/admin/gateway-admin.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../../support/admin/gateway-admin.ts'
+import { describeWithKeyring, openWithKeys } from '../../../support/datastore/keyring-variants.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
-import { openDatabase } from '../../../support/event-log/log.ts'
 import { withShippedEntities } from '../../../support/model/shipped-entities.ts'
 
 const config = record({
@@ -45,7 +39,7 @@ consumers:
   - key: s3cret-3
 `
 
-describe('history of the configuration', () => {
+describeWithKeyring('history of the configuration', (keys) => {
   let test: TestDatabase
   let database: Database
   let admin: GatewayAdmin
@@ -76,8 +70,7 @@ describe('history of the configuration', () => {
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test, patientDatabase)
-    await migrateUp(database.primary, migrationModules([]), systemClock)
+    database = await openWithKeys(test, keys)
     admin = await startGatewayAdmin({
       plugins,
       store: new PostgresStore(database),

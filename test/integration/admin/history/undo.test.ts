@@ -1,23 +1,17 @@
 // Changes taken back by the Admin API, on Postgres.
+
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { sql } from 'kysely'
 import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
-import { systemClock } from '../../../../src/base/clock.ts'
 import type { Database } from '../../../../src/datastore/postgres/database.ts'
-import { migrateUp } from '../../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../../src/datastore/rows/postgres-store.ts'
 import { gatewayTables } from '../../../../src/model/stored.ts'
-import { migrationModules } from '../../../../src/node/host/datastore.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
 import type { UndoReport } from '../../../../src/reports/undo.ts'
-import {
-  type GatewayAdmin,
-  patientDatabase,
-  startGatewayAdmin,
-} from '../../../support/admin/gateway-admin.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../../support/admin/gateway-admin.ts'
+import { describeWithKeyring, openWithKeys } from '../../../support/datastore/keyring-variants.ts'
 import { testDatabase } from '../../../support/datastore/postgres.ts'
-import { openDatabase } from '../../../support/event-log/log.ts'
 import { certificate, certificateKey, rootCertificate } from '../../../support/network/certificate.ts'
 
 const shop = `
@@ -32,15 +26,14 @@ consumers:
   acls: [{ group: staff }]
 `
 
-describe('undo', () => {
+describeWithKeyring('undo', (keys) => {
   let test: Awaited<ReturnType<typeof testDatabase>>
   let database: Database
   let admin: GatewayAdmin
 
   before(async () => {
     test = await testDatabase()
-    database = openDatabase(test, patientDatabase)
-    await migrateUp(database.primary, migrationModules([]), systemClock)
+    database = await openWithKeys(test, keys)
     admin = await startGatewayAdmin({
       plugins: pluginTypes([]),
       store: new PostgresStore(database),
@@ -777,7 +770,7 @@ services: [{ name: db, url: "tcp://db.test:1", routes: [${routeOf('inner', port,
       const position = await write('PATCH', '/services/orders', { port: 1 })
       const until = await migrate()
       expect(reasons(await undo({ position, until }))[0]).to.include(
-        `change ${until} is a migration or a restore`,
+        `change ${until} is a migration, a restore or a change of the keyring`,
       )
       expect(await undo({ position })).to.include({ outcome: 'saved' })
     })

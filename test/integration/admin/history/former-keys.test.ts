@@ -1,0 +1,81 @@
+// The history across a rotation of the keyring, with the former key and without it.
+import { expect } from 'chai'
+import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
+import { activateKey } from '../../../../src/datastore/keyring/keyring.ts'
+import type { Database } from '../../../../src/datastore/postgres/database.ts'
+import { PostgresStore } from '../../../../src/datastore/rows/postgres-store.ts'
+import { pluginTypes } from '../../../../src/node/host/plugins.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../../support/admin/gateway-admin.ts'
+import { openWithKeys } from '../../../support/datastore/keyring-variants.ts'
+import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
+import { testKey } from '../../../support/node/keyring.ts'
+
+const [former, active] = [testKey('former'), testKey('active')]
+
+describe('history across a rotation of the keyring @slow', () => {
+  let test: TestDatabase
+  let database: Database
+  let admin: GatewayAdmin
+  /** Positions of changes before the rotation. */
+  let [created, changed] = [0, 0]
+  let last: number
+
+  async function ask(request: string, body?: object) {
+    const [method = '', path] = request.split(' ')
+    const init = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    const response = await fetch(admin.origin + path, { method, ...init })
+    const text = await response.text()
+    return { status: response.status, text, position: Number(response.headers.get('x-troop-position')) }
+  }
+
+  before(async () => {
+    test = await testDatabase()
+    database = await openWithKeys(test, [former.text, active.text])
+    const [store, changeLog] = [new PostgresStore(database), new ChangeLog(database)]
+    admin = await startGatewayAdmin({ plugins: pluginTypes([]), store, changeLog })
+    await ask('POST /consumers', { username: 'ann' })
+    const plugin = { name: 'key-auth', instance_name: 'door', config: { key_names: ['first-name'] } }
+    created = (await ask('POST /plugins', plugin)).position
+    await ask('POST /consumers/ann/key-auth', { key: 'key-of-ann' })
+    changed = (await ask('PATCH /plugins/door', { config: { key_names: ['second-name'] } })).position
+    await activateKey(database.options, { keyId: active.id, columns: {}, actor: 'test' })
+    last = (await ask('POST /consumers', { username: 'bob' })).position
+  })
+  after(async () => {
+    await admin?.stop()
+    await database?.stop()
+    await test?.drop()
+  })
+
+  it('shows, exports and undoes earlier changes while the former key is there', async () => {
+    expect((await ask('GET /history')).text).to.contain('first-name')
+    expect((await ask(`GET /config?at=${changed}`)).text).to.contain('second-name')
+    expect((await ask(`GET /config?at=${created}`)).text).to.contain('first-name')
+    const { text } = await ask('POST /config/undo/plan', { position: changed })
+    expect(JSON.parse(text), text).to.deep.include({ update: 1, errors: [] })
+  })
+
+  it('undoes nothing across the activation', async () => {
+    const { text } = await ask('POST /config/undo', { position: changed, until: last })
+    expect(text).to.contain('a change of the keyring')
+    expect((await ask('GET /consumers/bob')).status).to.equal(200)
+  })
+
+  describe('without the former key', () => {
+    before(() => database.changeKeys([active.text]))
+
+    it('shows masks, and no sealed text', async () => {
+      const { text } = await ask('GET /history')
+      expect(text).to.not.match(/first-name|key-of-ann|\$troop\$|\$sealed/)
+      expect(text).to.contain('"config":{"old":"******","new":"******"}')
+    })
+
+    it('refuses an undo and an earlier export by the id of that key', async () => {
+      expect((await ask('POST /config/undo', { position: changed })).text).to.contain(former.id)
+      const { status, text } = await ask(`GET /config?at=${created}`)
+      expect([status, text.includes(former.id)], text).to.deep.equal([404, true])
+      expect((await ask('GET /plugins/door')).text).to.contain('second-name')
+      expect(database.keyring.unopened.all).to.deep.equal([])
+    })
+  })
+})

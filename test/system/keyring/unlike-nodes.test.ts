@@ -1,0 +1,46 @@
+// Activations in clusters whose nodes differ in their plugins, and have a key of their own.
+import { fileURLToPath } from 'node:url'
+import { expect } from 'chai'
+import { systemRandom } from '../../../src/base/random.ts'
+import { makeKey } from '../../../src/cluster/transport/keys.ts'
+import { asking } from '../../support/admin/users.ts'
+import { testKey } from '../../support/node/keyring.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { untilWhole } from '../../support/node/recovery.ts'
+
+const [first, second] = [testKey('first'), testKey('second')]
+const keyring_keys = [first.text, second.text]
+const safes = fileURLToPath(new URL('../../support/plugins/safes.ts', import.meta.url))
+
+describe('an activation among unlike nodes', () => {
+  let group: NodeGroup
+
+  const activate = (node: NodeProcess, key: string) => node.askGateway('POST', '/keyring/activate', { key })
+
+  beforeEach(async () => {
+    group = await NodeGroup.make()
+  })
+  afterEach(() => group.remove())
+
+  it('covers the table of a later plugin, also from a node without it, beside cluster.encrypt', async () => {
+    const settings = { keyring_keys, cluster: { ...patientCluster, encrypt: [makeKey(systemRandom)] } }
+    const plain = await group.start(settings)
+    const ask = asking(await group.start({ ...settings, custom_plugins: [safes] }), '')
+    const storedCode = async () => (await group.database.query('select code from safes'))[0].code
+    await untilWhole(group.nodes)
+    await ask('POST /consumers', { username: 'ann' })
+    expect((await ask('POST /consumers/ann/safes', { code: 'open-sesame' })).status).to.equal(201)
+    expect(await storedCode()).to.contain(first.id)
+    for (const [key, stored] of [
+      [second.id, second.id],
+      ['none', 'open-sesame'],
+      [first.id, first.id],
+    ] as const) {
+      const { status, text, headers } = await activate(plain, key)
+      expect([status, headers.get('x-troop-applied')], text).to.deep.equal([200, '2/2'])
+      expect(await storedCode(), key).to.contain(stored)
+      expect((await ask('GET /consumers/ann/safes/open-sesame')).body.code).to.equal('open-sesame')
+    }
+  })
+})
