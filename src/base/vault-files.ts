@@ -10,8 +10,10 @@ export interface VaultFiles {
   readonly realFolder: string
   /** By the path below the folder. */
   readonly texts: ReadonlyMap<string, string>
-  /** The pairs that stay in use, by the `pairKey` of a certificate and a key that do not fit each other. */
+  /** The pairs that stay in use, by the `pairKey` of a certificate and a key that cannot serve together. */
   readonly formerPairs?: ReadonlyMap<string, PemPair>
+  /** Why paths have no text. A running node leaves this out, since it reports them as problems. */
+  readonly faults?: ReadonlyMap<string, { readonly reason: string }>
 }
 
 export type PemPair = readonly [certificate: string, key: string]
@@ -39,7 +41,7 @@ export function findFileValue(files: VaultFiles | undefined, reference: string, 
   if (text !== undefined) return { value: text }
   const [file, member = ''] = [path.slice(0, -1).join('/'), path.at(-1)]
   const json = files.texts.get(file)
-  if (json === undefined) return lacking(`${resolve(files.folder, ...path)} is no file with a value`)
+  if (json === undefined) return lacking(whyNoFile(files, path.join('/')))
   const value = memberOf(json, member)
   return value ? { value } : lacking(`${resolve(files.folder, file)} is no JSON with the text ${member}`)
 }
@@ -66,6 +68,12 @@ export function memberOf(json: string, name: string): string | undefined {
     // The error of the parser would quote the secret.
     return undefined
   }
+}
+
+function whyNoFile({ folder, faults }: VaultFiles, path: string): string {
+  for (const [faulty, { reason }] of faults ?? [])
+    if (pathBelow(faulty, path) !== undefined) return `${resolve(folder, faulty)} ${reason}`
+  return `${resolve(folder, path)} is no file with a value`
 }
 
 function lacking(cause: string): FileValue {

@@ -598,6 +598,19 @@ describe('forms of the page', () => {
     expect(await field(page, 'Path').inputValue()).to.equal('')
   })
 
+  it('keep the kind and the fields of a vault for files', async () => {
+    await cluster.ask('POST /vaults', { name: 'fs', prefix: 'files', config: { prefix: 'db', ttl: 60 } })
+    const page = await cluster.open('/vaults/files')
+    await field(page, 'Prefix of variables or files').fill('shop/db')
+    await save(page)
+    expect(await stored('/vaults/files')).to.nested.include({
+      name: 'fs',
+      'config.prefix': 'shop/db',
+      'config.ttl': 60,
+    })
+    await cluster.ask('DELETE /vaults/files')
+  })
+
   it('ask before they delete, and say why a row cannot be deleted', async () => {
     // The page links to five routes, and the service orders has more by now.
     await cluster.ask('POST /services', { name: 'lone', url: cluster.group.upstream.url })

@@ -174,6 +174,27 @@ describe('the values of the Helm chart', () => {
     })
   }
 
+  it("give a check the keys and the files that Kong's variables need", async () => {
+    const objects = await render(sandbox.dir, {
+      replicaCount: 1,
+      declarative: { text: kongFile, check: true },
+      settings: { kong_env: true, vault_fs_prefix: '/etc/troop/vault' },
+      secrets: { keyringKeys: { name: 'troop', key: 'keyring' } },
+      env: [
+        { name: 'KONG_KEYRING_ENABLED', value: 'on' },
+        { name: 'KONG_PG_HOST', value: '127.0.0.1' },
+        { name: 'KONG_PG_PASSWORD', value: '{vault://fs/password}' },
+      ],
+      extraVolumes: [{ name: 'vault', secret: { secretName: 'vault' } }],
+      extraVolumeMounts: [{ name: 'vault', mountPath: '/etc/troop/vault' }],
+    })
+    const secrets = { troop: { keyring: testKey('chart').text }, vault: { password: 'sesame' } }
+    const job = new RenderedPod(objects, outerAddress, 'Job')
+    const check = await ContainerNode.launch(sandbox, job.container(secrets))
+    await check.printed(/is valid/)
+    expect(await check.exitCode()).to.equal(0)
+  })
+
   it('name by default the image of this version', async () => {
     const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
     expect(parse(await readFile(join(chart, 'Chart.yaml'), 'utf8'))).to.include({

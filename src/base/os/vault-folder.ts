@@ -125,8 +125,11 @@ const looping = refused('is a link that loops')
 
 function parseText(path: string, bytes: Uint8Array): string | PathFault {
   const text = decodeText(bytes)
-  if (text === undefined) return unusable('is not UTF-8')
+  // Zero bytes come from UTF-16 without a byte order mark, or from a crash during a write.
+  if (text === undefined || text.includes('\0')) return unusable('is not UTF-8')
   if (text.trim() === '') return unusable('is empty')
+  // Anybody could sign a token with this text, which Vault's agent writes for a misspelt name.
+  if (text.trim() === '<no value>') return unusable('has only the "<no value>" of a template')
   if (/\.json$/i.test(path) && !isJson(text)) return unusable('is no valid JSON')
   return text.replace(/\r?\n$/, '')
 }

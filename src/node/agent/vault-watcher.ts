@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { whyTlsRefuses } from '../../base/net/certificate.ts'
 import { type FolderReading, type PathFault, readVaultFolder } from '../../base/os/vault-folder.ts'
 import { type PemPair, pairKey, pathBelow, type VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
@@ -129,7 +130,7 @@ export class VaultWatcher {
         const [was, is] = [before.readPair(row, fields), after.readPair(row, fields)]
         const former = was && (this.#files.formerPairs?.get(pairKey(was)) ?? was)
         if (!is || !former || pairKey(is) === pairKey(former)) continue
-        if (!isKeyPair(is) && isKeyPair(former)) formerPairs.set(pairKey(is), former)
+        if (!canServe(is) && canServe(former)) formerPairs.set(pairKey(is), former)
       }
     }
     return formerPairs
@@ -141,6 +142,11 @@ export class VaultWatcher {
     for (const row of catalog.rows(gatewayTables.vaults)) vaults.insert(row)
     return vaults
   }
+}
+
+/** A chain that is cut off after its first certificate still fits the key. */
+function canServe(pair: PemPair): boolean {
+  return isKeyPair(pair) && whyTlsRefuses(pair[0]) === undefined
 }
 
 function withFault(reading: FolderReading, paths: readonly string[], fault: PathFault): FolderReading {

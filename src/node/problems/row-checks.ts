@@ -1,7 +1,7 @@
 // What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
 
 import type { Json, Row } from '../../base/json.ts'
-import { type Validity, validityOf } from '../../base/net/certificate.ts'
+import { type Validity, validityOf, whyTlsRefuses } from '../../base/net/certificate.ts'
 import { isSealed } from '../../base/sealed-row.ts'
 import { pairKey, pathInVault } from '../../base/vault-files.ts'
 import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
@@ -145,9 +145,13 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
 
 function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults): Finding[] {
   const pair = vaults.readPair(row, fields)
-  if (!pair || isKeyPair(pair)) return []
+  if (!pair) return []
   const kept = vaults.files?.formerPairs?.has(pairKey(pair)) ? '; the former pair stays in use' : ''
-  return [{ field: fields[1], closes: false, reason: `it does not fit the certificate${kept}` }]
+  if (!isKeyPair(pair))
+    return [{ field: fields[1], closes: false, reason: `it does not fit the certificate${kept}` }]
+  return kept
+    ? [{ field: fields[0], closes: false, reason: `TLS refuses it (${whyTlsRefuses(pair[0])})${kept}` }]
+    : []
 }
 
 function checkVault({ name, config }: Row, { files }: Vaults): Finding[] {

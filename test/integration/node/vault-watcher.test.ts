@@ -177,6 +177,8 @@ describe('the vault fs', () => {
       [' \r\n', 'is empty'],
       ['{"a": "sec', 'is no valid JSON'],
       [Buffer.from([0xc3, 0x28]), 'is not UTF-8'],
+      [Buffer.from('sesame', 'utf16le'), 'is not UTF-8'],
+      ['<no value>\n', 'has only the "<no value>" of a template'],
       ['1'.repeat(vaultLimits.fileBytesMax + 1), 'is larger than 1 MiB'],
     ] as const) {
       await write({ 'a.json': content })
@@ -282,6 +284,22 @@ describe('the vault fs', () => {
     expect(inUse().key).to.equal(null)
   })
 
+  it('keeps a certificate while the new chain is cut off', async () => {
+    await write({ 'tls.crt': certificate, 'tls.key': certificateKey })
+    await start()
+    const first = vaults.fillCertificate(pair)
+    const chain = `${rsaCertificate.trim()}\n${certificate.trim()}`.replaceAll('\n', '\r\n')
+    await write({ 'tls.crt': chain.slice(0, -99), 'tls.key': rsaCertificateKey })
+    await poll()
+    expect(vaults.fillCertificate(pair)).to.equal(first)
+    expect(findings('certificates', pair)).to.deep.equal([
+      'TLS refuses it (bad end line); the former pair stays in use',
+    ])
+    await write({ 'tls.crt': chain })
+    await poll()
+    expect([vaults.fillCertificate(pair).cert, findings('certificates', pair)]).to.deep.equal([chain, []])
+  })
+
   it('withholds a file with a key of the keyring, also a hard link', async () => {
     await writeFile(join(dir, 'keys'), `# The keys.\n${keyringKey}\n`)
     await link(join(dir, 'keys'), join(folder, 'keys'))
@@ -328,6 +346,8 @@ describe('the vault fs', () => {
       expect(await refusal({ ...withReference, KONG_PG_PASSWORD: '{vault://fs/none}' })).to.include(
         `${folder}/none is no file`,
       )
+      await write({ 'pg.json': '{"password": "ses' })
+      expect(await refusal(withReference)).to.include(`${folder}/pg.json is no valid JSON`)
     })
   })
 })

@@ -48,23 +48,35 @@ describe('troop keyring activate', () => {
   const state = async () => (await node.askGateway('GET', '/keyring')).body
   const keyring = (...words: string[]) => line.run(['keyring', ...words, '--admin', `127.0.0.1:${wire.port}`])
 
-  /** Holds an activation up at a table, and cuts the command's connections meanwhile. */
-  async function cutDuring(words: string[], meanwhile: () => Promise<unknown>): Promise<Ran> {
+  const heldUp = `from pg_stat_activity
+    where datname = current_database() and wait_event_type = 'Lock' and query like 'lock table%'`
+
+  /** Holds activations up at a table until `act` has ended. */
+  async function whileHeldUp<Result>(act: () => Promise<Result>): Promise<Result> {
     const { host, port, user, password, database } = group.database
     const session = new pg.Client({ host, port, user, password, database })
     await session.connect()
     try {
       await session.query('begin; lock table gateway_keyauth_credentials in row exclusive mode')
-      const ran = keyring('activate', '--yes', ...words)
-      await eventually(async () => expect((await state()).activation?.rows).to.be.a('number'))
-      expectEnd(await keyring('activate', 'none', '--yes'), 1, 'another activation is running')
-      wire.cut()
-      await meanwhile()
-      await session.query('rollback')
-      return await ran
+      return await act()
     } finally {
       await session.end()
     }
+  }
+
+  /** Cuts the command's connections while its activation is held up. */
+  async function cutDuring(words: string[], meanwhile: () => Promise<unknown>): Promise<Ran> {
+    const { ran } = await whileHeldUp(async () => {
+      const ran = keyring('activate', '--yes', ...words)
+      await eventually(async () =>
+        expect(await group.database.query(`select pid ${heldUp}`)).to.have.length(1),
+      )
+      expectEnd(await keyring('activate', 'none', '--yes'), 1, 'another activation is running')
+      wire.cut()
+      await meanwhile()
+      return { ran }
+    })
+    return ran
   }
 
   it('neither prints nor sends a key that is given in place of its id', async () => {
@@ -109,9 +121,21 @@ describe('troop keyring activate', () => {
     expectEnd(await keyring('list'), 0, `${first.id}  needed  2/2`, `${second.id}  active  2/2`)
   })
 
+  it('goes on after Ctrl-C, and says so', async () => {
+    const { position } = await state()
+    const words = ['keyring', 'activate', second.id, '--yes', '--admin', node.gatewayAdmin]
+    await whileHeldUp(async () => {
+      expectEnd(await line.interruptAt('Waiting for open writes', ...words), 130, 'The node goes on')
+      expectEnd(await keyring('list'), 0, 'An activation is running')
+    })
+    await eventually(async () => {
+      const after = await state()
+      expect([after.position > position, after.activation]).to.deep.equal([true, null])
+    })
+  })
+
   it('exits with 4 if the activation has ended unseen and without effect', async () => {
-    const waiting = `select pg_terminate_backend(pid) from pg_stat_activity
-      where datname = current_database() and wait_event_type = 'Lock' and query like 'lock table%'`
+    const waiting = `select pg_terminate_backend(pid) ${heldUp}`
     const end = () => eventually(async () => expect(await group.database.query(waiting)).to.have.length(1))
     expectEnd(await cutDuring([second.id, '--timeout', '1s'], end), 4, 'not confirmed')
     await node.logged(/activation of the keyring failed/)

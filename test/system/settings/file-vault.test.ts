@@ -1,4 +1,5 @@
 // Every part of a real node that reads a reference follows a changed file.
+import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:https'
@@ -97,6 +98,26 @@ describe('a node with the vault fs', () => {
     expect(await explain()).to.include('A secret that this request needs is not available')
     const shown = await Promise.all(['/jwts', '/history', '/'].map((path) => node.askGateway('GET', path)))
     expect([node.output, ...whileKept, ...shown.map(({ text }) => text)].join()).to.not.include('marker-')
+  })
+
+  it('renews the secret of hmac-auth, and never takes the reference for it', async () => {
+    const reference = '{vault://fs/hmac}'
+    await create('/services/shop/routes', { name: 'hashed', paths: ['/hashed'] })
+    await create('/routes/hashed/plugins', { name: 'hmac-auth' })
+    await create('/consumers', { username: 'eva' })
+    await create('/consumers/eva/hmac-auth', { username: 'eva', secret: reference })
+    const statusWith = async (secret: string) => {
+      const date = new Date().toUTCString()
+      const signature = createHmac('sha256', secret).update(`date: ${date}`).digest('base64')
+      const authorization = `hmac username="eva", algorithm="hmac-sha256", headers="date", signature="${signature}"`
+      return (await node.call('/hashed', { headers: { date, authorization } })).status
+    }
+    expect(await statusWith(reference)).to.equal(503)
+    for (const secret of ['first', 'second']) {
+      await put({ hmac: `${secret}\r\n` })
+      await eventually(async () => expect(await statusWith(secret)).to.equal(200))
+    }
+    expect([await statusWith('first'), await statusWith(reference)]).to.deep.equal([401, 401])
   })
 
   it('renews a certificate for clients, services and health checks, once its key fits', async () => {

@@ -3,6 +3,8 @@
 {{- /* With another name, the Services and the disruption budget do not select the pod. */}}
 {{- $labels := set (include "troop.labels" . | fromYaml) "app.kubernetes.io/name" "troop-check" }}
 {{- $account := include "troop.serviceAccount" . }}
+{{- /* Only Kong's variables can demand keys. Without them, the Job needs no Secret. */}}
+{{- $hasKeys := and .Values.secrets.keyringKeys (or .Values.env .Values.envFrom) }}
 {{- with .Values.declarative.text }}
 apiVersion: v1
 kind: ConfigMap
@@ -51,7 +53,10 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            {{- $settings := pick .Values.settings "custom_plugins" "kong_env" "lua" "vault_env_prefix" }}
+            {{- $settings := pick .Values.settings "custom_plugins" "kong_env" "lua" "vault_env_prefix" "vault_fs_prefix" }}
+            {{- if $hasKeys }}
+            {{- $_ := set $settings "keyring_keys_file" "/etc/troop/secrets/keyringKeys" }}
+            {{- end }}
             {{- include "troop.variables" (dict "name" "TROOP" "value" $settings) | nindent 12 }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
@@ -71,6 +76,9 @@ spec:
             - {name: work, mountPath: /var/lib/troop}
             - {name: tmp, mountPath: /tmp}
             - {name: gateway, mountPath: /etc/troop/gateway, readOnly: true}
+            {{- if $hasKeys }}
+            - {name: secrets, mountPath: /etc/troop/secrets, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
