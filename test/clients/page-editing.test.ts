@@ -611,6 +611,18 @@ describe('forms of the page', () => {
     await cluster.ask('DELETE /vaults/files')
   })
 
+  it('make a vault of either kind', async () => {
+    for (const name of ['env', 'fs']) {
+      const page = await cluster.open('/vaults/new')
+      await field(page, 'Prefix').fill(`new-${name}`)
+      await field(page, 'Kind').selectOption(name)
+      await field(page, 'Prefix of variables or files').fill('shop')
+      await save(page)
+      expect(await stored(`/vaults/new-${name}`)).to.nested.include({ name, 'config.prefix': 'shop' })
+      await cluster.ask(`DELETE /vaults/new-${name}`)
+    }
+  })
+
   it('ask before they delete, and say why a row cannot be deleted', async () => {
     // The page links to five routes, and the service orders has more by now.
     await cluster.ask('POST /services', { name: 'lone', url: cluster.group.upstream.url })

@@ -29,8 +29,8 @@ export interface Kind {
   readonly secrets?: readonly string[]
   /** True if its rows can have a `ttl`. */
   readonly expires?: boolean | undefined
-  /** The only `name` that a row can have. Its own schema document has the fields of `config`. */
-  readonly variant?: string
+  /** The values of `name`. Each has a schema document for `config`, and a new row shows the first. */
+  readonly variants?: readonly [string, ...string[]]
   /** For the request that reads one row. */
   readonly query?: string
   /** What goes with a deleted row. */
@@ -138,10 +138,10 @@ export const vaults: Kind = {
   path: 'vaults',
   noun: 'vault',
   key: 'prefix',
-  variant: 'env',
+  variants: ['env', 'fs'],
   nameOf: named('prefix'),
-  mainFields: ['prefix', 'config', 'description', 'tags'],
-  labels: { 'config.prefix': 'Prefix of variables or files' },
+  mainFields: ['prefix', 'name', 'config', 'description', 'tags'],
+  labels: { name: 'Kind', 'config.prefix': 'Prefix of variables or files' },
   deletion: 'References to it no longer find their secrets.',
 }
 

@@ -20,7 +20,7 @@ import {
 } from './field-text.ts'
 import { type FormField, rowOf, ttlField, valueAt, withValueAt } from './form-field.ts'
 import { describeReferences, formatReference, parseReference } from './reference-text.ts'
-import { readFields, readHint, variantOf } from './schema.ts'
+import { readFields, readHint } from './schema.ts'
 
 /** Stands for a typed secret after a sign-in. It is an error, or a save would generate another secret. */
 const lostSecret = { text: '', notation: undefined, isLost: true } as const
@@ -368,10 +368,9 @@ export class Draft {
       .headers
   }
 
-  /** The name of a plugin or a vault decides which fields there are, so the form has no control for it. */
+  /** The name of a plugin decides which fields there are, so the form has no control for it. */
   get #fixedName(): Row {
-    const name = this.plugin ?? variantOf(this.kind, this.stored.peek()?.row)
-    return name ? { name } : {}
+    return this.plugin ? { name: this.plugin } : {}
   }
 
   /**

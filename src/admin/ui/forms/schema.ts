@@ -65,11 +65,6 @@ export async function inRunOrder(rows: readonly Row[]): Promise<readonly Row[]> 
   return rows.toSorted((one, other) => priority(other) - priority(one))
 }
 
-/** A form makes vaults of one kind, and must not change the kind of a stored one. */
-export function variantOf({ variant }: Kind, stored: Row | null | undefined): string | undefined {
-  return variant && String(stored?.name ?? variant)
-}
-
 /**
  * Returns the fields that people can set, those of records in the place of these.
  * @param plugin  its name, for a plugin configuration
@@ -80,18 +75,18 @@ export async function readFields(
   plugin?: string,
   stored: Row | null = null,
 ): Promise<readonly FormField[]> {
-  const { entity, owner, labels, secrets, expires } = kind
-  const variant = variantOf(kind, stored)
+  const { entity, owner, labels, secrets, expires, variants } = kind
   const parts = await Promise.all([
     readOnce<FieldSchema>(`/schemas/${entity}`),
-    ...(variant ? [readOnce<FieldSchema>(`/schemas/${entity}/${variant}`)] : []),
+    ...(variants ? [readOnce<FieldSchema>(`/schemas/${entity}/${stored?.name ?? variants[0]}`)] : []),
     ...(plugin ? [readPluginSchema(plugin)] : []),
   ])
-  const fields = formFieldsOf(parts, owner, plugin ?? variant)
+  const fields = formFieldsOf(parts, owner, plugin)
     .filter((field) => !isObsolete(field, stored))
     .map((field) => ({
       ...field,
       label: labels?.[field.path],
+      ...(variants && field.path === 'name' && { one_of: variants }),
       ...(secrets?.includes(field.path) && { encrypted: true }),
     }))
   return expires ? [...fields, ttlField] : fields

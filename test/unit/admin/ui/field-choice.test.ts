@@ -22,7 +22,7 @@ const hintOf = (plugin: Plugin) => formHintsOf([], [pluginTypeOf(plugin)]).plugi
 describe('the Admin UI', () => {
   it('knows each entity, kind of vault and shipped plugin', () => {
     expect(Object.keys(entitiesWith([])).filter((name) => !kindOfEntity(name))).to.deep.equal([])
-    expect([...vaultTypes.keys()]).to.deep.equal([vaults.variant])
+    expect([...vaultTypes.keys()]).to.deep.equal(vaults.variants)
     expect([...new Set(gatewayPlugins.map(({ about }) => about?.group))]).to.have.members(groupOrder)
     expect(gatewayPlugins.filter(({ about }) => !about?.purpose)).to.deep.equal([])
   })
