@@ -277,6 +277,8 @@ describe('forms of the page', () => {
     await page.getByText(`curl -i -H 'apikey: ${key}'`).waitFor()
     await inspect(page, 'key-saved')
     await link(page, 'Open the consumer').click()
+    // The view of the saved key has the same text.
+    await field(page, 'Plugin to add').waitFor()
     await page.getByText(`key ending ${key.slice(-4)}`).waitFor()
     await inspect(page, 'consumer')
     const offered = await field(page, 'Plugin to add').locator('option').allInnerTexts()
@@ -666,6 +668,7 @@ describe('forms of the page', () => {
         await goTo(page, view)
         await link(page, adds).first().click()
         await reads(page, /^New /)
+        if (entity === 'vaults') await field(page, 'Kind').selectOption('env')
         for (const [label, text] of Object.entries(typed))
           await field(page, label).fill(typeof text === 'string' ? text : String(ids.get(text.idOf)))
         await save(page)
