@@ -66,7 +66,11 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'body: NaN',
     'body: json sent as form',
   ],
-  'An unknown plugin also gets a hint': ['plugin.name = "nothing"', 'validate plugins {"name":"nothing"}'],
+  'An unknown plugin or vault also gets a hint': [
+    'plugin.name = "nothing"',
+    'validate plugins {"name":"nothing"}',
+    'validate vaults {"name":"hcv","prefix":"my"}',
+  ],
   'Troop names its limit of levels': ['body: deep'],
   'Troop accepts what editors and tools write': ['body: byte order mark', 'body: type upper case'],
   'Kong sends an HTML page of its web server, and Troop a message in JSON': [
