@@ -39,7 +39,7 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
     'read-only',
   ],
   [
-    '3 get /(timers|debug/node/log-level|schemas/.+|tags|tags/\\*|tag-counts/\\*|history|config|config/diff)',
+    '3 get /(timers|debug/node/log-level|schemas/.+|tags|tags/\\*|tag-counts/\\*|history|config|config/diff|keyring)',
     'read-only',
   ],
   ['3 get /upstreams/\\*/(health|targets/all)|3 post /(config/plan|explain)', 'read-only'],
@@ -51,7 +51,7 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
   ['3 \\w+ /consumer_groups/\\*/(consumers|consumer_group_consumers)(/\\*)?', 'consumer-admin'],
   [`(3|0.8) \\w+ ${anyRows}`, 'admin'],
   ['(3|0.8) \\w+ /(cache(/\\*)?|cluster|cluster/nodes/\\*|cluster/events)', 'admin'],
-  ['3 \\w+ /(config(/apply|/undo|/undo/plan|/from-apis)?|end-requests|tags)', 'admin'],
+  ['3 \\w+ /(config(/apply|/undo|/undo/plan|/from-apis)?|end-requests|tags|keyring/activate)', 'admin'],
   ['3 put /(debug/node/log-level/\\*|upstreams/\\*/targets/\\*(/\\*)?/(un)?healthy)', 'admin'],
   ['3 \\w+ /(acme|proxy-cache|guest-book)(/.+)?', 'admin'],
 ]
