@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
@@ -95,14 +95,15 @@ export class NodeProcess {
   ): Promise<NodeProcess> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-node-'))
     const { host, port, user, password, database } = datastore
+    const { version } = JSON.parse(await readFile(join(how.checkout ?? root, 'package.json'), 'utf8'))
     const node = new NodeProcess(dir, {
       working_dir: join(dir, 'work'),
       workers: 1,
       proxy_listen: anyPort,
       proxy_listen_ssl: anyPort,
       admin_api_listen: anyPort,
-      // Version 0.1.0 does not know this setting.
-      ...((how.checkout ?? root) === root && { admin_listen: anyPort }),
+      // Version 0.1.0 does not know this setting. All later ones would compete for its default port.
+      ...(version !== '0.1.0' && { admin_listen: anyPort }),
       // Its peers go on calling this port after the node has ended.
       cluster_listen: await freeAddress(),
       cluster_listen_rpc: anyPort,
