@@ -15,9 +15,9 @@ import {
   peerRoundTrip,
 } from '../reports/node-reports.ts'
 import type { AnswerLimits } from './answer-limits.ts'
-import type { Member } from './membership/member.ts'
+import type { PushTarget } from './delivery/change-pusher.ts'
+import { isInMesh, type Member, type PeerAddress } from './membership/member.ts'
 import type { Roster } from './membership/roster.ts'
-import type { Peer } from './transport/transport.ts'
 
 /** Wire format: fields may only be added. */
 const nodeReport = z.object({
@@ -40,7 +40,7 @@ export interface ClusterQueryDeps {
   /** Returns all members, including this node. */
   readonly members: () => readonly Member[]
   readonly self: () => string
-  readonly peer: (name: string) => Peer | undefined
+  readonly peer: (name: string) => PushTarget | undefined
   readonly roster: Roster
   readonly limits: () => AnswerLimits
   readonly head: () => Promise<Stamp>
@@ -64,6 +64,8 @@ export interface AskOptions {
   readonly limitMs?: number
   /** A report shows the present state. So it waits neither for missing connections nor for the registry. */
   readonly isReport?: boolean
+  /** Selects the nodes to ask. Default: all. */
+  readonly only?: (node: PeerAddress) => boolean
 }
 
 /** Interval of checks whether a missing connection has opened. */
@@ -98,12 +100,11 @@ export class ClusterQuery {
     const { isReport = false, limitMs = isReport ? limits().reportMs : limits().askMs } = options
     const endMs = clock.monotonic() + limitMs
     const askOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
+    const nodes = () => (options.only ? roster.list().filter(options.only) : roster.list())
     // The known nodes are asked first, so that a slow datastore delays no purge.
-    const asked = new Map(roster.list().map(({ name }) => [name, askOne(name)]))
+    const asked = new Map(nodes().map(({ name }) => [name, askOne(name)]))
     if (!isReport) await roster.refresh(limitMs)
-    const replies = roster
-      .list()
-      .map(async ({ name }) => [name, await (asked.get(name) ?? askOne(name))] as const)
+    const replies = nodes().map(async ({ name }) => [name, await (asked.get(name) ?? askOne(name))] as const)
     return new Map(await Promise.all(replies))
   }
 
@@ -154,12 +155,12 @@ export class ClusterQuery {
     return { head: newest.position, digest: newest.digest, members }
   }
 
-  /** Returns both directions of every pair of nodes that should be running. */
+  /** Returns both directions of every pair of nodes in the mesh that should be running. */
   async reachability(): Promise<readonly NodeReachability[]> {
     const { roster, limits } = this.#deps
     // Twice the time, since each node pings all others first.
-    const answers = await this.ask('reach', undefined, { limitMs: 2 * limits().reportMs })
-    const expected = roster.list()
+    const answers = await this.ask('reach', undefined, { limitMs: 2 * limits().reportMs, only: isInMesh })
+    const expected = roster.list().filter(isInMesh)
     return expected.map(({ name, address }) => {
       const answer = answers.get(name) ?? { error: unknownNode }
       const own = 'error' in answer ? [] : links.parse(answer.value)
@@ -198,7 +199,7 @@ export class ClusterQuery {
   }
 
   /** Like a write, a question waits for a missing connection as long as the node may answer. */
-  async #waitForPeer(name: string, endMs: number): Promise<Peer> {
+  async #waitForPeer(name: string, endMs: number): Promise<PushTarget> {
     const { peer, roster, members, clock } = this.#deps
     while (!peer(name) && roster.mayAnswer(name) && clock.monotonic() < endMs)
       await clock.sleep(pollIntervalMs)
@@ -215,7 +216,7 @@ export class ClusterQuery {
     const { roster, members, self, limits, clock } = this.#deps
     const endMs = clock.monotonic() + limits().reportMs
     await roster.refresh(limits().reportMs / 2)
-    const others = roster.list().filter(({ name }) => name !== self())
+    const others = roster.list().filter((node) => isInMesh(node) && node.name !== self())
     const measured = await Promise.all(
       others.map(async ({ name: to }) => {
         try {

@@ -4,10 +4,8 @@
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import type { Histogram } from '../base/histogram.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { type Address, parseAddress } from '../base/net/address.ts'
-import type { Random } from '../base/random.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import { Deadline } from '../base/threads/deadline.ts'
 import { SharedCounters } from '../base/threads/shared-counters.ts'
@@ -25,7 +23,7 @@ import type {
 import { answerLimits } from './answer-limits.ts'
 import { type Answers, type AskOptions, ClusterQuery, type NodeReport } from './cluster-query.ts'
 import type { DeliveryReport } from './delivery/acknowledgements.ts'
-import { AnnouncedPushes, announceMethod } from './delivery/announced-pushes.ts'
+import { AnnouncedPushes } from './delivery/announced-pushes.ts'
 import {
   type Applier,
   ChangePusher,
@@ -41,31 +39,23 @@ import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { TransportStopped } from './errors.ts'
-import { KeyRotation } from './key-rotation.ts'
-import { separateCopy } from './membership/copied-datastore.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
-import { type Member, memberRankOf } from './membership/member.ts'
-import { Membership, membershipMethod } from './membership/membership.ts'
-import type { MembershipCounters } from './membership/membership-state.ts'
+import { isInMesh, type Member, memberRankOf } from './membership/member.ts'
 import type { Progress } from './membership/message.ts'
 import { NodeRegistrar } from './membership/node-registrar.ts'
-import { type ProfileName, profileOf, type Timing } from './membership/profile.ts'
 import { RegistrationTracker } from './membership/registration-tracker.ts'
 import {
   type ActiveRegistration,
   type NodeIdentity,
+  type OwnRegistry,
   type RegisteredNode,
-  type Registry,
   type RenewalReason,
   renewalReasons,
 } from './membership/registry.ts'
-import { RegistrySync } from './membership/registry-sync.ts'
-import { ReturnRecorder } from './membership/return-recorder.ts'
 import { Roster } from './membership/roster.ts'
-import { makeKey } from './transport/keys.ts'
-import type { Peer, Transport, TransportStats } from './transport/transport.ts'
+import type { Attachment, MeshDuties, MeshStats, PeerHost } from './peers.ts'
 
 export interface ClusterFollower extends Applier {
   /** Reports that events up to `position` may exist. */
@@ -73,26 +63,21 @@ export interface ClusterFollower extends Applier {
 }
 
 export interface ClusterOptions {
-  readonly registry: Registry
+  readonly registry: OwnRegistry
   /** The log in the datastore. */
   readonly log: EventLog
   readonly applier: ClusterFollower
   /** Returns true if the last attempt to reach the datastore failed. */
   readonly isAway: () => boolean
-  /** Returns a transport that is not started yet. Messages of the `urgent` methods overtake all others. */
-  readonly makeTransport: (urgent: ReadonlySet<string>) => Transport
+  /** Returns the node's way to the others, which is not started yet. */
+  readonly attach: (host: PeerHost) => Attachment
   /** Returns the identity to register, given the bound port. */
   readonly identify: (port: number) => Promise<NodeIdentity>
   /** Stores and returns a new node name, after another node has taken the old one. */
   readonly rename: () => Promise<string>
-  readonly profile: ProfileName
-  /** Overrides of the profile. */
-  readonly timing: Timing
   /** Returns `cluster.ack_timeout`, which a reload can change. */
   readonly ackTimeoutMs: () => number
-  /** Adds registered nodes to the membership. */
-  readonly autoJoin: boolean
-  /** Joins after which this node revalidates its cache: those of all nodes, or only its own. */
+  /** Joins after which this node revalidates its cache: those of all nodes in the mesh, or only its own. */
   readonly purgeOnJoin: 'all' | 'self'
   /** Revalidates this node's cache. */
   readonly revalidate: () => void
@@ -116,22 +101,16 @@ export interface ClusterOptions {
   /** Part of this node's report. */
   readonly copyState: () => CopyState
   readonly clock: Clock
-  readonly random: Random
   readonly logger: Logger
 }
 
-/** Counters. */
-export interface ClusterStats {
+/** Counters. A data plane has none of the mesh. */
+export interface ClusterStats extends Partial<MeshStats> {
   readonly push: ChangePusherStats
-  readonly membership: ReturnType<MembershipCounters['all']>
-  /** Round trips of probes, in ms. */
-  readonly roundTrips: Histogram
   /** New registrations while the node ran. */
   readonly renewals: Readonly<Record<RenewalReason, number>>
 }
 
-/** `joinAt` waits longer than a dial to a discovered node does, since a user has asked for the join. */
-const joinTimeoutMs = 5000
 /**
  * This many peers fit into one disk block of the receipt. One that answers is enough, since it introduces the
  * others.
@@ -147,7 +126,7 @@ export class Cluster {
   readonly announcedPushes: AnnouncedPushes
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   readonly #options: ClusterOptions
-  readonly #registry: Registry
+  readonly #registry: OwnRegistry
   readonly #recent = new RecentTransactions()
   readonly #pusher: ChangePusher
   readonly #freshness: Freshness
@@ -158,25 +137,19 @@ export class Cluster {
   readonly #peerWatchers = new Set<(name: string) => void>()
   readonly #stopping = new AbortController()
   readonly #renewals = new SharedCounters(renewalReasons)
-  readonly #transport: Transport
-  readonly #membership: Membership
+  readonly #peers: Attachment
   readonly #registrar: NodeRegistrar
-  readonly #registrySync: RegistrySync
   readonly #roster: Roster
-  readonly #keys: KeyRotation
   readonly #joins: JoinBatcher
-  readonly #returns: ReturnRecorder
   readonly #tracker = new RegistrationTracker()
   /** Undefined before the registration. */
   #heartbeat: Heartbeat | undefined
-  /** Undefined before the transport listens. */
+  /** Undefined before the node listens. */
   #bound: Address | undefined
   /** Undefined before the stop. */
   #departure: Promise<Departure> | undefined
   #onRenewed: (() => void) | undefined
   #startedAtMs = 0
-  /** See `Registry.instance`. */
-  #instance: string | undefined
   #mayHaveRegistered = false
   #isStale = false
   /** This is the position of the log's head, as last read from the datastore. */
@@ -186,23 +159,19 @@ export class Cluster {
     const { clock, logger, applier, log, isAway, registry, staleness, verify, rename } = options
     this.#options = options
     this.#registry = registry
-    const transport = options.makeTransport(new Set([membershipMethod]))
-    this.#transport = transport
-    this.#membership = this.#makeMembership()
-    this.#registrar = new NodeRegistrar({ registry, transport, rename, clock, logger })
     this.#roster = this.#makeRoster()
-    this.#keys = this.#makeKeyRotation()
-    this.#registrySync = this.#makeRegistrySync()
+    const peers = options.attach(this.#asHost())
+    this.#peers = peers
+    this.#registrar = new NodeRegistrar({ registry, ownerRuns: peers.ownerRuns, rename, clock, logger })
     const place = () => memberRankOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
-    this.#returns = new ReturnRecorder({ registry, self: () => this.name, place, clock, logger })
     this.propagation = new DeliveryTimes(clock)
     this.announcedPushes = new AnnouncedPushes(clock)
     this.#pusher = new ChangePusher({
       applier,
       receipts: options.receipts,
-      peer: (name) => this.#membership.peer(name),
-      connectedNames: () => this.#membership.connectedNames(),
+      peer: (name) => peers.peer(name),
+      connectedNames: () => peers.connectedNames(),
       mayAcknowledge: (name) => this.#roster.mayAnswer(name),
       self: () => ({ name: this.name, life: this.#heartbeat?.life ?? 0 }),
       onAcknowledged: (name, position) => this.arrivals.onAcknowledged(position, name),
@@ -224,7 +193,7 @@ export class Cluster {
     this.#query = new ClusterQuery({
       members: () => this.members(),
       self: () => this.name,
-      peer: (name) => this.#membership.peer(name),
+      peer: (name) => peers.peer(name),
       roster: this.#roster,
       limits: () => answerLimits(options.ackTimeoutMs()),
       head: () => log.head(),
@@ -232,7 +201,7 @@ export class Cluster {
       lastPosition: (name) => this.#progress.get(name)?.position,
       report: () => this.#report(),
       verify,
-      answers: { ...options.answers, ...this.#keys.answers },
+      answers: { ...options.answers, ...peers.answers },
       assumesNoLag: options.assumesNoLag,
       clock,
     })
@@ -266,38 +235,26 @@ export class Cluster {
 
   /** The cluster's id. Undefined before the start; it stays after the node has left. */
   get id(): string | undefined {
-    return this.#keys.credentials?.id
+    return this.#peers.credentials?.id
   }
 
   /**
    * Returns what the receipt stores for a restart without the datastore; undefined before the registration.
    */
   get savedLife(): SavedLife | undefined {
-    const { credentials } = this.#keys
+    const { credentials } = this.#peers
     if (!this.#heartbeat || !credentials) return undefined
-    const peers = (['alive', 'failed'] as const)
-      .flatMap((status) => this.members().filter((one) => one.status === status && one.name !== this.name))
-      .slice(0, savedPeersMax)
-      .map(({ name, address, life }) => ({ name, address, life }))
+    const peers = this.#peers.mesh?.saved().slice(0, savedPeersMax) ?? []
     const unmet = this.#roster
       .list()
-      .filter(({ name }) => this.#membership.statusOf(name) === undefined)
+      .filter(({ name }) => this.#peers.statusOf(name) === undefined)
       .slice(0, Math.max(1, savedPeersMax - peers.length))
     const { life } = this.#heartbeat.registration
     return { name: this.name, address: this.address, life, credentials, peers, unmet }
   }
 
   counts(): ClusterStats {
-    return {
-      push: this.#pusher.counts(),
-      membership: this.#membership.counters.all(),
-      roundTrips: this.#membership.roundTrips,
-      renewals: this.#renewals.all(),
-    }
-  }
-
-  transportCounts(): TransportStats {
-    return this.#transport.counts()
+    return { ...this.#peers.mesh?.counts(), push: this.#pusher.counts(), renewals: this.#renewals.all() }
   }
 
   /**
@@ -308,10 +265,8 @@ export class Cluster {
    * @throws {NameTaken} {LoopbackAdvertised} {DatastoreAway}
    */
   async start(resources: CleanupStack): Promise<Address> {
-    const { identify, random } = this.#options
-    await separateCopy({ ...this.#options, registry: this.#registry })
-    this.#instance = await this.#registry.instance()
-    this.#keys.start(await this.#registry.credentials(makeKey(random)))
+    const { identify } = this.#options
+    await this.#peers.prepare()
     this.#bound ??= await this.#listen(resources)
     await this.#register(await identify(this.#bound.port))
     return this.#bound
@@ -330,14 +285,12 @@ export class Cluster {
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
     this.arrivals.record(position)
-    this.#keys.start(credentials)
+    this.#peers.resume(credentials)
     this.#bound ??= await this.#listen(resources)
     const identity = await identify(this.#bound.port)
     if (this.#stopping.signal.aborted) throw new TransportStopped()
     this.#roster.resume(unmet)
-    this.#activateRegistration({ identity, life })
-    const rows = peers.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
-    this.#membership.reconcile(rows, 0)
+    this.#activateRegistration({ identity, life }, peers)
     return this.#bound
   }
 
@@ -380,12 +333,12 @@ export class Cluster {
       this.#setLease(undefined)
       this.#heartbeat?.writeSoon()
     }
-    this.#returns.onApplied(changes)
     this.#roster.onApplied(changes)
+    this.#peers.mesh?.onApplied(changes)
     if (changes.length > 0) this.#options.receipts?.update()
-    const joins = changes.filter(isJoin)
-    if (joins.some((join) => join.new?.name === this.name)) this.#joins.onOwnJoin()
-    else if (joins.length > 0 && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
+    const joined = changes.filter(isJoin).map((join) => ({ name: String(join.new?.name) }))
+    if (joined.some(({ name }) => name === this.name)) this.#joins.onOwnJoin()
+    else if (joined.some(isInMesh) && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
   }
 
   /** The last applied transactions, oldest first and without gaps. */
@@ -418,13 +371,9 @@ export class Cluster {
       this.#heartbeat?.forceRenewal('other-history')
   }
 
-  /**
-   * Tells the connected nodes that this node is about to commit a change and push it. Between datacenters, a
-   * node may read the log long before a push can arrive, so it is not asked to wait.
-   */
+  /** Tells other nodes that this one is about to commit a change and push it. */
   announcePush(): void {
-    if (this.#options.profile === 'wan') return
-    for (const name of this.#membership.connectedNames()) this.peer(name)?.notify(announceMethod, null)
+    this.#peers.mesh?.announcePush()
   }
 
   /**
@@ -439,7 +388,7 @@ export class Cluster {
 
   /** Returns all members, including this node. */
   members(): readonly Member[] {
-    return this.#membership.list()
+    return this.#peers.list()
   }
 
   /** Reports each new status of a member until `end` is called. */
@@ -449,8 +398,8 @@ export class Cluster {
   }
 
   /** Returns undefined without a connection to the node. */
-  peer(name: string): Peer | undefined {
-    return this.#membership.peer(name)
+  peer(name: string): PushTarget | undefined {
+    return this.#peers.peer(name)
   }
 
   /** Reports each node whose connection has opened or closed, until `end` is called. */
@@ -479,12 +428,12 @@ export class Cluster {
 
   /** See `KeyRotation.rotate`. */
   rotateKey(): Promise<KeyHolders> {
-    return this.#keys.rotate()
+    return this.#mesh.rotateKey()
   }
 
   /** Applies a change of `cluster.encrypt` to the open connections. */
   onKeysChanged(): void {
-    void this.#transport.renewConnections()
+    this.#peers.mesh?.onKeysChanged()
   }
 
   /**
@@ -494,15 +443,16 @@ export class Cluster {
   async joinAt(address: string): Promise<void> {
     const parsed = parseAddress(address)
     if (!parsed) throw new TypeError(`expected ip:port, got "${address}"`)
-    await this.#transport.dial(parsed, joinTimeoutMs)
+    await this.#mesh.joinAt(parsed)
   }
 
   /**
    * Removes a node by force. If it still runs, it registers again. Returns false if the node does not exist.
    */
   async forceLeave(name: string, prune = false): Promise<boolean> {
+    const mesh = this.#mesh
     const registered = await this.#registry.forceLeave(name)
-    const known = this.#membership.forceLeave(name, prune)
+    const known = mesh.forceLeave(name, prune)
     return registered || known
   }
 
@@ -512,7 +462,7 @@ export class Cluster {
    */
   async announceLeave(): Promise<void> {
     if ((await this.depart()) === 'paused') return
-    this.#membership.announceLeave()
+    this.#peers.mesh?.announceLeave()
     await this.#recordLeave('leaving')
   }
 
@@ -534,44 +484,38 @@ export class Cluster {
     return rows.filter(({ status, expired }) => status !== 'left' && !expired)
   }
 
-  #makeMembership(): Membership {
-    const { profile, timing, clock, random, logger } = this.#options
-    return new Membership({
-      transport: this.#transport,
-      profile: profileOf(profile, timing),
-      clock,
-      random,
-      logger,
+  get #mesh(): MeshDuties {
+    const { mesh } = this.#peers
+    if (!mesh) throw new TypeError('a data plane takes no part in the mesh')
+    return mesh
+  }
+
+  #asHost(): PeerHost {
+    const { receipts, isAway } = this.#options
+    return {
+      roster: this.#roster,
+      self: () => this.#heartbeat?.registration.identity,
+      isAway,
       progress: () => this.#ownProgress(),
+      ask: (method, params, options) => this.ask(method, params, options),
+      handle: (from, method, params) => this.#handleRequest(from, method, params),
       onProgress: (member, progress, askedAt) => this.#onProgress(member, progress, askedAt),
       onFenced: (certain) => (certain ? this.#heartbeat?.forceRenewal() : this.#heartbeat?.writeSoon()),
       onStatus: (member) => {
         for (const watcher of this.#memberWatchers) watcher(member)
-        this.#options.receipts?.update()
+        if (isInMesh(member)) receipts?.update()
       },
       onPeer: (name) => {
         this.announcedPushes.onConnectionChanged(name)
         for (const watcher of this.#peerWatchers) watcher(name)
       },
-      onReturned: (member) => {
-        if (this.#options.purgeOnJoin === 'all') this.#returns.onReturned(member)
-      },
-    })
+      onAnnounced: (name) => this.announcedPushes.onAnnounced(name),
+      onCredentialsChanged: () => receipts?.update(),
+    }
   }
 
   async #listen(resources: CleanupStack): Promise<Address> {
-    const { isAway } = this.#options
-    const bound = await this.#transport.start({
-      instance: () => (isAway() ? undefined : this.#instance),
-      onMismatch: () => this.#heartbeat?.writeSoon(),
-      onConnected: (peer) => this.#membership.onConnected(peer),
-      handle: (peer, method, params) => this.#handleRequest(peer, method, params),
-      receive: (peer, method, params) => {
-        if (method === membershipMethod) this.#membership.receive(peer, params)
-        else if (method === announceMethod) this.announcedPushes.onAnnounced(peer.name)
-      },
-    })
-    resources.use('transport', this.#transport)
+    const bound = await this.#peers.listen(resources)
     resources.defer('membership', () => this.#leave())
     return bound
   }
@@ -593,7 +537,7 @@ export class Cluster {
     this.#options.logger.info('registered', { name, address, life: registration.life })
   }
 
-  #activateRegistration(registration: ActiveRegistration): void {
+  #activateRegistration(registration: ActiveRegistration, saved: SavedLife['peers'] = []): void {
     const { registry, log, applier, clock, logger } = this.#options
     this.#startedAtMs = clock.monotonic()
     this.#heartbeat = new Heartbeat(
@@ -608,14 +552,13 @@ export class Cluster {
         setLease: (until) => this.#setLease(until),
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
-          this.#instance = result.instance
-          this.#keys.onHeartbeat(result)
+          this.#peers.onHeartbeat(result)
         },
       },
       registration,
     )
     this.#enter(registration)
-    void this.#registrySync.run(this.#stopping.signal)
+    this.#peers.mesh?.discover(saved, this.#stopping.signal)
   }
 
   #setLease(until: ClockReading | undefined): void {
@@ -647,21 +590,7 @@ export class Cluster {
   }
 
   #enter({ identity: { name, address }, life }: ActiveRegistration): void {
-    this.#membership.enter({ name, address, life })
-  }
-
-  #makeKeyRotation(): KeyRotation {
-    const { registry, receipts, clock, random, logger } = this.#options
-    return new KeyRotation({
-      registry,
-      transport: this.#transport,
-      ask: (method, params, options) => this.ask(method, params, options),
-      mayAnswer: (name) => this.#roster.mayAnswer(name),
-      onChanged: () => receipts?.update(),
-      clock,
-      random,
-      logger,
-    })
+    this.#peers.enter({ name, address, life })
   }
 
   #makeRoster(): Roster {
@@ -671,45 +600,26 @@ export class Cluster {
       isAway,
       self: () => this.name,
       members: () => this.members(),
-      statusOf: (name) => this.#membership.statusOf(name),
-      isGone: (node) => this.#registrySync.isGone(node),
+      statusOf: (name) => this.#peers.statusOf(name),
+      isGone: (node) => this.#peers.mesh?.isGone(node) ?? false,
+      onRead: () => this.#peers.mesh?.onRegistryRead(),
       uptimeMs: () => clock.monotonic() - this.#startedAtMs,
       clock,
     })
   }
 
-  #makeRegistrySync(): RegistrySync {
-    const { autoJoin, clock, logger, log } = this.#options
-    return new RegistrySync({
-      registry: {
-        rows: () => this.#roster.read(),
-        leave: (name, life, status) => this.#registry.leave(name, life, status),
-        removeExpired: (names) => this.#registry.removeExpired(names),
-      },
-      log,
-      self: () => this.#heartbeat?.registration.identity,
-      statusOf: (name) => this.#membership.statusOf(name),
-      findDeparted: (name) => this.#membership.findDeparted(name),
-      reconcile: (rows, asOf) => {
-        if (autoJoin) this.#membership.reconcile(rows, asOf)
-      },
-      clock,
-      logger,
-    })
-  }
-
-  #handleRequest(peer: Peer, method: string, params: unknown): unknown {
-    if (method === pushMethod) return this.#receivePush(peer, params)
+  #handleRequest(from: string, method: string, params: unknown): unknown {
+    if (method === pushMethod) return this.#receivePush(from, params)
     if (method === fetchMethod) return this.log.answer(params)
     const answer = this.#query.handlers.get(method)
     if (answer) return answer(params)
-    throw new TypeError(`${peer.name} asked for ${method}, which this version does not know`)
+    throw new TypeError(`${from} asked for ${method}, which this version does not know`)
   }
 
   /** The events are applied synchronously, so the notifications that waited for them cause no read. */
-  #receivePush({ name }: Peer, params: unknown): Promise<unknown> {
+  #receivePush(from: string, params: unknown): Promise<unknown> {
     const acknowledgement = this.#pusher.receive(params)
-    this.announcedPushes.onPushed(name)
+    this.announcedPushes.onPushed(from)
     return acknowledgement
   }
 
@@ -745,7 +655,7 @@ export class Cluster {
   #peersAhead({ position }: Stamp): PushTarget[] {
     return [...this.#progress]
       .filter(([, progress]) => progress.position > position)
-      .flatMap(([name]) => this.#membership.peer(name) ?? [])
+      .flatMap(([name]) => this.#peers.peer(name) ?? [])
   }
 
   #report(): NodeReport {
@@ -768,10 +678,8 @@ export class Cluster {
   async #leave(): Promise<void> {
     const departure = await this.depart()
     await this.#heartbeat?.stop()
-    this.#membership.stop(departure)
-    this.#returns.stop()
+    this.#peers.mesh?.stop(departure)
     this.#joins.stop()
-    this.#keys.stop()
     if (departure === 'left') await this.#recordLeave('left')
     await this.#options.receipts?.stop()
     this.#heartbeat = undefined

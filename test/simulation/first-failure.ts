@@ -4,9 +4,10 @@ import { planOf } from './plan.ts'
 import { runPlan } from './run.ts'
 
 const [first, most] = process.argv.slice(2).map(Number) as [number, number]
+const hybrid = process.argv.includes('--hybrid')
 let said = 'none'
 for (let count = 1; count <= most && said === 'none'; count++) {
-  const { violation } = await runPlan(planOf({ seed: first + count - 1 }))
+  const { violation } = await runPlan(planOf({ seed: first + count - 1, hybrid }))
   if (violation) said = `${count} ${violation.claim}`
 }
 process.stdout.write(`${said}\n`)

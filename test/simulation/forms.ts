@@ -34,18 +34,18 @@ import type {
 } from '../../src/datastore/rows/store.ts'
 import { type LogPage, type LogRequest, toLoggedChange } from '../../src/event-log/event-pages.ts'
 import { type Lookup, type Table, wholeFilter } from '../../src/model/tables/define.ts'
-import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
+import type { MeshDatastore } from '../../src/node/agent/agent-datastore.ts'
 import type { Committed, Datastore, NodeRow, State } from './datastore.ts'
-import type { Session, Statement } from './session.ts'
+import type { Session, SessionWatcher, Statement } from './session.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'
 
-export function simulatedForms(session: Session): AgentDatastore {
+export function simulatedForms(session: Session, watcher = session.watcher): MeshDatastore {
   return {
     log: {
       head: () => session.ask(({ head }) => stampOf(head)),
       read: (applied) =>
         session.ask((datastore) => {
-          session.watcher.pulls()
+          watcher.pulls()
           return datastore.read(applied)
         }),
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
@@ -53,8 +53,8 @@ export function simulatedForms(session: Session): AgentDatastore {
     },
     eventPages: { read: (request) => session.ask((datastore) => pageOfLog(datastore, request)) },
     subscribe: session.subscribe,
-    store: new SimulatedStore(session),
-    registry: new SimulatedRegistry(session),
+    store: new SimulatedStore(session, watcher),
+    registry: new SimulatedRegistry(session, watcher),
     keyring: new Keyring(),
     gate: session.gate,
   }
@@ -68,6 +68,18 @@ export function keysOf(table: string): string {
 /** The key under which a watcher learns that a whole table was read for the local copy. */
 export function copyOf(table: string): string {
   return `copy of ${table}`
+}
+
+type PageWatcher = (entity: Table, request: KeyPage, rows: number, state: State) => void
+
+/** A table counts as copied after its last page, and as of its first. */
+export function watchPages(watcher: SessionWatcher): PageWatcher {
+  const firstStates = new Map<string, State>()
+  return ({ name }, { columns, after, size }, rows, state) => {
+    if (columns) return watcher.read(keysOf(name), state)
+    if (after === null) firstStates.set(name, state)
+    if (rows < size) watcher.read(copyOf(name), firstStates.get(name) as State)
+  }
 }
 
 function pageOfLog({ events, head }: Datastore, { after, size, operation }: LogRequest): LogPage {
@@ -119,12 +131,14 @@ abstract class SimulatedReader implements RowReader {
 
 export class SimulatedStore extends SimulatedReader implements Store {
   readonly #session: Session
-  /** The state at which the first page of each table was last read for the copy. */
-  readonly #passes = new Map<string, State>()
+  readonly #watcher: SessionWatcher
+  readonly #watchPage: PageWatcher
 
-  constructor(session: Session) {
+  constructor(session: Session, watcher = session.watcher) {
     super()
+    this.#watchPage = watchPages(watcher)
     this.#session = session
+    this.#watcher = watcher
   }
 
   find(
@@ -136,11 +150,11 @@ export class SimulatedStore extends SimulatedReader implements Store {
   ): Promise<FoundRows> {
     const read = (datastore: Datastore) => {
       const state = source === 'primary' ? datastore.head : datastore.replica()
-      for (const values of keys) this.#session.watcher.read(cacheKey(lookup, values), state)
+      for (const values of keys) this.#watcher.read(cacheKey(lookup, values), state)
       const tables = datastore.tablesAt(state)
       const value = rowsUnder(tables, entity, lookup, keys)
       const related = follow(tables, value, relations)
-      for (const one of related) this.#session.watcher.read(cacheKey(one.lookup, [one.key]), state)
+      for (const one of related) this.#watcher.read(cacheKey(one.lookup, [one.key]), state)
       return { value, stamp: stampOf(state), related }
     }
     return source === 'primary' ? this.#session.ask(read) : this.#session.askReplica(read)
@@ -150,7 +164,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
     const state = await this.#session.ask((datastore) => {
       const { head } = datastore
-      for (const { name } of entities) this.#session.watcher.read(name, head)
+      for (const { name } of entities) this.#watcher.read(name, head)
       return { ...head, tables: datastore.tablesAt(head) }
     })
     let count = 0
@@ -164,15 +178,15 @@ export class SimulatedStore extends SimulatedReader implements Store {
     return { value: count, stamp: stampOf(state) }
   }
 
-  page(entity: Table, { columns, after, size }: KeyPage): Promise<Stamped<Row[]>> {
+  page(entity: Table, request: KeyPage): Promise<Stamped<Row[]>> {
+    const { after, size } = request
     return this.#session.ask((datastore) => {
       const { head } = datastore
       const rows = rowsOf(datastore.tablesAt(head), entity.name).filter(
         ({ id }) => after === null || String(id) > after,
       )
       const page = rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1)).slice(0, size)
-      if (columns) this.#session.watcher.read(keysOf(entity.name), head)
-      else this.#watchPass(entity, head, after === null, page.length < size)
+      this.#watchPage(entity, request, page.length, head)
       return { value: page, stamp: stampOf(head) }
     })
   }
@@ -195,12 +209,6 @@ export class SimulatedStore extends SimulatedReader implements Store {
 
   protected look<T>(look: (tables: Tables) => T): Promise<T> {
     return this.#session.ask((datastore) => look(datastore.tablesAt(datastore.head)))
-  }
-
-  /** A table counts as copied after its last page, and as of its first. */
-  #watchPass({ name }: Table, head: State, isFirst: boolean, isLast: boolean): void {
-    if (isFirst) this.#passes.set(name, head)
-    if (isLast) this.#session.watcher.read(copyOf(name), this.#passes.get(name) as State)
   }
 }
 
@@ -346,9 +354,11 @@ function rowsUnder(
 
 export class SimulatedRegistry implements Registry {
   readonly #session: Session
+  readonly #watcher: SessionWatcher
 
-  constructor(session: Session) {
+  constructor(session: Session, watcher = session.watcher) {
     this.#session = session
+    this.#watcher = watcher
   }
 
   requireWritable(): Promise<void> {
@@ -362,7 +372,7 @@ export class SimulatedRegistry implements Registry {
   }
 
   register(node: NodeIdentity, replaced: number | undefined): Promise<number | undefined> {
-    const { watcher } = this.#session
+    const watcher = this.#watcher
     const registering = this.#session.ask((datastore) => {
       const { committed, changed } = datastore.commitNodes((rows) => {
         const old = rows.get(node.name)
@@ -424,7 +434,7 @@ export class SimulatedRegistry implements Registry {
         instance: 'simulated',
       }
     })
-    this.#session.watcher.beat(life, standing)
+    this.#watcher.beat(life, standing)
     return beat
   }
 

@@ -5,6 +5,8 @@ export interface Mutation {
   /** What is wrong, as a sentence. */
   readonly mistake: string
   readonly edits: readonly Edit[]
+  /** True if only seeds with data planes can show it. */
+  readonly hybrid?: boolean
 }
 
 interface Edit {
@@ -15,6 +17,10 @@ interface Edit {
 
 function one(mistake: string, file: string, from: string, to: string): Mutation {
   return { mistake, edits: [{ file, from, to }] }
+}
+
+function hybrid(mistake: string, file: string, from: string, to: string): Mutation {
+  return { ...one(mistake, `src/hybrid/${file}`, from, to), hybrid: true }
 }
 
 const follower = 'src/event-log/follower.ts'
@@ -408,8 +414,8 @@ export const mutations: readonly Mutation[] = [
       },
       {
         file: cluster,
-        from: 'this.#membership.reconcile(rows, 0)',
-        to: 'this.#membership.reconcile(rows, 0); this.#options.receipts?.update()',
+        from: 'this.#activateRegistration({ identity, life }, peers)',
+        to: 'this.#activateRegistration({ identity, life }, peers); this.#options.receipts?.update()',
       },
     ],
   },
@@ -509,5 +515,39 @@ export const mutations: readonly Mutation[] = [
     cluster,
     'this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))',
     '',
+  ),
+  hybrid(
+    'a carrier acknowledges for its data plane',
+    'carrier.ts',
+    'call: (...call) => session.link.call(...call)',
+    `call: async (method, push, limitMs) => {
+      const answer = session.link.call(method, push, limitMs)
+      const last = push?.events?.at(-1)
+      if (!last) return answer
+      answer.catch(() => {})
+      return { life, position: last.position, digest: last.digest }
+    }`,
+  ),
+  hybrid(
+    'a carrier answers with a head that it has read before',
+    'carrier-calls.ts',
+    "'log.head': () => shared.read('head', () => log.head()),",
+    `'log.head': async () => {
+      const known = shared.head
+      log.head().then((head) => { shared.head = head }, () => {})
+      return known ?? log.head()
+    },`,
+  ),
+  hybrid(
+    'a data plane is told that a write has failed, although only its answer is lost',
+    'remote-calls.ts',
+    'writes.has(method) ? new OutcomeUnknown(lost) : lost',
+    'lost',
+  ),
+  hybrid(
+    'a data plane follows any datastore that its carrier accepts',
+    'carrier-calls.ts',
+    "guard === guardOf(this.#deps.gate.lastFingerprint ?? '')",
+    'true',
   ),
 ]

@@ -10,10 +10,14 @@ import { WorkerCatalog } from '../../src/catalog/worker-catalog.ts'
 import { AgentLink } from '../../src/catalog/worker-link.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
 import { pushMethod } from '../../src/cluster/delivery/change-pusher.ts'
+import { dataPlaneMark } from '../../src/cluster/membership/member.ts'
 import type { Timing } from '../../src/cluster/membership/profile.ts'
+import { Mesh } from '../../src/cluster/mesh.ts'
+import type { PeerHost } from '../../src/cluster/peers.ts'
+import { CarriedLinks } from '../../src/cluster/relay/carried-links.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
-import type { Transport } from '../../src/cluster/transport/transport.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
+import type { Carrier } from '../../src/hybrid/carrier.ts'
 import { coreEntities } from '../../src/kong08/entities/entities.ts'
 import { correlationId } from '../../src/kong08/plugins/correlation-id.ts'
 import { ipRestriction } from '../../src/kong08/plugins/ip-restriction.ts'
@@ -33,6 +37,7 @@ import { RouteTables } from '../../src/proxy/routing/plans/route-tables.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
 import type { Disk } from './disk.ts'
 import { simulatedForms } from './forms.ts'
+import { carrierOf, SimulatedDataPlane, ticket } from './hybrid.ts'
 import { type OpenRequest, SimulatedOutbound } from './outbound.ts'
 import { SimulatedPort } from './port.ts'
 import { Process } from './process.ts'
@@ -91,6 +96,9 @@ export interface SimulatedNodeOptions {
   readonly label: string
   readonly host: string
   readonly directory: Directory
+  readonly isDataPlane: boolean
+  /** The machines of the control planes; none in a world without data planes. */
+  readonly carriers: readonly string[]
   readonly settings: NodeSettings
   readonly server: Server
   readonly random: Random
@@ -135,6 +143,8 @@ export class SimulatedNode {
   readonly settings: NodeSettings
   readonly process: Process
   readonly agent: Agent
+  /** Undefined on a node with Postgres. */
+  readonly dataPlane: SimulatedDataPlane | undefined
   readonly directory: Directory
   /** When it began to serve; undefined before. */
   servesSinceMs: number | undefined
@@ -144,6 +154,8 @@ export class SimulatedNode {
   readonly workers: Worker[] = []
   readonly #options: SimulatedNodeOptions
   readonly #session: Session
+  /** Undefined unless it is a control plane. */
+  readonly #carrier: Carrier | undefined
   readonly #resources = new CleanupStack()
   readonly #deadline: SharedArrayBuffer | undefined
   readonly #upstreams: HealthMonitor
@@ -169,30 +181,30 @@ export class SimulatedNode {
     })
     this.process.onDeath(() => this.close())
     this.#session = new Session(server, this.process, host, options.watcher)
+    const machine = { host, process: this.process, server, clock, random, logger }
+    const { isDataPlane, carriers, watcher, onAcknowledge } = options
+    const ownName = () => (directory.name ??= this.#newName())
+    this.dataPlane = isDataPlane ? new SimulatedDataPlane(machine, carriers, ownName, watcher) : undefined
+    const links = carriers.length > 0 && !isDataPlane ? new CarriedLinks() : undefined
+    const entities = [
+      ...coreEntities,
+      ...keyAuth.entities,
+      ...(hasGateway(settings) ? storedEntities : []),
+      ...(carriers.length > 0 ? [ticket] : []),
+    ]
     this.agent = new Agent({
-      datastore: simulatedForms(this.#session),
-      entities: [...coreEntities, ...keyAuth.entities, ...(hasGateway(settings) ? storedEntities : [])],
+      datastore: this.dataPlane?.datastore ?? simulatedForms(this.#session),
+      entities,
       heartbeatIntervalMs: settings.heartbeatIntervalMs,
       cluster: {
-        makeTransport: (urgent) =>
-          watchAcknowledgements(
-            new MeshTransport({
-              streams: new SimulatedWire({
-                network: server.network,
-                process: this.process,
-                listen: { host, port: listenPort },
-              }),
-              urgent,
-              clock,
-              logger: logger.scope('cluster'),
-            }),
-            options.onAcknowledge,
-          ),
+        attach: (peerHost) => {
+          const watched = watchAcknowledgements(peerHost, onAcknowledge)
+          return this.dataPlane?.attach(watched) ?? this.#makeMesh(watched, links)
+        },
         identify: async (port) => {
           if (directory.disk && directory.name) await clock.sleep(readNameMs)
-          directory.name ??= this.#newName()
           return {
-            name: directory.name,
+            name: ownName(),
             address: `${host}:${port}`,
             version: 'simulated',
             ttlSeconds: settings.ttlSeconds,
@@ -203,10 +215,7 @@ export class SimulatedNode {
           directory.name = this.#newName()
           return directory.name
         },
-        profile: 'lan',
-        timing: settings.timing,
-        autoJoin: true,
-        purgeOnJoin: settings.purgeOnJoin,
+        purgeOnJoin: isDataPlane ? 'self' : settings.purgeOnJoin,
         ackTimeoutMs: () => settings.ackTimeoutMs,
         staleness:
           maxStalenessMs === undefined ? undefined : { maxMs: maxStalenessMs, deadline: this.#deadline },
@@ -220,6 +229,8 @@ export class SimulatedNode {
       saveLoss: async () => 'lost-changes.json',
       services: { clock, random, logger },
     })
+    const { ackTimeoutMs } = settings
+    this.#carrier = links && carrierOf(machine, this.#session, this.agent, { links, entities, ackTimeoutMs })
     if (settings.hasTargets) this.agent.catalog.attach(new UpstreamFeed(this.agent.catalog, this.#upstreams))
   }
 
@@ -227,9 +238,12 @@ export class SimulatedNode {
   async start(): Promise<void> {
     const { server, onWaiting } = this.#options
     const waits = this.directory.disk && this.settings.copy?.waitsAtStart
+    const { dataPlane } = this
+    if (dataPlane) this.#resources.use('uplink', dataPlane.uplink).start()
     await this.agent.start(this.#resources, {
-      prepare: () => this.#session.migrate(),
-      checkSchema: () => this.#session.ask(() => undefined),
+      prepare: () => (dataPlane ? Promise.resolve() : this.#session.migrate()),
+      checkSchema: async () =>
+        void (await (dataPlane?.datastore.log.head() ?? this.#session.ask(() => undefined))),
       onWaiting: (delay) => {
         const { error, obstacle, isCatchingUp } = delay
         this.obstacle = obstacle
@@ -237,6 +251,7 @@ export class SimulatedNode {
         if (!waits && !isCatchingUp) throw error
       },
     })
+    if (this.#carrier) await this.#carrier.start()
     for (let i = 1; i <= this.settings.workers; i++) await this.addWorker(i)
     this.servesSinceMs = server.scheduler.now
   }
@@ -244,6 +259,7 @@ export class SimulatedNode {
   /** Leaves, and ends. */
   async stop(): Promise<void> {
     this.isLeaving = true
+    if (this.#carrier) await this.#carrier.stop()
     await this.agent.cluster.announceLeave()
     this.servesSinceMs = undefined
     await this.#resources.release().catch(() => undefined)
@@ -385,11 +401,34 @@ export class SimulatedNode {
     }
   }
 
+  #makeMesh(peerHost: PeerHost, links: CarriedLinks | undefined): Mesh {
+    const { host, server, settings, random } = this.#options
+    const { clock } = this.process
+    const logger = this.#options.logger.scope('cluster')
+    const listen = { host, port: listenPort }
+    const streams = new SimulatedWire({ network: server.network, process: this.process, listen })
+    return new Mesh(
+      {
+        ...simulatedForms(this.#session),
+        makeTransport: (urgent) => new MeshTransport({ streams, urgent, clock, logger }),
+        profile: 'lan',
+        timing: settings.timing,
+        autoJoin: true,
+        recordsReturns: settings.purgeOnJoin === 'all',
+        links,
+        clock,
+        random,
+        logger,
+      },
+      peerHost,
+    )
+  }
+
   #copyOptions(): Pick<AgentOptions, 'copy' | 'resumption'> {
     const { directory, host, settings, copyWatcher } = this.#options
     const { disk } = directory
     if (!disk || !settings.copy) return {}
-    const address = `${host}:${listenPort}`
+    const address = `${host}:${this.dataPlane ? 0 : listenPort}`
     return {
       copy: { ...settings.copy, storage: new SimulatedCopyStorage(disk, this.process, copyWatcher) },
       resumption: {
@@ -402,23 +441,21 @@ export class SimulatedNode {
   }
 
   #newName(): string {
-    return `sim_${this.host}:${listenPort}_${this.#options.random.hex(4)}`
+    const middle = this.#options.isDataPlane ? dataPlaneMark : `${this.host}:${listenPort}`
+    return `sim_${middle}_${this.#options.random.hex(4)}`
   }
 }
 
-function watchAcknowledgements(transport: Transport, onAcknowledge: (stamp: Stamp) => void): Transport {
-  const start = transport.start.bind(transport)
+function watchAcknowledgements(host: PeerHost, onAcknowledge: (stamp: Stamp) => void): PeerHost {
   const watch = (stamp: unknown) => onAcknowledge(stamp as Stamp)
-  transport.start = (handlers) =>
-    start({
-      ...handlers,
-      handle(peer, method, params) {
-        const answer = handlers.handle(peer, method, params)
-        if (method === pushMethod) Promise.resolve(answer).then(watch, () => undefined)
-        return answer
-      },
-    })
-  return transport
+  return {
+    ...host,
+    handle(from, method, params) {
+      const answer = host.handle(from, method, params)
+      if (method === pushMethod) Promise.resolve(answer).then(watch, () => undefined)
+      return answer
+    },
+  }
 }
 
 function hasGateway({ hasRoutes, hasTargets }: NodeSettings): boolean {

@@ -6,17 +6,19 @@ import type { Row } from '../../src/base/json.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
 import type { SavedLife } from '../../src/cluster/delivery/receipts.ts'
+import { isDataPlane } from '../../src/cluster/membership/member.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import { watchCopy } from './copy-oracle.ts'
 import type { State } from './datastore.ts'
 import { copyOf, keysOf } from './forms.ts'
+import { ticket } from './hybrid.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Question } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
 import { keysOfGatewayRow } from './routes.ts'
-import type { Tables } from './tables.ts'
+import { rowsOf, type Tables } from './tables.ts'
 import { hasTarget, upstreamIdOf } from './targets.ts'
 import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
 import type { World } from './world.ts'
@@ -40,6 +42,7 @@ export type Claim =
   | 'whole'
   | 'kept'
   | 'start'
+  | 'once'
   | 'spread'
   | 'health'
 
@@ -436,6 +439,13 @@ export class Oracle {
       this.fail('C9', `${what}; and nothing was wrong`)
   }
 
+  /** A data plane answers that it has issued a ticket. */
+  issued(node: SimulatedNode, serial: string): void {
+    const hasIt = ({ tables }: State) => rowsOf(tables, ticket.name, { serial }).length > 0
+    if (this.#world.isDisturbed(node.host) || this.#recordOf(node).states.some(hasIt)) return
+    this.fail('once', `${node.label} has issued the ticket ${serial}, and has not applied it`)
+  }
+
   /** Whether a node serves in this life, and could say so. */
   #isThere({ name, life }: { readonly name: string; readonly life: Position }): boolean {
     return this.#world.nodes.some((node) => {
@@ -482,7 +492,8 @@ export class Oracle {
   disagreement(): string | undefined {
     const { nodes } = this.#world
     const names = nodes.map((node) => node.name).sort()
-    const views = nodes.map((node) =>
+    const viewers = nodes.filter(({ dataPlane }) => !dataPlane)
+    const views = viewers.map((node) =>
       node.agent.cluster
         .members()
         .filter(({ status }) => status !== 'left')
@@ -492,7 +503,7 @@ export class Oracle {
       const alive = view.filter(({ status }) => status === 'alive').map(({ name }) => name)
       if (alive.join() !== names.join()) {
         const shown = view.map(({ name, status }) => `${name} ${status}`)
-        return `to ${nodes[i]?.label}: ${shown.join(', ')}; there are ${names.join(', ')}`
+        return `to ${viewers[i]?.label}: ${shown.join(', ')}; there are ${names.join(', ')}`
       }
     }
     const texts = views.map((view) =>
@@ -514,6 +525,8 @@ export class Oracle {
 
   #committed(state: State): void {
     const { nodes } = this.#world
+    const serials = rowsOf(state.tables, ticket.name).map(({ serial }) => serial)
+    if (new Set(serials).size < serials.length) this.fail('once', `a ticket is stored twice: ${serials}`)
     const hears = (node: SimulatedNode) => this.#hears(node, state.at)
     this.#expect(state, spreadMs, nodes.filter(hears), hears)
     const others = nodes.filter((node) => node.serves() && !hears(node))
@@ -548,7 +561,7 @@ export class Oracle {
 
   /** Whether nothing keeps the node from hearing what happened at a time, and has not for a while. */
   #hears(node: SimulatedNode, atMs: number): boolean {
-    const { listensSinceMs } = this.#recordOf(node)
+    const listensSinceMs = node.dataPlane ? node.servesSinceMs : this.#recordOf(node).listensSinceMs
     return (
       node.serves() &&
       listensSinceMs !== undefined &&
@@ -590,6 +603,7 @@ export class Oracle {
 
   #asksForProof(node: SimulatedNode, { entity, old, new: row }: PlacedChange): boolean {
     if (entity !== 'nodes' || row?.status !== 'alive') return false
+    if (row.name !== node.name && (node.dataPlane || isDataPlane(String(row.name)))) return false
     const isBack = old != null && old.status === 'alive' && old.life === row.life
     if (row.life !== null && !isBack) return false
     return node.settings.purgeOnJoin === 'all' || row.name === node.name

@@ -38,6 +38,8 @@ export interface Operation {
 export interface Plan {
   readonly seed: number
   readonly nodes: number
+  /** So many of the last nodes are data planes, and then all others are control planes. Default: none. */
+  readonly dataPlanes?: number
   readonly settings: NodeSettings
   /** Whether clocks of nodes drift and are set. */
   readonly clockRates: readonly number[]
@@ -52,6 +54,8 @@ export interface Plan {
 export interface PlanOptions {
   readonly seed: number
   readonly nodes?: number | undefined
+  /** True to make some of the nodes data planes. */
+  readonly hybrid?: boolean | undefined
   /** Those that may happen; undefined: what the seed says. */
   readonly faults?: readonly FaultKind[] | undefined
   readonly unrestMs?: number | undefined
@@ -63,7 +67,7 @@ const warmUpMs = 1000
 export function planOf(options: PlanOptions): Plan {
   const { seed } = options
   const random = chanceFor(seed, 'plan')
-  const nodes = options.nodes ?? pick(random, [2, 3, 3, 3, 4, 5])
+  const nodes = options.nodes ?? pick(random, [2, 3, 3, 3, 4, 5]) + (options.hybrid ? 1 : 0)
   const specs: Readonly<Record<FaultKind, FaultSpec>> = faultSpecs
   const isKept = !options.faults?.some((kind) => specs[kind].breaksRefusal)
   const isRefusing = random.fraction() < 0.25 && isKept
@@ -86,6 +90,7 @@ export function planOf(options: PlanOptions): Plan {
   return {
     seed,
     nodes,
+    dataPlanes: options.hybrid ? 1 + whole(chanceFor(seed, 'data planes'), nodes - 1) : 0,
     settings,
     clockRates,
     replicaLagMs,

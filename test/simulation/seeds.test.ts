@@ -7,13 +7,13 @@ import { runPlan } from './run.ts'
 import { shrink } from './shrink.ts'
 
 /** Fails with the shortest story that there is, and with the command that tells it again. */
-async function holds(seed: number): Promise<void> {
-  const plan = planOf({ seed })
+async function holds(seed: number, hybrid = false): Promise<void> {
+  const plan = planOf({ seed, hybrid })
   const outcome = await runPlan(plan)
   if (!outcome.violation) return
   const shrunk = await shrink(plan, outcome, 60)
   const { lines } = await runPlan(shrunk.plan, 'lines')
-  throw new Error(failureOf(shrunk, lines, `npm run simulate -- --seed ${seed}`))
+  throw new Error(failureOf(shrunk, lines, `npm run simulate -- --seed ${seed}${hybrid ? ' --hybrid' : ''}`))
 }
 
 describe('simulated cluster', () => {
@@ -23,6 +23,14 @@ describe('simulated cluster', () => {
 
   it('keeps all claims in seeds 21 to 120 @slow', async () => {
     for (let seed = 21; seed <= 120; seed++) await holds(seed)
+  })
+
+  it('keeps all claims with data planes in seeds 1 to 5', async () => {
+    for (let seed = 1; seed <= 5; seed++) await holds(seed, true)
+  })
+
+  it('keeps all claims with data planes in seeds 6 to 70 @slow', async () => {
+    for (let seed = 6; seed <= 70; seed++) await holds(seed, true)
   })
 
   it('replays a seed identically', async () => {

@@ -193,7 +193,7 @@ export class Session {
    */
   async migrate(): Promise<void> {
     const { datastore } = this.server
-    const inspection = await this.#inspect()
+    const inspection = await this.inspect()
     if (!inspection.flaw) return
     await this.gate.requireMigratable(inspection)
     await this.#send<void>((reply) => {
@@ -299,7 +299,7 @@ export class Session {
   #pass<T>(gate: Gate, kind: Kind, execute: (reply: Reply<T>) => void): Promise<T> {
     const { datastore } = this.server
     return gate.pass({
-      inspect: () => this.#inspect(),
+      inspect: () => this.inspect(),
       send: (fingerprint) =>
         this.#send<T>((reply) => {
           if (datastore.condition === 'no-tables')
@@ -311,7 +311,7 @@ export class Session {
     })
   }
 
-  #inspect(): Promise<Inspection> {
+  inspect(): Promise<Inspection> {
     return this.#send((reply) => reply.resolve(this.server.datastore.inspect()), 'read')
   }
 

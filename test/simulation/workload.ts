@@ -9,6 +9,7 @@ import { plugin } from '../../src/kong08/entities/plugin.ts'
 import { keyauthCredential as credential } from '../../src/kong08/plugins/key-auth-credential.ts'
 import { consumer } from '../../src/model/tables/consumer.ts'
 import type { Table } from '../../src/model/tables/define.ts'
+import { type SimulatedDataPlane, ticket } from './hybrid.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Operation } from './plan.ts'
 import { clientAddress, type Question, questionOf } from './request.ts'
@@ -101,6 +102,7 @@ export class Workload {
     const nodes = this.#world.nodes.filter((node) => node.serves())
     const node = nodes[Math.floor(draws[0] * nodes.length)]
     if (!node) return
+    if (node.dataPlane) return void this.#issue(node, node.dataPlane)
     const write = this.#writeOf(kind, node.agent.store, datastore.head.tables, draws)
     if (!write) return
     trace.say(node.label, `is asked to ${kind}`)
@@ -111,6 +113,7 @@ export class Workload {
 
   /** Points an API elsewhere by this node, and waits for all to have that. */
   async changeBy(node: SimulatedNode): Promise<void> {
+    if (node.dataPlane) return this.#issue(node, node.dataPlane)
     const { datastore } = this.#world
     const kind = 'point api elsewhere'
     const write = this.#writeOf(kind, node.agent.store, datastore.head.tables, [0, 0, 0])
@@ -152,6 +155,27 @@ export class Workload {
   get #paths(): readonly string[] {
     const { hasRoutes, hasTargets } = this.#world.plan.settings
     return [...paths, ...(hasRoutes ? routePaths : []), ...(hasTargets ? [targetPath] : [])]
+  }
+
+  /** Like a client, it tries again after an error that says that nothing was written. */
+  async #issue(node: SimulatedNode, dataPlane: SimulatedDataPlane): Promise<void> {
+    const { trace, oracle, marks } = this.#world
+    const serial = String(++this.#revision)
+    trace.say(node.label, 'is asked for a ticket', { serial })
+    for (let attempt = 0; attempt < 2; attempt++) {
+      try {
+        await dataPlane.writerOf(node.agent).insert(ticket.name, { serial })
+        marks.note('ticket: issued')
+        return oracle.issued(node, serial)
+      } catch (error) {
+        const code = codeOf(error) ?? String(error)
+        trace.say(node.label, 'fails to issue a ticket', { serial, code })
+        marks.note(`ticket: ${code}`)
+        if (!this.#world.isDisturbed(node.host)) oracle.refused(code)
+        if (code !== 'datastore-away' || this.isResting) return
+        await node.process.clock.sleep(retryMs)
+      }
+    }
   }
 
   async #carryOut(
@@ -356,6 +380,8 @@ export class Workload {
 
 /** What a write takes, about. */
 const writeMs = 25
+/** A data plane whose link was reset has a new one by then. */
+const retryMs = 200
 const actor = 'simulation'
 /** Long enough for a node to hear of the one change, and to read something before it hears of the next. */
 const momentMs = 30

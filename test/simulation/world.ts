@@ -1,6 +1,7 @@
 // A whole cluster in one process: its machines and their network, its datastore, what people do with it, what
 // goes wrong, and the oracle that looks on. One plan, one history.
 import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
+import { isDataPlane } from '../../src/cluster/membership/member.ts'
 import type { CopyState } from '../../src/reports/copy-state.ts'
 import { askForEverything } from './ambush-steps.ts'
 import { chanceFor } from './chance.ts'
@@ -33,6 +34,8 @@ export interface Outcome {
 const requestGapMs = 30
 /** After a question was put off by a fault, for so long what comes of it may be due to it. */
 const aftermathMs = 8000
+/** A data plane has noticed a silent link and opened another after this. */
+const relinkMs = 16_000
 /** From its start to a node's registration, about. */
 const joinMs = 40
 /** A node that could not start is started again. */
@@ -70,6 +73,9 @@ export class World {
   readonly #ends = new Set<() => void>()
   #lastFaultMs = Number.NEGATIVE_INFINITY
   #isOver = false
+  /** True from the moment at which all have come together, until the next fault. */
+  #isSettled = false
+  readonly #carriers: readonly string[]
 
   constructor(plan: Plan, kept: Kept = 'nothing') {
     const { seed } = plan
@@ -83,6 +89,7 @@ export class World {
     this.oracle = new Oracle(this)
     this.workload = new Workload(this)
     this.#seats = Array.from({ length: plan.nodes }, (_, i) => hostOf(i))
+    this.#carriers = plan.dataPlanes ? this.#seats.slice(0, -plan.dataPlanes) : []
   }
 
   /** Everything, from the first start to the last check. In a turn of its own: see scheduler.ts. */
@@ -156,6 +163,8 @@ export class World {
       label,
       host,
       directory,
+      isDataPlane: directory.name ? isDataPlane(directory.name) : this.#isSeatOfDataPlane(index),
+      carriers: this.#carriers,
       server,
       settings: plan.settings,
       random: chanceFor(plan.seed, label),
@@ -233,6 +242,9 @@ export class World {
 
   /** @param but  what `disturb` returned, of a disturbance that is not meant */
   isDisturbed(host: string, but?: () => void): boolean {
+    // Any fault may hit the way of a data plane, which leads through another node.
+    const isCarried = this.nodes.some((node) => node.host === host && node.dataPlane)
+    if (isCarried && !this.#isSettled && !this.isCalm(relinkMs)) return true
     for (const [calm, { hosts, untilMs }] of this.#disturbances) {
       if (untilMs <= this.scheduler.now) this.#disturbances.delete(calm)
       else if (calm !== but && hosts.includes(host)) return true
@@ -252,6 +264,7 @@ export class World {
     const end = begin(this, draws)
     if (!end) return () => undefined
     if (breaksLeases || losesWrites) this.oracle.restarts.breakLeases()
+    this.#isSettled = false
     this.trace.say('fault', `${kind} begins`, { id, forMs: Math.round(forMs) })
     this.marks.note(`fault: ${kind}`)
     this.#lastFaultMs = this.scheduler.now
@@ -264,6 +277,10 @@ export class World {
     this.#ends.add(stop)
     this.scheduler.after(forMs, stop)
     return stop
+  }
+
+  #isSeatOfDataPlane(index: number): boolean {
+    return this.#carriers.length > 0 && index >= this.#carriers.length && index < this.plan.nodes
   }
 
   #askOnAndOn(): void {
@@ -301,6 +318,7 @@ export class World {
       scheduler.run(2 * this.plan.settings.heartbeatIntervalMs + 200)
     }
     oracle.settled()
+    this.#isSettled = true
     askForEverything(this)
     scheduler.run(1000)
     this.#writeByAll()
@@ -361,8 +379,8 @@ export class World {
     }
     const { membership, push, renewals } = agent.cluster.counts()
     this.marks.note('push: missed', push.missed)
-    this.marks.note('member: accused', membership.accusations)
-    this.marks.note('member: refuted', membership.refutations)
+    this.marks.note('member: accused', membership?.accusations ?? 0)
+    this.marks.note('member: refuted', membership?.refutations ?? 0)
     for (const [why, times] of Object.entries(renewals)) this.marks.note(`renewed: ${why}`, times)
     const { refusedByFloor, evictions } = agent.catalog.counters
     this.marks.note('fill: refused by its floor', refusedByFloor)

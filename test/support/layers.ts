@@ -19,6 +19,7 @@ export const topFolders: readonly string[] = [
   'event-log',
   'cluster',
   'catalog',
+  'hybrid',
   'plugins',
   'limits',
   'proxy',
@@ -76,6 +77,16 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'event-log (types)',
     'event-log/event.ts',
     'catalog',
+  ],
+  hybrid: [
+    'base',
+    'base/rpc',
+    'model/tables',
+    'datastore/postgres',
+    'datastore/rows',
+    'event-log',
+    'cluster',
+    'catalog/relations.ts',
   ],
   'plugins/api': ['base', 'model/tables', 'catalog (types)', 'model'],
   'plugins/kit': ['base', 'model/tables', 'catalog (types)', 'model', 'plugins/api'],
@@ -310,8 +321,8 @@ const sideDoors: readonly string[] = [
   'src/settings/kong-env/sources.ts',
 ]
 
-/** They put the parts of other layers together; `kong08` has a form of its own of parts of each layer. */
-const mayUseAnyFile = ['limits', 'node', 'testing', 'kong08']
+/** They put the parts of other layers together, or have a form of their own of such parts. */
+const mayUseAnyFile = ['hybrid', 'limits', 'node', 'testing', 'kong08']
 
 export const validateTopFolders: ImportRule = (importer, { path }) => {
   const [from, to] = [folderOf(importer), folderOf(path)]

@@ -13,10 +13,15 @@ import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { RegistrationTracker } from '../membership/registration-tracker.ts'
-import type { ActiveRegistration, HeartbeatResult, Registry, RenewalReason } from '../membership/registry.ts'
+import type {
+  ActiveRegistration,
+  HeartbeatResult,
+  OwnRegistry,
+  RenewalReason,
+} from '../membership/registry.ts'
 
 export interface HeartbeatDeps {
-  readonly registry: Registry
+  readonly registry: OwnRegistry
   /** Reads the head between two heartbeats. */
   readonly log: { head(): Promise<Stamp> }
   /** Applied log position. */

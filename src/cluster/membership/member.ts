@@ -43,6 +43,20 @@ export interface PeerAddress {
   readonly life: Position
 }
 
+/**
+ * The name of a data plane has this in the place of an address: `<host>_data-plane_<id>`. So a name alone
+ * tells the role, in rows, events and receipts, and no data plane can take the row of another kind of node.
+ */
+export const dataPlaneMark = 'data-plane'
+
+export function isDataPlane(name: string): boolean {
+  return name.includes(dataPlaneMark) && name.split('_').at(-2) === dataPlaneMark
+}
+
+export function isInMesh({ name }: { readonly name: string }): boolean {
+  return !isDataPlane(name)
+}
+
 /** Returns true if only a new generation can follow `state`, whatever the incarnation. */
 export function isFinal(state: MemberState): boolean {
   return state === 'forced' || state === 'pruned'
@@ -70,7 +84,10 @@ function rank(state: MemberState): number {
   return memberStates.indexOf(state)
 }
 
-/** A node's index among the running members. Nodes stagger work by it, without exchanging messages. */
+/**
+ * A node's index among the running members of the mesh. Nodes stagger work by it, without exchanging
+ * messages.
+ */
 export interface MemberRank {
   /** Counts the running members, including this node. */
   readonly members: number
@@ -80,6 +97,8 @@ export interface MemberRank {
 
 /** @param members  sorted by name */
 export function memberRankOf(self: string, members: readonly Pick<Member, 'name' | 'status'>[]): MemberRank {
-  const names = members.flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
+  const names = members
+    .filter(isInMesh)
+    .flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }

@@ -4,13 +4,25 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isLoopback, parseAddress } from '../../base/net/address.ts'
+import { DatastoreAway, DatastoreError } from '../../datastore/postgres/errors.ts'
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
-import type { ActiveRegistration, NodeIdentity, RegisteredNode, Registry, RenewalReason } from './registry.ts'
+import { isDataPlane, isInMesh } from './member.ts'
+import type {
+  ActiveRegistration,
+  NodeIdentity,
+  OwnRegistry,
+  RegisteredNode,
+  RenewalReason,
+} from './registry.ts'
 
 export interface NodeRegistrarDeps {
-  readonly registry: Registry
-  readonly transport: Pick<Transport, 'introduce' | 'dial'>
+  readonly registry: OwnRegistry
+  /**
+   * Finds out whether the process that has written `row` still runs.
+   * @throws if it neither answers nor is certain to be gone
+   */
+  readonly ownerRuns: (identity: NodeIdentity, row: RegisteredNode) => Promise<boolean>
   /** Stores and returns a new name for this node. */
   readonly rename: () => Promise<string>
   readonly clock: Clock
@@ -23,7 +35,7 @@ export interface Renewal {
 }
 
 /** A running owner answers within one round trip. A stopped process does not answer at all. */
-const dialTimeoutMs = 1500
+export const ownerTimeoutMs = 1500
 /** Each attempt fails only if another node registered under the same name in the meantime. */
 const attemptsMax = 5
 
@@ -69,32 +81,41 @@ export class NodeRegistrar {
     return { registration: { identity: renewed, life }, why }
   }
 
-  /** A killed process leaves a row with status `alive`, so only a dial shows whether the owner still runs. */
+  /** A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. */
   async #requireDead(identity: NodeIdentity, row: RegisteredNode): Promise<void> {
-    const { transport, logger, registry, clock } = this.#deps
-    const [own, its] = [parseAddress(identity.address), parseAddress(row.address)]
-    if (!own || !its) return
-    const { name } = identity
-    transport.introduce({ name, life: 0, address: own })
-    try {
-      await transport.dial(its, dialTimeoutMs, { name })
-    } catch (error) {
-      if (error instanceof HelloRefused && error.reason === 'name-conflict')
-        throw new NameTaken(name, row.address)
-      // The port has no listener, belongs to this node, or belongs to a node of another datastore.
-      const isGone =
-        codeOf(error) === 'nothing-listens' ||
-        (error instanceof HelloRefused && ['self', 'foreign-datastore'].includes(error.reason))
-      if (isGone) return
-      logger.warn('node name taken over: previous owner does not answer', {
-        address: row.address,
-        error,
-      })
-      if (row.refusesAfterMs === null) return
-      // The previous owner may still serve, so it counts as a node until its freshness bound has passed.
-      await registry.forceLeave(name)
-      await clock.sleep(row.refusesAfterMs)
-    }
+    const { ownerRuns, logger, registry, clock } = this.#deps
+    const { name, address, refusesAfterMs } = row
+    const runs = await ownerRuns(identity, row).catch((error) => {
+      // A data plane that cannot ask has learnt nothing about the owner.
+      if (error instanceof DatastoreAway || error instanceof DatastoreError) throw error
+      logger.warn('node name taken over: previous owner does not answer', { address, error })
+    })
+    if (runs === true) throw new NameTaken(name, address)
+    if (runs === false || refusesAfterMs === null) return
+    // The previous owner may still serve, so it counts as a node until its freshness bound has passed.
+    await registry.forceLeave(name)
+    await clock.sleep(refusesAfterMs)
+  }
+}
+
+/** `NodeRegistrarDeps.ownerRuns` in the mesh. */
+export async function dialOwner(
+  transport: Pick<Transport, 'introduce' | 'dial'>,
+  { name, address }: NodeIdentity,
+  row: RegisteredNode,
+): Promise<boolean> {
+  const [own, its] = [parseAddress(address), parseAddress(row.address)]
+  if (!own || !its) return false
+  transport.introduce({ name, life: 0, address: own })
+  try {
+    await transport.dial(its, ownerTimeoutMs, { name })
+    return false
+  } catch (error) {
+    const reason = error instanceof HelloRefused ? error.reason : codeOf(error)
+    if (reason === 'name-conflict') return true
+    // The port has no listener, belongs to this node, or belongs to a node of another datastore.
+    if (reason === 'nothing-listens' || reason === 'self' || reason === 'foreign-datastore') return false
+    throw error
   }
 }
 
@@ -111,13 +132,15 @@ function mayServe({ status, forced, expired }: RegisteredNode): boolean {
   return (status !== 'left' || forced) && !expired
 }
 
-/** Returns a node on another machine, which cannot reach this node's loopback address. */
+/** Returns a node of the mesh on another machine, which cannot reach this node's loopback address. */
 export function findUnreachable(
   { name, address }: Pick<NodeIdentity, 'name' | 'address'>,
   rows: readonly RegisteredNode[],
 ): RegisteredNode | undefined {
-  if (!isLoopback(parseAddress(address)?.host ?? '')) return undefined
-  return rows.find((row) => row.status !== 'left' && !row.expired && hostOf(row.name) !== hostOf(name))
+  if (isDataPlane(name) || !isLoopback(parseAddress(address)?.host ?? '')) return undefined
+  return rows
+    .filter(isInMesh)
+    .find((row) => row.status !== 'left' && !row.expired && hostOf(row.name) !== hostOf(name))
 }
 
 /** A name is `<host>_<advertised address>_<id>`. */

@@ -127,3 +127,11 @@ export interface Registry {
   /** Deletes the named rows that are still expired. */
   removeExpired(names: readonly string[]): Promise<void>
 }
+
+/**
+ * The part that a node needs for its own row. A data plane has no other, and `rows` gives it only that row.
+ */
+export type OwnRegistry = Pick<
+  Registry,
+  'requireWritable' | 'register' | 'restore' | 'heartbeat' | 'leave' | 'forceLeave' | 'rows'
+>

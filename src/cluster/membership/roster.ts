@@ -4,7 +4,7 @@
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NodeChange } from './joins.ts'
-import type { Member, MemberStatus, PeerAddress } from './member.ts'
+import { isDataPlane, type Member, type MemberStatus, type PeerAddress } from './member.ts'
 import type { RegisteredNode } from './registry.ts'
 
 export interface RosterDeps {
@@ -15,18 +15,20 @@ export interface RosterDeps {
   readonly members: () => readonly Member[]
   readonly statusOf: (name: string) => MemberStatus | undefined
   /** See `RegistrySync.isGone`. */
-  readonly isGone: (node: Registration) => boolean
+  readonly isGone: (node: Generation) => boolean
+  /** Called after each read of the registry. */
+  readonly onRead?: () => void
   readonly uptimeMs: () => number
   readonly clock: Clock
 }
 
-interface Registration {
+interface Generation {
   readonly name: string
   readonly life: Position
   readonly expired: boolean
 }
 
-interface Entry extends Registration, PeerAddress {
+export interface Registration extends Generation, PeerAddress {
   readonly hasLeft: boolean
 }
 
@@ -37,7 +39,7 @@ const refreshLimitMs = 1000
 
 export class Roster {
   readonly #deps: RosterDeps
-  #entries = new Map<string, Entry>()
+  #entries = new Map<string, Registration>()
   /** For each running read of the registry, the changes that its rows may lack. */
   readonly #changesDuringReads = new Set<NodeChange[]>()
   /** Nodes that were removed by force, and the time at which `on_stale: refuse` ends their service. */
@@ -48,7 +50,7 @@ export class Roster {
   }
 
   /** Returns false for a registered node that has expired for good. */
-  counts(node: Registration): boolean {
+  counts(node: Generation): boolean {
     return !(node.expired && this.#deps.isGone(node))
   }
 
@@ -73,6 +75,10 @@ export class Roster {
     return [...nodes.values()]
   }
 
+  dataPlanes(): Registration[] {
+    return [...this.#entries.values()].filter(({ name }) => isDataPlane(name))
+  }
+
   /** Reads the registry, unless the datastore is away or slow. Never throws. */
   async refresh(limitMs: number): Promise<void> {
     if (this.#deps.isAway()) return
@@ -92,6 +98,7 @@ export class Roster {
       const rows = await this.#deps.rows()
       this.#entries = new Map(rows.map((row) => [row.name, { ...row, hasLeft: row.status === 'left' }]))
       for (const change of changes) this.#apply(change)
+      this.#deps.onRead?.()
       return rows
     } finally {
       this.#changesDuringReads.delete(changes)
@@ -126,7 +133,7 @@ export class Roster {
       this.#lapsesAtMs.set(name, this.#deps.clock.monotonic() + Number(row.refuses_after_ms))
   }
 
-  #mayServe(entry: Entry): boolean {
+  #mayServe(entry: Registration): boolean {
     if (!entry.hasLeft) return this.counts(entry)
     return this.#deps.clock.monotonic() < (this.#lapsesAtMs.get(entry.name) ?? Number.NEGATIVE_INFINITY)
   }

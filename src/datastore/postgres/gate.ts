@@ -34,7 +34,10 @@ export interface Inspection {
 /** One statement on one connection. */
 export interface Passage<T> {
   inspect(): Promise<Inspection>
-  /** Must fail without any effect, with the SQLSTATE 42704, if the datastore has another fingerprint. */
+  /**
+   * Must fail without any effect, with the SQLSTATE `otherFingerprint`, if the datastore has another
+   * fingerprint.
+   */
   send(fingerprint: string): Promise<T>
 }
 
@@ -50,9 +53,12 @@ export interface GateUser {
 
 const insufficientPrivilege = '42501'
 
-/** undefined_object from another fingerprint, undefined_table, lock_not_available and deadlock_detected. */
+/** undefined_object. */
+export const otherFingerprint = '42704'
+
+/** Also undefined_table, lock_not_available and deadlock_detected. */
 const doubtfulStates: ReadonlySet<string | undefined> = new Set([
-  '42704',
+  otherFingerprint,
   '42P01',
   '55P03',
   '40P01',
@@ -65,12 +71,24 @@ export class Gate {
   #onOtherCluster: (() => void) | undefined
   /** Undefined while the gate is closed. */
   #fingerprint: string | undefined
+  #lastFingerprint: string | undefined
   #inspecting: Promise<string> | undefined
   #wasIncomplete = false
 
   /** @param keyring  must have the active key, and is told which one that is */
   constructor(keyring?: Keyring) {
     this.#keyring = keyring
+  }
+
+  /** That of the datastore on which statements last ran; undefined before the first. */
+  get lastFingerprint(): string | undefined {
+    return this.#lastFingerprint
+  }
+
+  /** Closes the gate, because another gate on the way has found the datastore half restored. */
+  noteIncomplete(): void {
+    this.#fingerprint = undefined
+    this.#wasIncomplete = true
   }
 
   /** Without a user, any cluster counts as ours. */
@@ -134,6 +152,7 @@ export class Gate {
     if (flaw) throw refusalOf(flaw)
     this.#keyring?.setActive(requireKey(this.#keyring, keyId))
     this.#fingerprint = fingerprint
+    this.#lastFingerprint = fingerprint
     if (this.#wasIncomplete) this.#user?.onMended()
     this.#wasIncomplete = false
     return fingerprint

@@ -1,6 +1,6 @@
 // Connects a `PermitState` to the members and the connections of the cluster.
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Member } from '../../cluster/membership/member.ts'
+import { isInMesh, type Member } from '../../cluster/membership/member.ts'
 import type { Peer } from '../../cluster/transport/transport.ts'
 import type { PermitAsk } from '../../plugins/api/shipped.ts'
 import { type PermitBatch, type PermitMessage, permitsMethod } from './message.ts'
@@ -66,7 +66,7 @@ export class ClusterLink {
 
   #view(): View {
     const present = this.#cluster.members().filter(({ status }) => status === 'alive' || status === 'leaving')
-    const names = present.map(({ name }) => name)
+    const names = present.filter(isInMesh).map(({ name }) => name)
     return new View(this.#cluster.name, names)
   }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import { type Logger, silentLogger } from '../../base/logs/logger.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
-import type { Registry } from '../../cluster/membership/registry.ts'
+import type { OwnRegistry, Registry } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { Gate } from '../../datastore/postgres/gate.ts'
 import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
@@ -23,18 +23,23 @@ export interface AgentDatastore {
   /** Listens for notifications about new events. */
   readonly subscribe: Subscribe
   readonly store: Store
-  readonly registry: Registry
+  readonly registry: OwnRegistry
   /** Opens the row images of events. The store seals and opens by itself. */
   readonly keyring: Keyring
   /** All of the above pass it. */
   readonly gate: Pick<Gate, 'attach'>
 }
 
+/** The datastore of a node in the mesh. */
+export interface MeshDatastore extends AgentDatastore {
+  readonly registry: Registry
+}
+
 export function postgresDatastore(
   database: Database,
   clock: Clock,
   logger: Logger = silentLogger,
-): AgentDatastore {
+): MeshDatastore {
   return {
     log: new PostgresEventLog(database),
     eventPages: new EventPages(database),

@@ -33,12 +33,9 @@ export interface AgentOptions {
   readonly heartbeatIntervalMs: number
   readonly cluster: Pick<
     ClusterOptions,
-    | 'makeTransport'
+    | 'attach'
     | 'identify'
     | 'rename'
-    | 'profile'
-    | 'timing'
-    | 'autoJoin'
     | 'purgeOnJoin'
     | 'ackTimeoutMs'
     | 'assumesNoLag'
@@ -151,7 +148,6 @@ export class Agent {
       verify: (limitMs) => this.catalog.verify(limitMs),
       copyState: () => this.copyState,
       clock,
-      random,
       logger: services.logger.scope('cluster'),
     })
     const projected = entities.filter(({ whole }) => whole)

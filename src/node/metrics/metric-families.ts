@@ -324,22 +324,26 @@ export const familyGroups: readonly FamilyGroup[] = [
       gauges(['status'], 'cluster_members', 'Members by state, this node included.', ({ members }) =>
         by('status', members),
       ),
-      gauge('cluster_peers', 'Members with a connection to this node.', ({ transport }) => transport?.peers),
+      gauge(
+        'cluster_peers',
+        'Members with a connection to this node.',
+        ({ cluster }) => cluster.transport?.peers,
+      ),
       gauge(
         'cluster_connections',
         'Open connections with authenticated nodes.',
-        ({ transport }) => transport?.connections,
+        ({ cluster }) => cluster.transport?.connections,
       ),
       gauge(
         'cluster_strangers',
         'Open connections that are not authenticated yet.',
-        ({ transport }) => transport?.strangers,
+        ({ cluster }) => cluster.transport?.strangers,
       ),
       counters(
         ['reason'],
         'cluster_refused_connections_total',
         'Refused connections to the cluster port.',
-        ({ transport }) => by('reason', transport?.refused ?? {}),
+        ({ cluster }) => by('reason', cluster.transport?.refused ?? {}),
       ),
       histogram([], 'cluster_probe_round_trip_seconds', 'Round-trip time of probes.', ({ cluster }) =>
         one(cluster.roundTrips),
@@ -347,17 +351,17 @@ export const familyGroups: readonly FamilyGroup[] = [
       counter(
         'cluster_accusations_total',
         'Times that this node suspected a member.',
-        ({ cluster }) => cluster.membership.accusations,
+        ({ cluster }) => cluster.membership?.accusations,
       ),
       counter(
         'cluster_refutations_total',
         'Times that this node refuted a suspicion of itself.',
-        ({ cluster }) => cluster.membership.refutations,
+        ({ cluster }) => cluster.membership?.refutations,
       ),
       counter(
         'cluster_syncs_total',
         'Full membership exchanges with another node.',
-        ({ cluster }) => cluster.membership.syncs,
+        ({ cluster }) => cluster.membership?.syncs,
       ),
       counters(
         ['reason'],

@@ -6,7 +6,6 @@ import type { CacheCounters } from '../../catalog/cache/cache.ts'
 import type { FilterStats } from '../../catalog/filter-projection.ts'
 import type { ClusterStats } from '../../cluster/cluster.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
-import type { TransportStats } from '../../cluster/transport/transport.ts'
 import type { PoolUse } from '../../datastore/postgres/connection-pool.ts'
 import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
@@ -73,7 +72,6 @@ export interface MetricsSnapshot {
   readonly copy: CopyState
   readonly members: Readonly<Record<MemberStatus, number>>
   readonly cluster: ClusterStats
-  readonly transport: TransportStats | undefined
   readonly datastore: { readonly reachable: boolean; readonly pools: Readonly<Record<string, PoolUse>> }
   readonly residentBytes: number
   /** Undefined if unknown. */

@@ -117,7 +117,6 @@ export class Metrics {
       copy: agent.copyState,
       members: countStatuses(cluster.members()),
       cluster: cluster.counts(),
-      transport: cluster.transportCounts(),
       datastore: { reachable: agent.reachability.reachable, pools: database.pools() },
       files: { open: openFiles(), max: openFilesMax() },
       residentBytes: process.memoryUsage.rss(),

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
+import { Mesh, type MeshOptions } from '../../cluster/mesh.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
@@ -18,7 +19,7 @@ import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
 import { Agent, type AgentOptions } from '../agent/agent.ts'
-import { postgresDatastore } from '../agent/agent-datastore.ts'
+import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
 import { copyOptions } from '../agent/copy-options.ts'
 import { probeTls } from '../agent/probe-tls.ts'
 import { TargetMarks } from '../agent/target-marks.ts'
@@ -63,12 +64,14 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
     workers: () => later.workers,
   })
+  const datastore = postgresDatastore(database, clock, logger.scope('database'))
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, node.datastore, () => setup.plugins),
-    datastore: postgresDatastore(database, clock, logger.scope('database')),
+    datastore,
     entities: entitiesOf(setup.plugins),
     heartbeatIntervalMs: config['cluster.heartbeat_interval'],
     cluster: {
+      attach: (host) => new Mesh(meshOptions(node, datastore), host),
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
       staleness,
@@ -159,15 +162,18 @@ function createMonitor(
   })
 }
 
-function clusterSettings({ options, setup, services }: WithDatabase) {
+function meshOptions({ setup, services }: WithDatabase, { registry, log }: MeshDatastore): MeshOptions {
   const { config } = setup
   const logger = services.logger.scope('cluster')
   const keys =
     config['cluster.encrypt'].length > 0 ? () => parseKeys(setup.config['cluster.encrypt']) : undefined
   return {
+    ...services,
+    logger,
+    registry,
+    log,
     makeTransport: (urgent) =>
       new TlsTransport({ listen: config.cluster_listen, urgent, clock: services.clock, logger, keys }),
-    identify: (port) => identify(config, port, options.report, logger),
     profile: config['cluster.profile'],
     timing: {
       probeIntervalMs: config['cluster.probe_interval'],
@@ -178,8 +184,16 @@ function clusterSettings({ options, setup, services }: WithDatabase) {
       syncIntervalMs: config['cluster.sync_interval'],
       redialMostMs: config['cluster.redial_interval'],
     },
-    ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
     autoJoin: config['cluster.auto-join'],
+    recordsReturns: config['cluster.purge_on_join'] === 'all',
+  }
+}
+
+function clusterSettings({ options, setup, services }: WithDatabase) {
+  const { config } = setup
+  return {
+    identify: (port) => identify(config, port, options.report, services.logger.scope('cluster')),
+    ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
     purgeOnJoin: config['cluster.purge_on_join'],
     assumesNoLag: assumesNoLag(config),
   } satisfies Partial<AgentOptions['cluster']>

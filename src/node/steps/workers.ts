@@ -1,11 +1,12 @@
 // Launches the threads that proxy. They open their ports only when the configuration is complete (proxy.ts).
 import { answerLimits } from '../../cluster/answer-limits.ts'
+import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import { PostgresCounters } from '../../limits/counters/postgres-counters.ts'
 import { UsedUpLimits } from '../../limits/counters/used-up-limits.ts'
 import { listenerSettings, listenersOf } from '../../settings/listeners.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { listenersOnOnePort } from '../host/ports.ts'
-import { type RowWriter, rowWriter } from '../workers/row-writer.ts'
+import { rowWriter } from '../workers/row-writer.ts'
 import { WorkerPool } from '../workers/worker-pool.ts'
 import type { WithAgent } from './agent.ts'
 import { cacheBytesOf } from './node-setup.ts'

@@ -3,12 +3,13 @@
 
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
 import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { PermitOrder } from '../../limits/concurrency/permit-client.ts'
 import type { Writer } from '../../plugins/api/host.ts'
 import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 import { WriteFailed } from '../host/errors.ts'
-import { byEntity, type RowWriter } from './row-writer.ts'
+import { byEntity } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 export interface AgentMethods extends RowWriter {

@@ -5,18 +5,10 @@ import type { Row } from '../../base/json.ts'
 import { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { opened } from '../../catalog/opened-rows.ts'
+import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { Store, WriteResult } from '../../datastore/rows/store.ts'
 import type { Table } from '../../model/tables/define.ts'
-import type { Where, Writer } from '../../plugins/api/host.ts'
-
-/** `Writer` with entity names. */
-export interface RowWriter {
-  read(entity: string, where: Where): Promise<Row | null>
-  update(entity: string, where: Where, values: Row, options?: { readonly waits: boolean }): Promise<boolean>
-  insert(entity: string, values: Row): Promise<Row>
-  exchange(from: string, where: Where, to: string, values: Row): Promise<Row | null>
-  remove(entity: string, where: Where): Promise<boolean>
-}
+import type { Writer } from '../../plugins/api/host.ts'
 
 export interface RowWriterOptions {
   readonly store: Pick<Store, 'read' | 'write'>

@@ -43,12 +43,15 @@ const warmUpMs = 3000
  * Runs `play` on a cluster that has met; after it all is mended, and every claim must have held all along.
  */
 export async function scenario(
-  nodes: number,
+  size: number | { readonly controlPlanes: number; readonly dataPlanes: number },
   play: (scenario: Scenario) => void,
   differently: Partial<NodeSettings> = {},
 ): Promise<void> {
+  const { controlPlanes, dataPlanes } =
+    typeof size === 'number' ? { controlPlanes: size, dataPlanes: 0 } : size
   const plan = {
-    ...planOf({ seed: 1, nodes, faults: [] }),
+    ...planOf({ seed: 1, nodes: controlPlanes + dataPlanes, faults: [] }),
+    dataPlanes,
     operations: [],
     replicaLagMs: 0,
     settings: { ...settings, ...differently },

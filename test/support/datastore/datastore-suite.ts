@@ -10,14 +10,14 @@ import { extendsChain } from '../../../src/event-log/digest.ts'
 import { type LogEvent, transactionsOf } from '../../../src/event-log/event.ts'
 import { keyauthCredential as credential } from '../../../src/kong08/plugins/key-auth-credential.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
-import type { AgentDatastore } from '../../../src/node/agent/agent-datastore.ts'
+import type { MeshDatastore } from '../../../src/node/agent/agent-datastore.ts'
 import { changeOf } from '../event-log/log.ts'
 import { readAll } from './read-all.ts'
 import { exchangeRow, insertRow, removeRow, updateRow } from './single-writes.ts'
 
 export interface DatastoreWorld {
   /** Opens the datastore as another process would. */
-  client(): AgentDatastore
+  client(): MeshDatastore
   /** Moves the node's last heartbeat and forced leave into the past. */
   age(name: string, byMs: number): Promise<void>
   /** Deletes the events before `position`. */
@@ -43,8 +43,8 @@ const identity = (name: string, differently: Partial<NodeIdentity> = {}): NodeId
 export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreWorld>): void {
   describe(`the ${form} datastore`, () => {
     let world: DatastoreWorld
-    let one: AgentDatastore
-    let other: AgentDatastore
+    let one: MeshDatastore
+    let other: MeshDatastore
     /** Head after the migrations. Tests count positions from here. */
     let start: Stamp
     const since = (position: number) => position - start.position
@@ -149,7 +149,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
 
     it('runs concurrent updates of a row one after the other', async () => {
       const { row } = await named('0')
-      const add = (store: AgentDatastore['store']) =>
+      const add = (store: MeshDatastore['store']) =>
         updateRow(store, consumer, { id: row.id as string }, (now) => ({
           username: `${Number(now.username) + 1}`,
         }))
@@ -161,7 +161,7 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       const { row } = await named('owner')
       const given = { consumer_id: row.id as string, key: 'old' }
       const { row: old } = await done(insertRow(one.store, credential, given))
-      const exchange = (by: AgentDatastore, key: string) =>
+      const exchange = (by: MeshDatastore, key: string) =>
         exchangeRow(
           by.store,
           credential,

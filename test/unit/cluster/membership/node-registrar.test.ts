@@ -3,9 +3,10 @@ import { codeOf } from '../../../../src/base/errors.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Address } from '../../../../src/base/net/address.ts'
 import { HelloRefused, NothingListens, PeerUnreachable } from '../../../../src/cluster/errors.ts'
-import { NodeRegistrar } from '../../../../src/cluster/membership/node-registrar.ts'
+import { dialOwner, NodeRegistrar } from '../../../../src/cluster/membership/node-registrar.ts'
 import type { NodeIdentity, RegisteredNode, Registry } from '../../../../src/cluster/membership/registry.ts'
 import type { Peer } from '../../../../src/cluster/transport/transport.ts'
+import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const name = `here_10.0.0.1:7946_${'1'.repeat(32)}`
@@ -59,7 +60,8 @@ describe('the node registrar', () => {
     }
     let names = 0
     const rename = async () => `another-${++names}`
-    const registration = new NodeRegistrar({ registry, transport, rename, clock, logger: silentLogger })
+    const ownerRuns = (identity: NodeIdentity, its: RegisteredNode) => dialOwner(transport, identity, its)
+    const registration = new NodeRegistrar({ registry, ownerRuns, rename, clock, logger: silentLogger })
     return { acts, clock, lost, registration, table }
   }
   const failing = (error: Error) => () => Promise.reject(error)
@@ -70,6 +72,13 @@ describe('the node registrar', () => {
       await registration.register(node)
       expect(acts).to.deep.equal([`register as before over ${before[0]?.life}`])
     }
+  })
+
+  it('takes no name over while it cannot ask whether the owner runs', async () => {
+    const away = new DatastoreAway(undefined)
+    const { acts, registration } = make([{ ...row, refusesAfterMs: 1000 }], failing(away))
+    expect(await registration.register(node).catch((error) => error)).to.equal(away)
+    expect(acts).to.deep.equal(['dial 10.0.0.9'])
   })
 
   it('rejects a name if another process answers under it, and reports its address', async () => {

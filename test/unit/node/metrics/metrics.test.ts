@@ -71,7 +71,6 @@ const snapshot: MetricsSnapshot = {
     roundTrips: histogram(1),
     renewals: { taken: 0, 'forced-out': 1, resumed: 0, 'other-history': 0 },
   },
-  transport: undefined,
   datastore: { reachable: true, pools: { primary: { inUse: 1, idle: 2, waiting: 3 } } },
   residentBytes: 100,
   files: { open: 30, max: 1024 },

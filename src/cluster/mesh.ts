@@ -1,0 +1,286 @@
+// The peers of a node with Postgres: it has a connection to every other such node, and reaches data planes
+// through their carriers.
+import type { CleanupStack } from '../base/cleanup-stack.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import type { Address } from '../base/net/address.ts'
+import type { Random } from '../base/random.ts'
+import type { EventLog } from '../event-log/event-log.ts'
+import type { KeyHolders } from '../reports/node-reports.ts'
+import type { Answers } from './cluster-query.ts'
+import { announceMethod } from './delivery/announced-pushes.ts'
+import type { PushTarget } from './delivery/change-pusher.ts'
+import { KeyRotation } from './key-rotation.ts'
+import { separateCopy } from './membership/copied-datastore.ts'
+import type { Departure } from './membership/departure.ts'
+import type { NodeChange } from './membership/joins.ts'
+import {
+  isDataPlane,
+  isInMesh,
+  type Member,
+  type MemberStatus,
+  memberRankOf,
+  type PeerAddress,
+} from './membership/member.ts'
+import { Membership, membershipMethod } from './membership/membership.ts'
+import { dialOwner } from './membership/node-registrar.ts'
+import { type ProfileName, profileOf, type Timing } from './membership/profile.ts'
+import type { Credentials, HeartbeatResult, Registry } from './membership/registry.ts'
+import { RegistrySync } from './membership/registry-sync.ts'
+import { ReturnRecorder } from './membership/return-recorder.ts'
+import type { Attachment, MeshDuties, MeshStats, PeerHost } from './peers.ts'
+import type { CarriedLinks } from './relay/carried-links.ts'
+import { Relay } from './relay/relay.ts'
+import { makeKey } from './transport/keys.ts'
+import type { Transport } from './transport/transport.ts'
+
+export interface MeshOptions {
+  readonly registry: Registry
+  readonly log: Pick<EventLog, 'head'>
+  /** Returns a transport that is not started yet. Messages of the `urgent` methods overtake all others. */
+  readonly makeTransport: (urgent: ReadonlySet<string>) => Transport
+  readonly profile: ProfileName
+  /** Overrides of the profile. */
+  readonly timing: Timing
+  /** Adds registered nodes to the membership. */
+  readonly autoJoin: boolean
+  /** True if the return of a failed member counts as a join. */
+  readonly recordsReturns: boolean
+  /** Undefined unless this node is a control plane. */
+  readonly links?: CarriedLinks | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+/** `joinAt` waits longer than a dial to a discovered node does, since a user has asked for the join. */
+const joinTimeoutMs = 5000
+
+export class Mesh implements Attachment, MeshDuties {
+  readonly mesh = this
+  readonly ownerRuns: Attachment['ownerRuns']
+  readonly #options: MeshOptions
+  readonly #host: PeerHost
+  readonly #transport: Transport
+  readonly #membership: Membership
+  readonly #relay: Relay
+  readonly #keys: KeyRotation
+  readonly #registrySync: RegistrySync
+  readonly #returns: ReturnRecorder
+  /** See `Registry.instance`. */
+  #instance: string | undefined
+
+  constructor(options: MeshOptions, host: PeerHost) {
+    const { registry, links, clock, logger } = options
+    this.#options = options
+    this.#host = host
+    this.#transport = options.makeTransport(new Set([membershipMethod]))
+    this.ownerRuns = (identity, row) => dialOwner(this.#transport, identity, row)
+    this.#membership = this.#makeMembership()
+    this.#relay = new Relay({
+      mesh: this.#membership,
+      links,
+      registered: () => host.roster.dataPlanes(),
+      onStatus: (member) => host.onStatus(member),
+      clock,
+      logger,
+    })
+    this.#keys = this.#makeKeyRotation()
+    this.#registrySync = this.#makeRegistrySync()
+    const self = () => host.self()?.name ?? ''
+    const place = () => memberRankOf(self(), this.#membership.list())
+    this.#returns = new ReturnRecorder({ registry, self, place, clock, logger })
+  }
+
+  get credentials(): Credentials | undefined {
+    return this.#keys.credentials
+  }
+
+  get answers(): Answers {
+    return this.#keys.answers
+  }
+
+  list(): readonly Member[] {
+    const [members, dataPlanes] = [this.#membership.list(), this.#relay.list()]
+    if (dataPlanes.length === 0) return members
+    return [...members, ...dataPlanes].sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  peer(name: string): PushTarget | undefined {
+    return (isDataPlane(name) ? this.#relay : this.#membership).peer(name)
+  }
+
+  connectedNames(): readonly string[] {
+    return this.#membership.connectedNames()
+  }
+
+  statusOf(name: string): MemberStatus | undefined {
+    return (isDataPlane(name) ? this.#relay : this.#membership).statusOf(name)
+  }
+
+  async prepare(): Promise<void> {
+    const { registry, random } = this.#options
+    await separateCopy(this.#options)
+    this.#instance = await registry.instance()
+    this.#keys.start(await registry.credentials(makeKey(random)))
+  }
+
+  resume(credentials: Credentials): void {
+    this.#keys.start(credentials)
+  }
+
+  async listen(resources: CleanupStack): Promise<Address> {
+    const host = this.#host
+    const bound = await this.#transport.start({
+      instance: () => (host.isAway() ? undefined : this.#instance),
+      onMismatch: () => host.onFenced(false),
+      onConnected: (peer) => this.#membership.onConnected(peer),
+      handle: (peer, method, params) => host.handle(peer.name, method, params),
+      receive: (peer, method, params) => {
+        if (method === membershipMethod) this.#membership.receive(peer, params)
+        else if (method === announceMethod) host.onAnnounced(peer.name)
+        else this.#relay.receive(peer, method, params)
+      },
+    })
+    resources.use('transport', this.#transport)
+    return bound
+  }
+
+  enter(self: PeerAddress): void {
+    this.#membership.enter(self)
+  }
+
+  discover(saved: readonly PeerAddress[], signal: AbortSignal): void {
+    void this.#registrySync.run(signal)
+    const rows = saved.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
+    if (rows.length > 0) this.#membership.reconcile(rows, 0)
+  }
+
+  saved(): readonly PeerAddress[] {
+    const others = this.#membership.list().filter(({ name }) => name !== this.#host.self()?.name)
+    return (['alive', 'failed'] as const)
+      .flatMap((status) => others.filter((member) => member.status === status))
+      .map(({ name, address, life }) => ({ name, address, life }))
+  }
+
+  onHeartbeat(result: HeartbeatResult): void {
+    this.#instance = result.instance
+    this.#keys.onHeartbeat(result)
+  }
+
+  onApplied(changes: readonly NodeChange[]): void {
+    this.#returns.onApplied(changes)
+    if (changes.length > 0) this.#relay.update()
+  }
+
+  onRegistryRead(): void {
+    this.#relay.update()
+  }
+
+  onKeysChanged(): void {
+    void this.#transport.renewConnections()
+  }
+
+  isGone(node: Pick<PeerAddress, 'name' | 'life'>): boolean {
+    return this.#registrySync.isGone(node)
+  }
+
+  /**
+   * Between datacenters, a node may read the log long before a push can arrive, so it is not asked to wait.
+   */
+  announcePush(): void {
+    if (this.#options.profile === 'wan') return
+    for (const name of this.connectedNames()) this.#membership.peer(name)?.notify(announceMethod, null)
+  }
+
+  /** @throws the errors of `Transport.dial` */
+  async joinAt(address: Address): Promise<void> {
+    await this.#transport.dial(address, joinTimeoutMs)
+  }
+
+  rotateKey(): Promise<KeyHolders> {
+    return this.#keys.rotate()
+  }
+
+  forceLeave(name: string, prune: boolean): boolean {
+    return this.#membership.forceLeave(name, prune)
+  }
+
+  counts(): MeshStats {
+    const { counters, roundTrips } = this.#membership
+    return { membership: counters.all(), roundTrips, transport: this.#transport.counts() }
+  }
+
+  announceLeave(): void {
+    this.#membership.announceLeave()
+  }
+
+  stop(departure: Departure): void {
+    this.#membership.stop(departure)
+    this.#relay.stop()
+    this.#returns.stop()
+    this.#keys.stop()
+  }
+
+  #makeMembership(): Membership {
+    const { profile, timing, recordsReturns, clock, random, logger } = this.#options
+    const host = this.#host
+    return new Membership({
+      transport: this.#transport,
+      profile: profileOf(profile, timing),
+      clock,
+      random,
+      logger,
+      progress: host.progress,
+      onProgress: host.onProgress,
+      onFenced: host.onFenced,
+      onStatus: (member) => {
+        host.onStatus(member)
+        this.#relay.update()
+      },
+      onPeer: (name) => {
+        host.onPeer(name)
+        this.#relay.onPeer(name)
+      },
+      onReturned: (member) => {
+        if (recordsReturns) this.#returns.onReturned(member)
+      },
+    })
+  }
+
+  /** Data planes have no key of the mesh. */
+  #makeKeyRotation(): KeyRotation {
+    const { registry, clock, random, logger } = this.#options
+    const host = this.#host
+    return new KeyRotation({
+      registry,
+      transport: this.#transport,
+      ask: (method, params, options) => host.ask(method, params, { ...options, only: isInMesh }),
+      mayAnswer: (name) => host.roster.mayAnswer(name),
+      onChanged: host.onCredentialsChanged,
+      clock,
+      random,
+      logger,
+    })
+  }
+
+  #makeRegistrySync(): RegistrySync {
+    const { registry, log, autoJoin, clock, logger } = this.#options
+    return new RegistrySync({
+      registry: {
+        rows: () => this.#host.roster.read(),
+        leave: (name, life, status) => registry.leave(name, life, status),
+        removeExpired: (names) => registry.removeExpired(names),
+      },
+      log,
+      self: this.#host.self,
+      statusOf: (name) => this.statusOf(name),
+      findDeparted: (name) => this.#membership.findDeparted(name),
+      reconcile: (rows, asOf) => {
+        if (autoJoin) this.#membership.reconcile(rows.filter(isInMesh), asOf)
+      },
+      clock,
+      logger,
+    })
+  }
+}

@@ -1,0 +1,110 @@
+// How a node reaches the others. A node with Postgres is part of the mesh (mesh.ts), and a data plane has one
+// link to its carrier (hybrid/link-peers.ts). `Cluster` works with either.
+import type { CleanupStack } from '../base/cleanup-stack.ts'
+import type { ClockReading } from '../base/clock.ts'
+import type { Histogram } from '../base/histogram.ts'
+import type { Address } from '../base/net/address.ts'
+import type { KeyHolders } from '../reports/node-reports.ts'
+import type { Answers, ClusterQuery } from './cluster-query.ts'
+import type { PushTarget } from './delivery/change-pusher.ts'
+import type { Departure } from './membership/departure.ts'
+import type { NodeChange } from './membership/joins.ts'
+import type { Member, MemberStatus, PeerAddress } from './membership/member.ts'
+import type { MembershipCounters } from './membership/membership-state.ts'
+import type { Progress } from './membership/message.ts'
+import type { NodeRegistrarDeps } from './membership/node-registrar.ts'
+import type { Credentials, HeartbeatResult, NodeIdentity } from './membership/registry.ts'
+import type { Roster } from './membership/roster.ts'
+import type { TransportStats } from './transport/transport.ts'
+
+/** All that writes and questions need to know of other nodes. */
+export interface Peers {
+  /** Returns all members, including this node, sorted by name. */
+  list(): readonly Member[]
+  /** Returns undefined if this node cannot call the other one. */
+  peer(name: string): PushTarget | undefined
+  /** Returns the nodes that get each push, even if the write does not count them. */
+  connectedNames(): readonly string[]
+  /** Returns undefined for a node that this one has not met. */
+  statusOf(name: string): MemberStatus | undefined
+}
+
+/** The peers of a node from its start to its stop. The methods are in the order of their first calls. */
+export interface Attachment extends Peers {
+  /** Undefined on a data plane. */
+  readonly mesh: MeshDuties | undefined
+  /** Undefined before `prepare` or `resume`. */
+  readonly credentials: Credentials | undefined
+  /** Handles questions of other nodes, by method name. */
+  readonly answers: Answers
+  /**
+   * Reads the credentials from the datastore.
+   * @throws {DatastoreAway}
+   */
+  prepare(): Promise<void>
+  /** Takes the place of `prepare` at a start from the local copy. */
+  resume(credentials: Credentials): void
+  /** Returns the address at which other nodes can dial this one. Its port is 0 if none can. */
+  listen(resources: CleanupStack): Promise<Address>
+  readonly ownerRuns: NodeRegistrarDeps['ownerRuns']
+  /** Called after each registration. */
+  enter(self: PeerAddress): void
+  onHeartbeat(result: HeartbeatResult): void
+}
+
+/** What only a node in the mesh does. */
+export interface MeshDuties {
+  /** Looks for other nodes until `signal` is aborted, beginning with those that the last run has saved. */
+  discover(saved: readonly PeerAddress[], signal: AbortSignal): void
+  /** Returns the members that the next run should dial. */
+  saved(): readonly PeerAddress[]
+  onApplied(changes: readonly NodeChange[]): void
+  /** The roster has read the registry. */
+  onRegistryRead(): void
+  /** Applies a change of `cluster.encrypt` to the open connections. */
+  onKeysChanged(): void
+  /** See `RegistrySync.isGone`. */
+  isGone(node: Pick<PeerAddress, 'name' | 'life'>): boolean
+  /** Tells the connected nodes that this one is about to commit a change and push it. */
+  announcePush(): void
+  /** Connects to the node at `address`, which then introduces the others. */
+  joinAt(address: Address): Promise<void>
+  rotateKey(): Promise<KeyHolders>
+  /** Returns false if the member does not exist. */
+  forceLeave(name: string, prune: boolean): boolean
+  counts(): MeshStats
+  announceLeave(): void
+  stop(departure: Departure): void
+}
+
+export interface MeshStats {
+  readonly membership: ReturnType<MembershipCounters['all']>
+  /** Round trips of probes, in ms. */
+  readonly roundTrips: Histogram
+  readonly transport: TransportStats
+}
+
+/** The side of `Cluster` that its peers see. */
+export interface PeerHost {
+  readonly roster: Roster
+  /** Returns undefined before the registration. */
+  self(): NodeIdentity | undefined
+  /** Returns true if the last attempt to reach the datastore failed. */
+  isAway(): boolean
+  /** Returns undefined before the first load. */
+  progress(): Progress | undefined
+  readonly ask: ClusterQuery['ask']
+  /** Handles a request of another node, and returns the result. */
+  handle(from: string, method: string, params: unknown): unknown
+  /** Reports what a member had applied at `askedAt` or later. */
+  onProgress(member: string, progress: Progress, askedAt: ClockReading): void
+  /** This node's generation has ended, or may have. If `certain` is false, the datastore must be asked. */
+  onFenced(certain: boolean): void
+  /** Another member has a new status. */
+  onStatus(member: Member): void
+  /** The connection to a node has opened or closed. */
+  onPeer(name: string): void
+  /** A node is about to push a change. */
+  onAnnounced(name: string): void
+  onCredentialsChanged(): void
+}

@@ -1,0 +1,11 @@
+// The writes of plugins: their `Writer` with entity names, which other threads and nodes can send.
+import type { Row } from '../../base/json.ts'
+import type { Filter } from './store.ts'
+
+export interface RowWriter {
+  read(entity: string, where: Filter): Promise<Row | null>
+  update(entity: string, where: Filter, values: Row, options?: { readonly waits: boolean }): Promise<boolean>
+  insert(entity: string, values: Row): Promise<Row>
+  exchange(from: string, where: Filter, to: string, values: Row): Promise<Row | null>
+  remove(entity: string, where: Filter): Promise<boolean>
+}

@@ -1,0 +1,81 @@
+// The calls of a data plane to its datastore, with their arguments. A carrier answers these and no others.
+// Wire format: calls may only be added.
+import { z } from 'zod'
+import type { Row } from '../base/json.ts'
+import { isDataPlane } from '../cluster/membership/member.ts'
+
+const position = z.int().nonnegative()
+const stamp = z.object({ position, digest: z.string().length(64) })
+/** Of a table, a column or a lookup. The carrier compares it with its own entities. */
+const word = z.string().max(255)
+const nodeName = word.refine(isDataPlane, 'expected the name of a data plane')
+const identity = z.object({
+  name: nodeName,
+  address: z.string().max(64),
+  version: z.string().max(64),
+  ttlSeconds: z.int32().min(60),
+  refusesAfterMs: z.int32().nonnegative().nullable(),
+})
+const where = z.record(word, z.union([z.string(), z.number(), z.boolean(), z.null()]))
+const values = z.record(word, z.unknown()) as z.ZodType<Row>
+const keys = z.array(z.array(z.string().nullable()).max(8)).max(1000)
+const page = z.object({
+  columns: z.array(word).max(100).exactOptional(),
+  after: z.string().nullable(),
+  size: z.int().positive().max(100_000),
+})
+const eventSearch = z.object({
+  after: z.int().min(-1),
+  size: z.int().nonnegative().max(10_000),
+  entity: word.optional(),
+  operation: word.optional(),
+})
+
+export const calls = {
+  inspect: z.tuple([]),
+  cluster: z.tuple([]),
+  'log.fetch': z.tuple([stamp]),
+  'log.head': z.tuple([]),
+  'log.read': z.tuple([stamp, z.int().positive().nullable()]),
+  'log.has-both': z.tuple([stamp, stamp]),
+  'log.search': z.tuple([eventSearch]),
+  /** The last argument names the tables whose related rows are wanted. */
+  'store.find': z.tuple([word, word, keys, z.enum(['primary', 'replica', 'replica-only']), z.array(word)]),
+  'store.page': z.tuple([word, page]),
+  'store.scan': z.tuple([z.array(word).max(1000)]),
+  'store.distinct': z.tuple([word, word]),
+  'node.runs': z.tuple([nodeName]),
+  'node.row': z.tuple([nodeName]),
+  'node.require-writable': z.tuple([]),
+  'node.heartbeat': z.tuple([nodeName, position, position]),
+  'node.register': z.tuple([identity, position.nullable()]),
+  'node.restore': z.tuple([identity, position]),
+  'node.leave': z.tuple([nodeName, position, z.enum(['leaving', 'left'])]),
+  'node.force-leave': z.tuple([nodeName]),
+  'rows.read': z.tuple([word, where]),
+  'rows.insert': z.tuple([word, values]),
+  'rows.update': z.tuple([word, where, values, z.boolean()]),
+  'rows.exchange': z.tuple([word, where, word, values]),
+  'rows.remove': z.tuple([word, where]),
+}
+
+export type Method = keyof typeof calls
+export type Arguments<M extends Method> = z.output<(typeof calls)[M]>
+
+/** `guard` is the fingerprint of the datastore that the data plane has accepted (postgres/gate.ts). */
+export const request = z.object({ guard: z.string().max(64).optional(), args: z.array(z.unknown()) })
+
+/** These need no guard: the first yields it, and the others do not reach the datastore. */
+export const unguarded: ReadonlySet<Method> = new Set(['inspect', 'log.fetch', 'node.runs'])
+
+/** These append events. If the answer to one is lost, its outcome is unknown, and it is never repeated. */
+export const writes: ReadonlySet<string> = new Set<Method>([
+  'node.register',
+  'node.restore',
+  'node.leave',
+  'node.force-leave',
+  'rows.insert',
+  'rows.update',
+  'rows.exchange',
+  'rows.remove',
+])

@@ -1,0 +1,209 @@
+// Carries out the calls of data planes on the carrier's own datastore.
+import { hash } from 'node:crypto'
+import { z } from 'zod'
+import type { Row } from '../base/json.ts'
+import { RpcProtocol } from '../base/rpc/errors.ts'
+import type { Stamp } from '../base/stamp.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { ownerTimeoutMs } from '../cluster/membership/node-registrar.ts'
+import type { OwnRegistry } from '../cluster/membership/registry.ts'
+import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../datastore/postgres/errors.ts'
+import { type Gate, type Inspection, otherFingerprint } from '../datastore/postgres/gate.ts'
+import type { RowWriter } from '../datastore/rows/row-writer.ts'
+import type { Store } from '../datastore/rows/store.ts'
+import type { EventLog } from '../event-log/event-log.ts'
+import type { EventPages, LogPage } from '../event-log/event-pages.ts'
+import type { Table } from '../model/tables/define.ts'
+import { type Arguments, calls, type Method, request, unguarded, writes } from './calls.ts'
+import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
+import { Parcel } from './parcel.ts'
+import { type Lane, lanesOf } from './pool-share.ts'
+import { SharedReads } from './shared-reads.ts'
+
+export interface CarrierCallsDeps extends OfferedTablesDeps {
+  readonly log: EventLog
+  readonly eventPages: Pick<EventPages, 'read'>
+  readonly store: Pick<Store, 'find' | 'page' | 'scan' | 'distinct'>
+  readonly registry: OwnRegistry
+  /** All of the above pass it. */
+  readonly gate: Pick<Gate, 'lastFingerprint'>
+  /** Inspects the datastore past the gate. */
+  readonly inspect: () => Promise<Inspection>
+  readonly cluster: Pick<Cluster, 'log' | 'peer'>
+  /** Returns a writer that reports the stamp of each write that changes a logged row. */
+  readonly writer: (onWritten: (stamp: Stamp) => void) => RowWriter
+  /** Returns true if the last attempt to reach the datastore failed. */
+  readonly isAway: () => boolean
+  /** Returns why a datastore that answers cannot be used. */
+  readonly fault: () => DatastoreAway | undefined
+  readonly poolSize: number
+}
+
+/** The result of each call. That of a scan is the last record of its parcel. */
+export type Results = { readonly [M in Method]: Awaited<ReturnType<ReturnType<typeof answersOf>[M]>> }
+
+export class CarrierCalls {
+  readonly #deps: CarrierCallsDeps
+  readonly #answers: Readonly<Record<Method, (...args: never) => unknown>>
+
+  constructor(deps: CarrierCallsDeps) {
+    this.#deps = deps
+    this.#answers = answersOf(deps)
+  }
+
+  /**
+   * Returns the result as a JSON value or a `Parcel`.
+   * @throws {RpcProtocol} for a call that is not listed, or the errors of the datastore
+   */
+  async answer(name: string, params: unknown): Promise<unknown> {
+    if (!Object.hasOwn(calls, name)) throw new RpcProtocol(`there is no call ${name}`)
+    const method = name as Method
+    const { guard, args } = parse(request, params)
+    const parsed = parse<unknown>(calls[method], args)
+    const run = () => this.#answers[method](...(parsed as [] as never))
+    if (unguarded.has(method)) return run()
+    // Otherwise the polls of all data planes would wait for Postgres, and keep the pool busy.
+    if (this.#deps.isAway()) throw this.#deps.fault() ?? new DatastoreAway(undefined)
+    if (!this.#isCurrent(guard)) throw changedDatastore()
+    const result = await run()
+    // The carrier's gate may have let the statement pass on a datastore that the data plane would refuse.
+    if (this.#isCurrent(guard)) return result
+    throw writes.has(method) ? new OutcomeUnknown(changedDatastore()) : changedDatastore()
+  }
+
+  #isCurrent(guard: string | undefined): boolean {
+    return guard === guardOf(this.#deps.gate.lastFingerprint ?? '')
+  }
+}
+
+function answersOf(deps: CarrierCallsDeps) {
+  const { log, eventPages, store, registry, cluster } = deps
+  const tables = new OfferedTables(deps)
+  const shared = new SharedReads()
+  const { read, scan, ...lanes } = lanesOf(deps.poolSize)
+  // A write cannot be withheld afterwards, so it must not begin if the datastore has changed during its wait.
+  const write: Lane = (work) => {
+    const accepted = deps.gate.lastFingerprint
+    return lanes.write(() =>
+      deps.gate.lastFingerprint === accepted ? work() : Promise.reject(changedDatastore()),
+    )
+  }
+  const inspect = () => shared.read('inspection', () => read(() => inspectForDataPlanes(deps)))
+  // A write gives up its turn at the commit, since the wait for other nodes needs no connection.
+  const writeRows = async <T>(work: (writer: RowWriter) => Promise<T>) => {
+    const { promise: committed, resolve } = Promise.withResolvers<Stamp>()
+    const { value, stamp } = await write(async () => {
+      const value = work(deps.writer(resolve))
+      return { value, stamp: await Promise.race([committed, value.then(() => undefined)]) }
+    })
+    return { value: await value, position: stamp?.position }
+  }
+  return {
+    inspect,
+    cluster: async () => (await inspect()).cluster,
+    'log.fetch': (applied) => cluster.log.answer(applied),
+    // It takes no turn, so that freshness does not wait for lookups.
+    'log.head': () => shared.read('head', () => log.head()),
+    'log.read': (applied, eventsMax) =>
+      shared.read(`after ${applied.position} ${applied.digest} ${eventsMax}`, () =>
+        read(() => log.read(applied, eventsMax ?? undefined)),
+      ),
+    'log.has-both': (one, other) => read(() => log.hasBoth(one, other)),
+    'log.search': async (search) => withIdsOnly(await read(() => eventPages.read(search))),
+    async 'store.find'(name, prefix, keys, source, wanted) {
+      const table = tables.logged(name)
+      const lookup = tables.lookup(table, prefix)
+      const relations = tables.relations(lookup, wanted)
+      const { related = [], ...found } = await read(() => store.find(table, lookup, keys, source, relations))
+      return {
+        ...found,
+        related: related.map(({ lookup, key, rows }) => ({ prefix: lookup.prefix, key, rows })),
+      }
+    },
+    'store.page'(name, page) {
+      const table = tables.logged(name, page.columns)
+      return shared.read(`page ${name} ${JSON.stringify(page)}`, () => read(() => store.page(table, page)))
+    },
+    'store.scan'(names) {
+      const scanned = [...new Set(names)].map((name) => tables.logged(name))
+      return shared.read(`scan ${names}`, () => scan(() => packTables(store, scanned)))
+    },
+    'store.distinct'(name, column) {
+      const table = tables.logged(name, [column])
+      return read(() => store.distinct(table, column))
+    },
+    /** Without an answer, the process may be gone or cut off. */
+    'node.runs': async (name) =>
+      (await cluster
+        .peer(name)
+        ?.call('ping', undefined, ownerTimeoutMs)
+        .then(
+          () => true,
+          () => false,
+        )) ?? false,
+    'node.row': async (name) =>
+      (await shared.read('nodes', () => read(() => registry.rows()))).filter((row) => row.name === name),
+    'node.require-writable': () => shared.read('writable', () => read(() => registry.requireWritable())),
+    async 'node.heartbeat'(name, life, applied) {
+      const { head, state, now, credentials } = await read(() => registry.heartbeat(name, life, applied))
+      return { head, state, now, cluster: credentials?.id ?? null }
+    },
+    'node.register': (node, replaced) => write(() => registry.register(node, replaced ?? undefined)),
+    'node.restore': (node, life) => write(() => registry.restore(node, life)),
+    'node.leave': (name, life, status) => write(() => registry.leave(name, life, status)),
+    'node.force-leave': (name) => write(() => registry.forceLeave(name)),
+    'rows.read': (name, where) =>
+      read(() => deps.writer(() => {}).read(tables.readable(name, Object.keys(where)).name, where)),
+    'rows.insert': (name, values) =>
+      writeRows((writer) => writer.insert(tables.writable(name, values).name, values)),
+    'rows.update': (name, where, values, waits) =>
+      writeRows((writer) =>
+        writer.update(tables.writable(name, where, values).name, where, values, { waits }),
+      ),
+    'rows.exchange': (from, where, to, values) =>
+      writeRows((writer) =>
+        writer.exchange(tables.writable(from, where).name, where, tables.writable(to, values).name, values),
+      ),
+    'rows.remove': (name, where) =>
+      writeRows((writer) => writer.remove(tables.writable(name, where).name, where)),
+  } satisfies { [M in Method]: (...args: Arguments<M>) => unknown }
+}
+
+/** The read of the head makes the carrier's own gate accept or refuse what was inspected. */
+async function inspectForDataPlanes({ inspect, log }: CarrierCallsDeps): Promise<Inspection> {
+  const inspection = await inspect()
+  if (!inspection.flaw) await log.head()
+  return { ...inspection, fingerprint: guardOf(inspection.fingerprint) }
+}
+
+async function packTables(store: CarrierCallsDeps['store'], tables: readonly Table[]): Promise<Parcel> {
+  const parcel = new Parcel()
+  const scanned = await store.scan(tables, ({ name }, rows) => parcel.add(JSON.stringify([name, rows])))
+  return parcel.close(JSON.stringify(scanned))
+}
+
+/**
+ * The rows were opened with the carrier's keys, and may be long deleted. Their ids are all that is needed.
+ */
+function withIdsOnly(page: LogPage): LogPage {
+  const idOf = (row: Row | null) => row && { id: row.id ?? null }
+  return {
+    ...page,
+    events: page.events.map((event) => ({ ...event, old: idOf(event.old), new: idOf(event.new) })),
+  }
+}
+
+/** A fingerprint is long, and says where Postgres keeps its files. */
+function guardOf(fingerprint: string): string {
+  return hash('sha256', fingerprint).slice(0, 16)
+}
+
+function changedDatastore(): DatastoreError {
+  return new DatastoreError('the datastore has changed', undefined, otherFingerprint)
+}
+
+function parse<T>(schema: z.ZodType<T>, value: unknown): T {
+  const { data, error } = schema.safeParse(value)
+  if (error) throw new RpcProtocol(z.prettifyError(error).slice(0, 500))
+  return data
+}

@@ -1,0 +1,43 @@
+// The errors of the datastore on their way to a data plane. Their kinds arrive, so that the data plane acts
+// as a node with Postgres would. Their causes do not, since these name the server and its user.
+import { z } from 'zod'
+import { codeOf, TroopError } from '../base/errors.ts'
+import { RpcProtocol } from '../base/rpc/errors.ts'
+import {
+  DatastoreAway,
+  DatastoreError,
+  DatastoreUnusable,
+  NoFreeConnection,
+  OutcomeUnknown,
+} from '../datastore/postgres/errors.ts'
+
+/** Wire format: fields may only be added. */
+export const failure = z.object({
+  code: z.string(),
+  /** Only texts that responses may contain, too. */
+  message: z.string().optional(),
+  condition: z.string().optional(),
+  sqlState: z.string().optional(),
+  isBusy: z.boolean().optional(),
+})
+export type Failure = z.infer<typeof failure>
+
+export function encodeFailure(error: unknown): Failure {
+  const code = codeOf(error) ?? 'internal'
+  if (error instanceof DatastoreUnusable) return { code, message: error.message, condition: error.condition }
+  if (error instanceof DatastoreError)
+    return { code, sqlState: error.sqlState, isBusy: error instanceof NoFreeConnection }
+  const isPublic = error instanceof RpcProtocol || (error instanceof TroopError && error.expose)
+  return isPublic ? { code, message: error.message } : { code }
+}
+
+export function decodeFailure({ code, message, condition, sqlState, isBusy }: Failure): Error {
+  if (condition) return new DatastoreUnusable(condition as DatastoreUnusable['condition'], String(message))
+  if (code === 'datastore-away')
+    return new DatastoreAway(undefined, 'the control plane cannot reach Postgres')
+  if (code === 'outcome-unknown') return new OutcomeUnknown(undefined)
+  if (isBusy) return new NoFreeConnection('the control plane has no free connection to Postgres')
+  if (code === 'rpc-protocol') return new DatastoreError(`the control plane refuses the call: ${message}`)
+  if (message) return new TroopError(code, message, { expose: true })
+  return new DatastoreError(`the call failed on the control plane (${sqlState ?? code})`, undefined, sqlState)
+}

@@ -1,0 +1,71 @@
+// The connection between a data plane and its carrier, as both ends see it.
+import type { Duplex } from 'node:stream'
+import { z } from 'zod'
+import type { Clock, Timer } from '../base/clock.ts'
+import { type NoticeHandler, RpcConnection, type RpcHandler } from '../base/rpc/rpc.ts'
+import { frameBytesMax } from '../cluster/transport/transport.ts'
+
+/** Wire format: entries and fields may only be added. calls.ts has the calls to the datastore. */
+export const linkMethods = {
+  /** The first call of a data plane. */
+  hello: 'link.hello',
+  /** A notice of the data plane: calls to this name and generation shall come by this link. */
+  introduce: 'link.introduce',
+  /** A call for the next part of a parcel. */
+  part: 'link.part',
+  /** A notice of the carrier: it has applied this position. */
+  position: 'link.position',
+  /** A notice of the carrier: it is about to stop. */
+  move: 'link.move',
+  ping: 'link.ping',
+}
+
+/** Must be raised if a message changes its meaning. Additions need no new version. */
+export const linkVersion = 1
+
+export const hello = z.object({ version: z.int() })
+export const welcome = z.object({ name: z.string().max(255), hasDatastore: z.boolean() })
+export const introduction = z.object({ name: z.string().max(255), life: z.int().nonnegative() })
+
+/** Two pings may be lost. NAT gateways and load balancers keep a connection with this much traffic. */
+const pingIntervalMs = 3000
+export const silenceLimitMs = 10_000
+
+/** Limit of concurrent calls in each direction. */
+export const callsMax = 128
+/** It holds `callsMax` answers to reads, and a part of each open parcel. A link that exceeds it is closed. */
+const unsentBytesMax = 12 << 20
+
+export interface LinkOptions {
+  readonly clock: Clock
+  readonly handle: RpcHandler
+  readonly receive: NoticeHandler
+}
+
+/** Returns a connection that closes itself if the other side is silent for too long. */
+export function openLink(stream: Duplex, { clock, handle, receive }: LinkOptions): RpcConnection {
+  const link = new RpcConnection(stream, {
+    clock,
+    frameBytesMax,
+    inFlightMax: callsMax,
+    unsentBytesMax,
+    urgent: new Set([linkMethods.ping]),
+    handle,
+    receive: (method, params) => method === linkMethods.ping || receive(method, params),
+  })
+  let heardAtMs = clock.monotonic()
+  // Any byte counts, since one large frame can take long on a slow link.
+  stream.on('data', () => {
+    heardAtMs = clock.monotonic()
+  })
+  let timer: Timer
+  const check = () => {
+    const leftMs = heardAtMs + silenceLimitMs - clock.monotonic()
+    if (leftMs < 1) return void stream.destroy(new Error(`nothing was heard for ${silenceLimitMs} ms`))
+    link.notify(linkMethods.ping, null)
+    timer = clock.after(Math.min(pingIntervalMs, leftMs), check)
+  }
+  timer = clock.after(pingIntervalMs, check)
+  void link.closed.then(() => timer.cancel())
+  return link
+}

@@ -1,0 +1,57 @@
+// Checks the names in the calls of data planes against the carrier's own entities. No other text of a data
+// plane reaches SQL as a name.
+import { memoize } from '../base/memoize.ts'
+import { RpcProtocol } from '../base/rpc/errors.ts'
+import { Relations } from '../catalog/relations.ts'
+import type { Relation } from '../datastore/rows/store.ts'
+import type { Lookup, Table } from '../model/tables/define.ts'
+
+export interface OfferedTablesDeps {
+  /** Must return the same list until a reload changes the plugins. */
+  readonly entities: () => readonly Table[]
+  /** True for tables whose rows plugins issue to callers, such as tokens. Never true for configuration. */
+  readonly mayWrite: (table: Table) => boolean
+}
+
+/** All methods throw {RpcProtocol} for a name that data planes may not use. */
+export class OfferedTables {
+  readonly #deps: OfferedTablesDeps
+  readonly #relationsOf = memoize((entities: readonly Table[]) => new Relations(entities))
+
+  constructor(deps: OfferedTablesDeps) {
+    this.#deps = deps
+  }
+
+  /** The log shows data planes these rows anyway. */
+  logged(name: string, columns: readonly string[] = []): Table {
+    return this.#find(name, columns, 'read', ({ logged }) => logged !== false)
+  }
+
+  /** For `RowWriter.read`. */
+  readable(name: string, columns: readonly string[]): Table {
+    return this.#find(name, columns, 'read', (table) => table.logged !== false || this.#deps.mayWrite(table))
+  }
+
+  /** @param parts  objects whose members are columns */
+  writable(name: string, ...parts: readonly object[]): Table {
+    return this.#find(name, parts.flatMap(Object.keys), 'write', this.#deps.mayWrite)
+  }
+
+  lookup({ name, lookups }: Table, prefix: string): Lookup {
+    const lookup = lookups.find((one) => one.prefix === prefix)
+    if (!lookup) throw new RpcProtocol(`${name} has no lookup ${prefix}`)
+    return lookup
+  }
+
+  relations(lookup: Lookup, tables: readonly string[]): readonly Relation[] {
+    return this.#relationsOf(this.#deps.entities()).of(lookup, ({ name }) => tables.includes(name))
+  }
+
+  #find(name: string, columns: readonly string[], use: string, isAllowed: (table: Table) => boolean): Table {
+    const table = this.#deps.entities().find((one) => one.name === name)
+    if (!table || !isAllowed(table)) throw new RpcProtocol(`a data plane may not ${use} the table ${name}`)
+    const unknown = columns.find((column) => !Object.hasOwn(table.fields, column))
+    if (unknown !== undefined) throw new RpcProtocol(`${name} has no column ${unknown}`)
+    return table
+  }
+}

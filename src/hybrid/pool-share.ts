@@ -1,0 +1,26 @@
+// Bounds the connections to Postgres that all links use together, so that the carrier keeps some for itself.
+import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
+import { NoFreeConnection } from '../datastore/postgres/errors.ts'
+
+/**
+ * Runs a call when it is its turn.
+ * @throws {NoFreeConnection} if too many wait
+ */
+export type Lane = <T>(work: () => Promise<T>) => Promise<T>
+
+/** In each lane. A thousand data planes may register at the same time. */
+export const waitingMax = 2000
+
+/** Scans and writes can take long, so each has a limit of its own, which leaves room for lookups. */
+export function lanesOf(poolSize: number): Readonly<Record<'read' | 'scan' | 'write', Lane>> {
+  const connections = Math.max(1, Math.floor(poolSize * 0.6))
+  const all = new ConcurrencyLimiter(connections)
+  const lane = (atOnce: number): Lane => {
+    const own = new ConcurrencyLimiter(atOnce)
+    return async (work) => {
+      if (own.waiting >= waitingMax) throw new NoFreeConnection('too many calls of data planes wait')
+      return own.run(() => all.run(work))
+    }
+  }
+  return { read: lane(connections), scan: lane(2), write: lane(2) }
+}

@@ -1,0 +1,59 @@
+// Sends the calls of a data plane through its own gate, and makes a lost link look like a lost Postgres.
+import { codeOf } from '../base/errors.ts'
+import type { Keyring } from '../base/keyring.ts'
+import { DatastoreAway, NoFreeConnection, OutcomeUnknown } from '../datastore/postgres/errors.ts'
+import { Gate } from '../datastore/postgres/gate.ts'
+import { type Arguments, type Method, unguarded, writes } from './calls.ts'
+import type { Results } from './carrier-calls.ts'
+import { decodeFailure } from './failure.ts'
+import type { Uplink } from './uplink.ts'
+
+export class RemoteCalls {
+  /** A control plane that holds nothing accepts an empty datastore, and this node must not follow it. */
+  readonly gate: Gate
+  readonly #uplink: Pick<Uplink, 'link' | 'onAnswered'>
+
+  constructor(uplink: Pick<Uplink, 'link' | 'onAnswered'>, keyring: Keyring) {
+    this.gate = new Gate(keyring)
+    this.#uplink = uplink
+  }
+
+  /**
+   * @param take  called with the records of a scan
+   * @throws the errors that the same call has on a node with Postgres
+   */
+  call<M extends Method>(
+    method: M,
+    args: Arguments<M>,
+    take?: (record: unknown) => void,
+  ): Promise<Results[M]> {
+    if (unguarded.has(method)) return this.#send(method, { args })
+    return this.gate.pass({
+      inspect: () => this.#send('inspect', { args: [] }),
+      send: (guard) => this.#send(method, { guard, args }, take),
+    })
+  }
+
+  async #send<M extends Method>(
+    method: M,
+    params: object,
+    take?: (record: unknown) => void,
+  ): Promise<Results[M]> {
+    const link = await this.#uplink.link()
+    const { result, failure, hasDatastore } = await link.call(method, params, take).catch((error) => {
+      throw asOutage(error, method)
+    })
+    this.#uplink.onAnswered(link, hasDatastore)
+    if (failure?.condition === 'incomplete') this.gate.noteIncomplete()
+    if (failure) throw decodeFailure(failure)
+    return result as Results[M]
+  }
+}
+
+function asOutage(error: unknown, method: Method): unknown {
+  // The call was not sent, or not begun.
+  if (codeOf(error) === 'rpc-busy')
+    return new NoFreeConnection('the link to the control plane is busy', error)
+  const lost = new DatastoreAway(error, 'the link to the control plane has failed')
+  return writes.has(method) ? new OutcomeUnknown(lost) : lost
+}

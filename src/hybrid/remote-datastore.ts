@@ -1,0 +1,114 @@
+// The interfaces of the datastore on a data plane. Each method is a call to the carrier.
+import type { Row } from '../base/json.ts'
+import type { Position, Stamped } from '../base/stamp.ts'
+import type { OwnRegistry } from '../cluster/membership/registry.ts'
+import type { RowWriter } from '../datastore/rows/row-writer.ts'
+import type { Relation, Store } from '../datastore/rows/store.ts'
+import { extendsChain } from '../event-log/digest.ts'
+import type { EventLog } from '../event-log/event-log.ts'
+import type { EventPages } from '../event-log/event-pages.ts'
+import type { PrunableLog } from '../event-log/log-pruner.ts'
+import type { Table } from '../model/tables/define.ts'
+import type { Arguments } from './calls.ts'
+import type { RemoteCalls } from './remote-calls.ts'
+
+type Calls = Pick<RemoteCalls, 'call'>
+
+export function remoteLog(calls: Calls): EventLog & PrunableLog {
+  return {
+    head: () => calls.call('log.head', []),
+    // The carrier's memory spares Postgres a read, and also answers while Postgres is away.
+    async read({ position, digest }, eventsMax) {
+      const applied = { position, digest }
+      const { events } = await calls.call('log.fetch', [applied])
+      // Only Postgres can tell where the log ends.
+      if (events.length > 0 && extendsChain(applied, events)) return { kind: 'events', events, more: true }
+      return calls.call('log.read', [applied, Number.isFinite(eventsMax) ? (eventsMax as number) : null])
+    },
+    hasBoth: (one, other) => calls.call('log.has-both', [one, other]),
+    // The nodes with Postgres prune.
+    prune: async () => 0,
+  }
+}
+
+export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
+  return { read: (request) => calls.call('log.search', [request]) }
+}
+
+/** It has the reads of caches. The others, and all writes, serve the Admin API, which a data plane lacks. */
+export function remoteStore(calls: Calls): Store {
+  const refuse = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))
+  return {
+    async find({ name }, { prefix }, keys, source, relations = []) {
+      const wanted = flatten(relations)
+      const tables = [...new Set(wanted.map(({ entity }) => entity.name))]
+      const args = [name, prefix, keys, source, tables] as Arguments<'store.find'>
+      const { value, stamp, related } = await calls.call('store.find', args)
+      const known = related.flatMap(({ prefix, key, rows }) => {
+        const relation = wanted.find(({ lookup }) => lookup.prefix === prefix)
+        return relation ? [{ entity: relation.entity, lookup: relation.lookup, key, rows }] : []
+      })
+      return { value, stamp, related: known }
+    },
+    async scan(entities, take) {
+      const byName = new Map(entities.map((entity) => [entity.name, entity]))
+      const scanned: unknown = await calls.call('store.scan', [[...byName.keys()]], (record) => {
+        const [name, rows] = record as [string, Row[]]
+        take(byName.get(name) as Table, rows)
+      })
+      return scanned as Stamped<number>
+    },
+    page: ({ name }, page) => calls.call('store.page', [name, page] as Arguments<'store.page'>),
+    distinct: ({ name }, column) => calls.call('store.distinct', [name, column]),
+    read: ({ name }, where) => calls.call('rows.read', [name, where]),
+    list: refuse,
+    listById: refuse,
+    count: refuse,
+    countUpTo: refuse,
+    write: refuse,
+  }
+}
+
+/** @param ownName  returns the name in the working directory */
+export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): OwnRegistry {
+  return {
+    requireWritable: () => calls.call('node.require-writable', []),
+    register: (node, replaced) => calls.call('node.register', [node, replaced ?? null]),
+    restore: (node, life) => calls.call('node.restore', [node, life]),
+    async heartbeat(name, life, applied) {
+      const { cluster: id, ...result } = await calls.call('node.heartbeat', [name, life, applied])
+      return { ...result, credentials: id === null ? null : { id, secret: '' }, instance: '' }
+    },
+    leave: (name, life, status) => calls.call('node.leave', [name, life, status]),
+    forceLeave: (name) => calls.call('node.force-leave', [name]),
+    rows: async () => calls.call('node.row', [await ownName()]),
+  }
+}
+
+/**
+ * The carrier writes each row and delivers it to all nodes.
+ * @param reach  resolves once this node has applied a position, or has given up. It must not reject, since
+ *   the
+ *   write is committed.
+ */
+export function remoteWriter(calls: Calls, reach: (position: Position) => Promise<void>): RowWriter {
+  const applied = async <T>(written: Promise<{ value: T; position: Position | undefined }>) => {
+    const { value, position } = await written
+    if (position !== undefined) await reach(position)
+    return value
+  }
+  return {
+    read: (entity, where) => calls.call('rows.read', [entity, where]),
+    insert: (entity, values) => applied(calls.call('rows.insert', [entity, values])),
+    async update(entity, where, values, options) {
+      const written = calls.call('rows.update', [entity, where, values, options?.waits ?? false])
+      return options?.waits ? applied(written) : (await written).value
+    },
+    exchange: (from, where, to, values) => applied(calls.call('rows.exchange', [from, where, to, values])),
+    remove: (entity, where) => applied(calls.call('rows.remove', [entity, where])),
+  }
+}
+
+function flatten(relations: readonly Relation[]): Relation[] {
+  return relations.flatMap((relation) => [relation, ...flatten(relation.next)])
+}

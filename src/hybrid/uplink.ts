@@ -1,0 +1,188 @@
+// Keeps a data plane linked to one carrier. It prefers one that reaches Postgres, and opens the next link
+// before it closes the last.
+import { z } from 'zod'
+import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Logger } from '../base/logs/logger.ts'
+import type { Address } from '../base/net/address.ts'
+import type { Random } from '../base/random.ts'
+import { RpcClosed } from '../base/rpc/errors.ts'
+import type { RpcHandler } from '../base/rpc/rpc.ts'
+import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
+import { DatastoreAway } from '../datastore/postgres/errors.ts'
+import type { Subscribe } from '../event-log/notification-listener.ts'
+import { CarrierLink } from './carrier-link.ts'
+import { type introduction, linkMethods } from './link.ts'
+
+export interface UplinkDeps {
+  /** Streams whose other end is a control plane of this cluster. Each dial resolves the host again. */
+  readonly streams: Pick<StreamLayer, 'connect'>
+  /** One address may lead to several control planes. */
+  readonly addresses: readonly Address[]
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
+
+export class Uplink {
+  readonly #deps: UplinkDeps
+  readonly #stopping = new AbortController()
+  readonly #firstSearch = Promise.withResolvers<void>()
+  /** The present link, and former ones that finish their calls. */
+  readonly #links = new Set<CarrierLink>()
+  #link: CarrierLink | undefined
+  /** Why the node looks for another carrier although it has one. */
+  #complaint: 'no-datastore' | 'stops' | undefined
+  /** Why the last dial failed, or the last link closed. */
+  #failure: unknown
+  /** Aborted when the node needs a carrier more than before. */
+  #pause = new AbortController()
+  #self: z.infer<typeof introduction> | undefined
+  #handle: RpcHandler | undefined
+  #onPosition: ((position: number) => void) | undefined
+
+  constructor(deps: UplinkDeps) {
+    this.#deps = deps
+  }
+
+  /** The name of the carrier; undefined without one. */
+  get carrier(): string | undefined {
+    return this.#link?.carrier.name
+  }
+
+  start(): void {
+    void this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#pause.abort()
+    this.#firstSearch.resolve()
+    await Promise.all([...this.#links].map(({ connection }) => connection.stop()))
+  }
+
+  /**
+   * Returns the present link. At the start, it waits until each address has been tried.
+   * @throws {DatastoreAway}
+   */
+  async link(): Promise<CarrierLink> {
+    await this.#firstSearch.promise
+    if (!this.#link) throw new DatastoreAway(this.#failure, 'no control plane can be reached')
+    return this.#link
+  }
+
+  /** Records whether the carrier of `link` could reach Postgres when it answered a call. */
+  onAnswered(link: CarrierLink, hasDatastore: boolean): void {
+    if (link !== this.#link || this.#complaint === 'stops') return
+    if (hasDatastore) this.#complaint = undefined
+    else if (!this.#complaint) this.#complain('no-datastore')
+  }
+
+  /** Lets the mesh call this node under its registration, through this carrier and all later ones. */
+  introduce(self: z.infer<typeof introduction>, handle: RpcHandler): void {
+    this.#self = self
+    this.#handle = handle
+    this.#link?.connection.notify(linkMethods.introduce, self)
+  }
+
+  /** One subscription outlasts all links, since each carrier begins by telling its position. */
+  readonly subscribe: Subscribe = (onPayload) => {
+    this.#onPosition = onPayload
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    const close = async () => {
+      this.#onPosition = undefined
+      end()
+    }
+    return { listening: Promise.resolve(), ended, close }
+  }
+
+  async #run(): Promise<void> {
+    const { clock, random } = this.#deps
+    for (let attempt = 0; !this.#stopping.signal.aborted; attempt++) {
+      this.#pause = new AbortController()
+      const { signal } = this.#pause
+      if (!this.#isContent) await this.#search()
+      this.#firstSearch.resolve()
+      if (this.#isContent) await whenAborted(signal)
+      else await clock.sleep(backoffMs(attempt, retry, random), signal)
+      if (!signal.aborted) continue
+      attempt = -1
+      // All data planes of a carrier lose it at the same moment.
+      await clock.sleep(backoffMs(0, retry, random), this.#stopping.signal)
+    }
+  }
+
+  get #isContent(): boolean {
+    return this.#stopping.signal.aborted || (this.#link !== undefined && this.#complaint === undefined)
+  }
+
+  /** Tries each address once. It begins with a random one, which spreads the data planes. */
+  async #search(): Promise<void> {
+    const { addresses, random, logger } = this.#deps
+    const first = Math.floor(random.fraction() * addresses.length)
+    for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
+      if (this.#isContent) return
+      try {
+        await this.#tryCarrier(address)
+      } catch (error) {
+        this.#failure = error
+        logger.debug('control plane not connected', { address, error })
+      }
+    }
+  }
+
+  async #tryCarrier(address: Address): Promise<void> {
+    const { streams, clock } = this.#deps
+    let link: CarrierLink | undefined
+    const isPresent = () => link !== undefined && link === this.#link
+    link = await CarrierLink.dial(streams, address, {
+      clock,
+      // A call can arrive on two links during a move, and must not run twice.
+      handle: (method, params) => {
+        if (!isPresent() || !this.#handle) throw new RpcClosed()
+        return this.#handle(method, params)
+      },
+      receive: (method, params) => isPresent() && this.#receive(method, params),
+    })
+    const isBetter = !this.#link || this.#complaint === 'stops' || link.carrier.hasDatastore
+    if (isBetter && !this.#isContent) this.#adopt(link)
+    else void link.connection.stop()
+  }
+
+  #adopt(link: CarrierLink): void {
+    const { logger } = this.#deps
+    void this.#link?.retire(this.#stopping.signal)
+    this.#link = link
+    this.#links.add(link)
+    this.#complaint = link.carrier.hasDatastore ? undefined : 'no-datastore'
+    if (this.#self) link.connection.notify(linkMethods.introduce, this.#self)
+    logger.info('linked to a control plane', { carrier: link.carrier.name })
+    void link.connection.closed.then((error) => {
+      this.#links.delete(link)
+      if (link !== this.#link) return
+      this.#link = undefined
+      this.#failure = error
+      this.#pause.abort()
+      if (!this.#stopping.signal.aborted) logger.warn('link to the control plane lost', { error })
+    })
+  }
+
+  #receive(method: string, params: unknown): void {
+    if (method === linkMethods.position) this.#onPosition?.(z.int().parse(params))
+    else if (method === linkMethods.move) this.#complain('stops')
+  }
+
+  #complain(complaint: 'no-datastore' | 'stops'): void {
+    this.#complaint = complaint
+    this.#pause.abort()
+  }
+}
+
+function whenAborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve()
+    else signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}

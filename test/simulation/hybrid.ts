@@ -1,0 +1,190 @@
+// The two ends of a link in a simulated node: the real carrier and the real uplink, on simulated sockets.
+import type { Clock } from '../../src/base/clock.ts'
+import { codeOf } from '../../src/base/errors.ts'
+import { Keyring } from '../../src/base/keyring.ts'
+import type { Logger } from '../../src/base/logs/logger.ts'
+import type { Random } from '../../src/base/random.ts'
+import type { Stamp } from '../../src/base/stamp.ts'
+import { cacheKey } from '../../src/catalog/keys.ts'
+import type { PeerHost } from '../../src/cluster/peers.ts'
+import type { CarriedLinks } from '../../src/cluster/relay/carried-links.ts'
+import type { RowWriter } from '../../src/datastore/rows/row-writer.ts'
+import { Carrier } from '../../src/hybrid/carrier.ts'
+import { CarrierCalls } from '../../src/hybrid/carrier-calls.ts'
+import { LinkPeers } from '../../src/hybrid/link-peers.ts'
+import { RemoteCalls } from '../../src/hybrid/remote-calls.ts'
+import {
+  remoteEventPages,
+  remoteLog,
+  remoteRegistry,
+  remoteStore,
+  remoteWriter,
+} from '../../src/hybrid/remote-datastore.ts'
+import { Uplink } from '../../src/hybrid/uplink.ts'
+import { commonFields, defineEntity, type Table } from '../../src/model/tables/define.ts'
+import type { Agent } from '../../src/node/agent/agent.ts'
+import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
+import { rowWriter } from '../../src/node/workers/row-writer.ts'
+import type { State } from './datastore.ts'
+import { simulatedForms, watchPages } from './forms.ts'
+import type { Process } from './process.ts'
+import type { Server, Session, SessionWatcher } from './session.ts'
+import { SimulatedWire } from './wire.ts'
+
+/** Rows that data planes issue, as they do tokens. No constraint keeps a serial from being stored twice. */
+export const ticket = defineEntity({
+  name: 'tickets',
+  fields: { ...commonFields, serial: { type: 'string', help: 'chosen by the data plane' } },
+  lookups: [{ prefix: 'tickets', by: ['id'] }],
+})
+
+const linkPort = 8005
+
+export interface Machine {
+  readonly host: string
+  readonly process: Process
+  readonly server: Server
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+/** The oracle must not count the calls of data planes as the carrier's own. */
+const unwatched: SessionWatcher = {
+  read() {},
+  listens() {},
+  pulls() {},
+  beat() {},
+  commits() {},
+  registers() {},
+}
+
+export function carrierOf(
+  machine: Machine,
+  session: Session,
+  agent: Agent,
+  options: { links: CarriedLinks; entities: readonly Table[]; ackTimeoutMs: number },
+): Carrier {
+  const { clock, logger } = machine
+  const entities = () => options.entities
+  const isAway = () => agent.isAway()
+  const calls = new CarrierCalls({
+    ...simulatedForms(session, unwatched),
+    gate: session.gate,
+    inspect: () => session.inspect(),
+    cluster: agent.cluster,
+    entities,
+    mayWrite: (table) => table === ticket,
+    writer: (onWritten) =>
+      rowWriter({
+        store: agent.store,
+        entities,
+        publish(written, waitMs) {
+          onWritten(written.stamp)
+          return agent.publish(written, waitMs)
+        },
+        ackTimeoutMs: () => options.ackTimeoutMs,
+        logger,
+      }),
+    isAway,
+    fault: () => agent.datastoreFault,
+    poolSize: 10,
+  })
+  const carrier = new Carrier({
+    streams: wireOf(machine),
+    calls,
+    links: options.links,
+    self: () => agent.cluster.name,
+    applied: () => agent.position ?? 0,
+    isAway,
+    clock,
+    logger,
+  })
+  agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
+  return carrier
+}
+
+export class SimulatedDataPlane {
+  readonly uplink: Uplink
+  readonly calls: RemoteCalls
+  readonly datastore: AgentDatastore
+  readonly #machine: Machine
+
+  constructor(machine: Machine, carriers: readonly string[], name: () => string, watcher: SessionWatcher) {
+    const keyring = new Keyring()
+    const addresses = carriers.map((host) => ({ host, port: linkPort }))
+    this.#machine = machine
+    this.uplink = new Uplink({ ...machine, streams: wireOf(machine), addresses })
+    this.calls = new RemoteCalls(this.uplink, keyring)
+    const datastore = {
+      log: remoteLog(this.calls),
+      eventPages: remoteEventPages(this.calls),
+      subscribe: this.uplink.subscribe,
+      store: remoteStore(this.calls),
+      registry: remoteRegistry(this.calls, async () => name()),
+      keyring,
+      gate: this.calls.gate,
+    }
+    this.datastore = watched(
+      datastore,
+      watcher,
+      ({ digest }) => machine.server.datastore.state(digest) as State,
+    )
+  }
+
+  attach(host: PeerHost): LinkPeers {
+    return new LinkPeers({ uplink: this.uplink, calls: this.calls, clock: this.#machine.clock }, host)
+  }
+
+  writerOf(agent: Agent): RowWriter {
+    return remoteWriter(this.calls, (position) => agent.waitForPosition(position, 5000).catch(() => {}))
+  }
+}
+
+/** Tells the oracle what `Session` tells it of a node with Postgres. */
+function watched(
+  datastore: AgentDatastore,
+  watcher: SessionWatcher,
+  stateOf: (stamp: Stamp) => State,
+): AgentDatastore {
+  const { store, registry } = datastore
+  const watchPage = watchPages(watcher)
+  return {
+    ...datastore,
+    store: {
+      ...store,
+      async find(entity, lookup, keys, ...rest) {
+        const found = await store.find(entity, lookup, keys, ...rest)
+        const related = (found.related ?? []).map((one) => cacheKey(one.lookup, [one.key]))
+        for (const key of [...keys.map((values) => cacheKey(lookup, values)), ...related])
+          watcher.read(key, stateOf(found.stamp))
+        return found
+      },
+      async page(entity, request) {
+        const page = await store.page(entity, request)
+        watchPage(entity, request, page.value.length, stateOf(page.stamp))
+        return page
+      },
+      async scan(entities, take) {
+        const scanned = await store.scan(entities, take)
+        for (const { name } of entities) watcher.read(name, stateOf(scanned.stamp))
+        return scanned
+      },
+    },
+    registry: {
+      ...registry,
+      async register(node, replaced) {
+        const life = await registry.register(node, replaced).catch((error) => {
+          if (codeOf(error) === 'outcome-unknown') watcher.registers('unknown')
+          throw error
+        })
+        if (life !== undefined) watcher.registers('committed')
+        return life
+      },
+    },
+  }
+}
+
+function wireOf({ host, process, server }: Machine): SimulatedWire {
+  return new SimulatedWire({ network: server.network, process, listen: { host, port: linkPort } })
+}

@@ -1,0 +1,362 @@
+// A real carrier and a real data plane's end, on streams in memory, in front of a datastore that the tests
+// script.
+import { type Duplex, duplexPair } from 'node:stream'
+import { expect } from 'chai'
+import { codeOf } from '../../../src/base/errors.ts'
+import { nextTurn } from '../../../src/base/event-loop.ts'
+import { Keyring } from '../../../src/base/keyring.ts'
+import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
+import { encodeFrame } from '../../../src/base/rpc/wire.ts'
+import { CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import {
+  DatastoreError,
+  DatastoreUnusable,
+  LoginRefused,
+  NoFreeConnection,
+} from '../../../src/datastore/postgres/errors.ts'
+import { calls as listedCalls } from '../../../src/hybrid/calls.ts'
+import { Carrier } from '../../../src/hybrid/carrier.ts'
+import { CarrierCalls } from '../../../src/hybrid/carrier-calls.ts'
+import { callsMax, linkMethods, linkVersion, silenceLimitMs } from '../../../src/hybrid/link.ts'
+import {
+  OpenParcels,
+  parcelBytesMax,
+  parcelIdleMs,
+  parcelsPerLinkMax,
+} from '../../../src/hybrid/open-parcels.ts'
+import { Parcel, partBytes } from '../../../src/hybrid/parcel.ts'
+import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
+import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
+import { Uplink } from '../../../src/hybrid/uplink.ts'
+import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credential.ts'
+import { consumer } from '../../../src/model/tables/consumer.ts'
+import { seededRandom } from '../../simulation/chance.ts'
+import { ticket } from '../../simulation/hybrid.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+
+const name = 'edge_data-plane_1'
+const stamp = { position: 7, digest: 'a'.repeat(64) }
+const unlogged = { ...consumer, name: 'counters', logged: false }
+const entities = [consumer, keyauthCredential, ticket, unlogged]
+const rejection = (promise: Promise<unknown>) =>
+  promise.then(
+    () => expect.fail('it succeeded'),
+    (error) => error,
+  )
+
+/** @param parts  replace those of a datastore that has no rows */
+async function link(parts: Record<string, unknown> = {}) {
+  const clock = new ManualClock()
+  const gate = { lastFingerprint: 'first' }
+  const links = new CarriedLinks()
+  const written: string[] = []
+  const answers = new CarrierCalls({
+    log: { head: async () => stamp },
+    gate,
+    inspect: async () => ({ cluster: 'shop', isWanted: true, fingerprint: gate.lastFingerprint }),
+    entities: () => entities,
+    mayWrite: (table: unknown) => table === ticket,
+    writer: () => ({ insert: async (table: string) => written.push(table) }),
+    isAway: () => false,
+    poolSize: 10,
+    ...parts,
+  } as never)
+  /** The carrier's ends, and all that it has sent. */
+  const ends: Duplex[] = []
+  const sent: Buffer[] = []
+  let accept: (stream: Duplex, from: string) => void
+  const open = () => {
+    const [ours, theirs] = duplexPair()
+    for (const [one, other] of [
+      [ours, theirs],
+      [theirs, ours],
+    ] as const)
+      one.once('close', () => other.destroy())
+    accept(theirs, `10.0.0.9:${ends.push(theirs)}`)
+    return ours.on('data', (chunk) => sent.push(chunk))
+  }
+  const streams = {
+    async listen({ onStream }: { onStream: typeof accept }) {
+      accept = onStream
+      return { host: 'hub', port: 8005 }
+    },
+    connect(_: unknown, { onOpened }: { onOpened: (stream: Duplex) => void }) {
+      queueMicrotask(() => onOpened(open()))
+      return { abort() {} }
+    },
+    markAuthenticated: () => true,
+    async stop() {},
+  }
+  const carrier = new Carrier({
+    streams,
+    calls: answers,
+    links,
+    self: () => 'hub',
+    applied: () => 7,
+    isAway: () => false,
+    clock,
+    logger,
+  })
+  const addresses = [await carrier.start()]
+  const uplink = new Uplink({ streams, addresses, clock, random: seededRandom(1), logger })
+  uplink.start()
+  return {
+    clock,
+    gate,
+    links,
+    written,
+    ends,
+    sent,
+    open,
+    uplink,
+    calls: new RemoteCalls(uplink, new Keyring()),
+  }
+}
+
+describe('a carrier', () => {
+  it('refuses calls that are not listed, other tables and columns, and rows of the mesh', async () => {
+    const { calls, written } = await link()
+    const member = 'hub_10.0.0.1:7946_1'
+    const identity = { name: member, address: '', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
+    const refused = [
+      ['store.write', [], 'there is no call store.write'],
+      ['constructor', [], 'there is no call constructor'],
+      ['store.scan', [['cluster']], 'may not read the table cluster'],
+      ['store.page', ['counters', { after: null, size: 1 }], 'may not read the table counters'],
+      ['store.distinct', ['consumers', 'xmin'], 'consumers has no column xmin'],
+      ['store.find', ['consumers', 'secrets', [], 'primary', []], 'consumers has no lookup secrets'],
+      ['rows.insert', ['keyauth_credentials', { key: 'k' }], 'may not write the table keyauth_credentials'],
+      ['rows.insert', ['tickets', { toString: 'k' }], 'tickets has no column toString'],
+      ['rows.exchange', ['tickets', {}, 'consumers', {}], 'may not write the table consumers'],
+      ['node.register', [identity, null], 'expected the name of a data plane'],
+      ['node.force-leave', [member], 'expected the name of a data plane'],
+      ['node.row', [member], 'expected the name of a data plane'],
+    ] as const
+    for (const [method, args, reason] of refused)
+      expect((await rejection(calls.call(method as never, args as never))).message).to.include(reason)
+    await calls.call('rows.insert', ['tickets', { serial: '1' }])
+    expect(written).to.deep.equal(['tickets'])
+  })
+
+  it('sends neither the secret of the mesh nor the login of Postgres', async () => {
+    const credentials = { id: 'shop', secret: 'hidden key' }
+    const cause = new Error('password authentication failed for user "hidden"')
+    const { calls, sent } = await link({
+      registry: {
+        heartbeat: async () => ({ head: stamp, state: 'held', now: 1, credentials, instance: 'hidden' }),
+        rows: async () => [{ name: 'hub_hidden:7946_1' }, { name }],
+        requireWritable: () => Promise.reject(new LoginRefused(cause, cause.message)),
+        leave: () => Promise.reject(new DatastoreError('role "hidden" may not', cause, '25006')),
+        forceLeave: () => Promise.reject(cause),
+      },
+    })
+    const registry = remoteRegistry(calls, async () => name)
+    expect((await registry.heartbeat(name, 1, 1)).credentials).to.deep.equal({ id: 'shop', secret: '' })
+    expect(await registry.rows()).to.deep.equal([{ name }])
+    expect(codeOf(await rejection(registry.requireWritable()))).to.equal('datastore-away')
+    expect(await rejection(registry.leave(name, 1, 'left'))).to.include({ sqlState: '25006' })
+    expect(codeOf(await rejection(registry.forceLeave(name)))).to.equal('datastore-error')
+    expect(Buffer.concat(sent).toString()).to.include('shop').and.not.include('hidden')
+  })
+
+  it('passes events and rows of any size byte for byte', async () => {
+    const body = `${'é😀\n"\ud800'.repeat(partBytes)}.`
+    const page = { kind: 'events', events: [{ ...stamp, first: 7, body }], more: false }
+    const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, username: `😀 ${id}` }))
+    const { calls } = await link({
+      cluster: { log: { answer: () => ({ events: [] }) } },
+      log: { head: async () => stamp, read: async () => page },
+      store: {
+        async scan([table]: unknown[], take: (table: unknown, rows: unknown) => void) {
+          for (let i = 0; i < rows.length; i += 200) take(table, rows.slice(i, i + 200))
+          return { value: rows.length, stamp }
+        },
+      },
+    })
+    expect(JSON.stringify(await remoteLog(calls).read(stamp)) === JSON.stringify(page)).to.equal(true)
+    const taken: unknown[] = []
+    const scanned = await remoteStore(calls).scan([consumer], (_, batch) => taken.push(...batch))
+    expect(scanned).to.deep.equal({ value: rows.length, stamp })
+    expect(JSON.stringify(taken) === JSON.stringify(rows)).to.equal(true)
+  })
+
+  it('withholds a result if the datastore was replaced during the call', async () => {
+    let reads = 0
+    const { calls, gate } = await link({
+      store: {
+        async distinct() {
+          gate.lastFingerprint = 'second'
+          return [`read ${++reads}`]
+        },
+      },
+      writer: () => ({
+        async insert() {
+          gate.lastFingerprint = `after write ${++reads}`
+        },
+      }),
+    })
+    expect(await remoteStore(calls).distinct(consumer, 'username')).to.deep.equal(['read 2'])
+    expect(codeOf(await rejection(calls.call('rows.insert', ['tickets', {}])))).to.equal('outcome-unknown')
+    expect(reads).to.equal(3)
+  })
+
+  it('does not begin a write if the datastore was replaced while it waited for its turn', async () => {
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    let begun = 0
+    const writer = () => ({ insert: () => ++begun && ended })
+    const { calls, gate } = await link({
+      writer,
+      inspect: async () => ({
+        cluster: gate.lastFingerprint,
+        isWanted: false,
+        fingerprint: gate.lastFingerprint,
+      }),
+    })
+    calls.gate.attach({ heldCluster: async () => 'first', onMended() {} })
+    const writing = [1, 2, 3].map(() => rejection(calls.call('rows.insert', ['tickets', {}])))
+    while (begun < 2) await nextTurn()
+    await nextTurn()
+    gate.lastFingerprint = 'empty'
+    end()
+    expect(await writing[2]).to.include({ condition: 'other-cluster' })
+    expect(begun).to.equal(2)
+  })
+
+  it('makes its data planes load again after a datastore that only it has found half restored', async () => {
+    let fault: unknown
+    let loads = 0
+    const { calls } = await link({ isAway: () => fault !== undefined, fault: () => fault })
+    calls.gate.attach({ heldCluster: async () => 'shop', onMended: () => loads++ })
+    await calls.call('log.head', [])
+    fault = new DatastoreUnusable('incomplete', 'it lacks a trigger')
+    expect(await rejection(calls.call('log.head', []))).to.include({ condition: 'incomplete' })
+    fault = undefined
+    await calls.call('log.head', [])
+    expect(loads).to.equal(1)
+  })
+
+  it('gives only the ids of the rows that a search of the log finds', async () => {
+    const deleted = { entity: 'keyauth_credentials', old: { id: 'one', key: 'hidden' }, new: null }
+    const { calls } = await link({ eventPages: { read: async () => ({ events: [deleted] }) } })
+    const { events } = await calls.call('log.search', [{ after: 0, size: 10 }])
+    expect(events).to.deep.equal([{ ...deleted, old: { id: 'one' } }])
+  })
+
+  it('is an outage for a read when its link breaks, and an unknown outcome for a write', async () => {
+    const begun = Promise.withResolvers<void>()
+    const hang = () => new Promise(() => {})
+    const { calls, ends } = await link({
+      store: { distinct: hang },
+      writer: () => ({ insert: () => (begun.resolve() as unknown) ?? hang() }),
+    })
+    const reading = rejection(remoteStore(calls).distinct(consumer, 'username'))
+    const writing = rejection(remoteWriter(calls, async () => {}).insert('tickets', {}))
+    await begun.promise
+    ends[0]?.destroy()
+    expect([codeOf(await reading), codeOf(await writing)]).to.deep.equal([
+      'datastore-away',
+      'outcome-unknown',
+    ])
+    // Without a link nothing is sent, so the write has certainly not happened.
+    expect(codeOf(await rejection(calls.call('rows.insert', ['tickets', {}])))).to.equal('datastore-away')
+  })
+
+  it('bounds the calls of a link, and their share of the pool', async () => {
+    let running = 0
+    const { calls } = await link({ store: { distinct: () => new Promise(() => running++) } })
+    await calls.call('log.head', [])
+    const ask = () => calls.call('store.distinct', ['consumers', 'username'])
+    for (let i = 0; i < callsMax; i++) void ask()
+    expect(await rejection(ask())).to.be.instanceOf(NoFreeConnection)
+    await nextTurn()
+    expect(running).to.equal(6)
+  })
+
+  it('closes a silent link, and refuses another version of the protocol', async () => {
+    const { clock, open, sent } = await link()
+    const stranger = open()
+    const closed = new Promise((resolve) => stranger.on('error', () => {}).once('close', resolve))
+    stranger.write(
+      encodeFrame({ id: 1, method: linkMethods.hello, params: { version: linkVersion + 1 } }, 1000),
+    )
+    await nextTurn()
+    expect(Buffer.concat(sent).toString()).to.include(`expected protocol version ${linkVersion}, got`)
+    for (let ms = 1000; ms < silenceLimitMs; ms += 1000) clock.advance(1000)
+    await nextTurn()
+    expect(stranger.destroyed).to.equal(false)
+    clock.advance(1000)
+    await closed
+  })
+
+  it('outlives seeded frames of any shape, writes nothing for them, and keeps serving its other links', async () => {
+    const { calls, open, written, links } = await link()
+    const random = seededRandom(61)
+    const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T
+    const words = [
+      'consumers',
+      'cluster',
+      '__proto__',
+      '',
+      '\0',
+      'hub_10.0.0.1:7946_1',
+      null,
+      -1,
+      2 ** 53,
+      true,
+      stamp,
+    ]
+    const value = (depth: number): unknown => {
+      if (depth === 0 || random.fraction() < 0.5) return any(words)
+      const members = Array.from({ length: any([0, 1, 2, 3, 5]) }, () => value(depth - 1))
+      return random.fraction() < 0.6
+        ? members
+        : Object.fromEntries(members.map((one) => [any(['name', 'life', 'id']), one]))
+    }
+    const { fingerprint: guard } = await calls.call('inspect', [])
+    const methods = [...Object.keys(listedCalls), ...Object.values(linkMethods), 'toString']
+    for (let round = 0; round < 60; round++) {
+      const stream = open().on('error', () => {})
+      const send = (message: unknown) => stream.write(encodeFrame(message, 1 << 20))
+      if (round % 5 > 0) send({ id: 0, method: linkMethods.hello, params: { version: linkVersion } })
+      for (let id = 1; id <= 20; id++)
+        send({ id, method: any(methods), params: any([{ guard, args: value(3) }, value(3)]) })
+      send(any([value(3), { method: any(methods), params: value(2) }]))
+      stream.end(Buffer.from(random.hex(any([3, 8, 40])), 'hex'))
+      await nextTurn()
+    }
+    expect(written).to.deep.equal([])
+    expect(links.all()).to.deep.equal([])
+    expect(await calls.call('log.head', [])).to.deep.equal(stamp)
+  })
+})
+
+describe('the open parcels of a carrier', () => {
+  const refusal = (open: () => unknown) => expect(open).to.throw(NoFreeConnection)
+
+  it('are bounded for each link, and dropped with it or when nobody fetches them', () => {
+    const clock = new ManualClock()
+    const parcels = new OpenParcels(clock)
+    const [one, other, parcel] = [{}, {}, new Parcel().close('1')]
+    const fill = () => Array.from({ length: parcelsPerLinkMax }, () => parcels.open(one, parcel))
+    const [id = 0] = fill()
+    refusal(() => parcels.open(one, parcel))
+    expect(() => parcels.next(other, id)).to.throw(`there is no parcel ${id}`)
+    parcels.dropAll(one)
+    fill()
+    clock.advance(parcelIdleMs)
+    expect(parcels.next(one, parcels.open(one, parcel)).isLast).to.equal(true)
+    expect(clock.pending).to.equal(0)
+  })
+
+  it('are bounded in bytes, of which a shared parcel takes its share once', () => {
+    const parcels = new OpenParcels(new ManualClock())
+    const large = () => ({ bytes: parcelBytesMax * 0.6, parts: ['part'] }) as Parcel
+    const [links, parcel] = [[{}, {}], large()]
+    const ids = links.map((link) => parcels.open(link, parcel))
+    for (const [i, link] of links.entries()) {
+      refusal(() => parcels.open({}, large()))
+      parcels.next(link, ids[i] as number)
+    }
+    parcels.open({}, large())
+  })
+})
