@@ -165,9 +165,10 @@ describe('a user on three nodes', () => {
     await using releases = new AsyncDisposableStack()
     const holder = releases.adopt(new pg.Client({ ...group.database }), (client) => client.end())
     await holder.connect()
-    await holder.query('begin; lock table gateway_consumers')
-    const read = asking(nodes[1], token)('GET /consumers/newcomer')
-    const waiting = `select from pg_locks where relation = 'gateway_consumers'::regclass and not granted`
+    // A table of Kong 0.8, since the deletion of a user reads the others for the version that they require.
+    await holder.query('begin; lock table consumers')
+    const read = asking(nodes[1], token, 'ask')('GET /consumers/newcomer')
+    const waiting = `select from pg_locks where relation = 'consumers'::regclass and not granted`
     await askUntil(
       () => group.database.query(waiting),
       ({ length }) => length > 0,
@@ -175,7 +176,7 @@ describe('a user on three nodes', () => {
     // The lock holds back all writes of the Admin API.
     await group.database.query(`delete from gateway_rbac_users where name = 'patient'`)
     await stream.ended()
-    await holder.query(`insert into gateway_consumers (username) values ('newcomer'); commit`)
+    await holder.query(`insert into consumers (username) values ('newcomer'); commit`)
     const { status, text } = await read
     expect([status, text.includes('newcomer')]).to.deep.equal([401, false])
   })
