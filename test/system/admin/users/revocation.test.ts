@@ -257,15 +257,19 @@ describe('a user on one node', () => {
 
   it('commits nothing by any path if the node lacks its revocation', async () => {
     const custom_plugins = [fileURLToPath(new URL('../../../support/plugins/guest-book.ts', import.meta.url))]
-    const node = await group.start({ ...withUsers, custom_plugins, cluster: { heartbeat_interval: '5m' } })
+    const node = await group.start({ ...withUsers, custom_plugins })
     const token = await addUser(node, 'former', 'super-admin')
     const former = asking(node, token)
     const created = await former('POST /consumers', { username: 'known' })
     expect((await former('POST /guest-book', { consumer: created.body.id })).status).to.equal(201)
     await group.database.query('delete from visits')
     const { node: name } = (await former('GET /cluster')).body
-    await group.silence()
-    await group.database.query('delete from gateway_rbac_users')
+    // The deletion leaves no event, since any read of the node could find one.
+    await group.database.query(`
+      alter table gateway_rbac_users disable trigger log_change;
+      delete from gateway_rbac_users;
+      set constraints all immediate;
+      alter table gateway_rbac_users enable always trigger log_change`)
     const count = async () => (await group.database.query('select from events')).length
     const before = await count()
 
@@ -280,7 +284,7 @@ describe('a user on one node', () => {
     ]
     expect(statusesOf(answers)).to.deep.equal(Array(7).fill(401))
     expect(await count()).to.equal(before)
-    expect((await former('GET /userinfo')).status, 'the node still lacks the event').to.equal(200)
+    expect((await former('GET /userinfo')).status, 'the node still has the user').to.equal(200)
   })
 
   it('cannot have a token of the settings, which would outlast its removal', async () => {
