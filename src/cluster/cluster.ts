@@ -77,7 +77,7 @@ export interface ClusterOptions {
   readonly rename: () => Promise<string>
   /** Returns `cluster.ack_timeout`, which a reload can change. */
   readonly ackTimeoutMs: () => number
-  /** Joins after which this node revalidates its cache: those of all nodes in the mesh, or only its own. */
+  /** `cluster.purge_on_join`: the cache is revalidated after each join in the mesh, or only this node's. */
   readonly purgeOnJoin: 'all' | 'self'
   /** Revalidates this node's cache. */
   readonly revalidate: () => void

@@ -6,7 +6,7 @@ import { isDataPlane } from '../cluster/membership/member.ts'
 
 const position = z.int().nonnegative()
 const stamp = z.object({ position, digest: z.string().length(64) })
-/** Of a table, a column or a lookup. The carrier compares it with its own entities. */
+/** The name of a table, a column or a lookup. `OfferedTables` checks it against the carrier's entities. */
 const word = z.string().max(255)
 const nodeName = word.refine(isDataPlane, 'expected the name of a data plane')
 const identity = z.object({
@@ -65,10 +65,10 @@ export type Arguments<M extends Method> = z.output<(typeof calls)[M]>
 /** `guard` is the fingerprint of the datastore that the data plane has accepted (postgres/gate.ts). */
 export const request = z.object({ guard: z.string().max(64).optional(), args: z.array(z.unknown()) })
 
-/** These need no guard: the first yields it, and the others do not reach the datastore. */
+/** Calls without a guard: `inspect` yields the fingerprint, and the others do not reach Postgres. */
 export const unguarded: ReadonlySet<Method> = new Set(['inspect', 'log.fetch', 'node.runs'])
 
-/** These append events. If the answer to one is lost, its outcome is unknown, and it is never repeated. */
+/** Calls that write to Postgres. A lost answer is `OutcomeUnknown`, and the call is never repeated. */
 export const writes: ReadonlySet<string> = new Set<Method>([
   'node.register',
   'node.restore',

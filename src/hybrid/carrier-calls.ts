@@ -25,7 +25,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly eventPages: Pick<EventPages, 'read'>
   readonly store: Pick<Store, 'find' | 'page' | 'scan' | 'distinct'>
   readonly registry: OwnRegistry
-  /** All of the above pass it. */
+  /** The carrier's gate, which the statements of `log`, `store` and `registry` pass. */
   readonly gate: Pick<Gate, 'lastFingerprint'>
   /** Inspects the datastore past the gate. */
   readonly inspect: () => Promise<Inspection>
@@ -102,7 +102,7 @@ function answersOf(deps: CarrierCallsDeps) {
     inspect,
     cluster: async () => (await inspect()).cluster,
     'log.fetch': (applied) => cluster.log.answer(applied),
-    // It takes no turn, so that freshness does not wait for lookups.
+    // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head()),
     'log.read': (applied, eventsMax) =>
       shared.read(`after ${applied.position} ${applied.digest} ${eventsMax}`, () =>

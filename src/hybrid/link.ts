@@ -33,7 +33,7 @@ export const silenceLimitMs = 10_000
 
 /** Limit of concurrent calls in each direction. */
 export const callsMax = 128
-/** It holds `callsMax` answers to reads, and a part of each open parcel. A link that exceeds it is closed. */
+/** The send queue holds `callsMax` answers and a part of each open parcel. A full queue closes the link. */
 const unsentBytesMax = 12 << 20
 
 export interface LinkOptions {

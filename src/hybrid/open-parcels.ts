@@ -6,7 +6,7 @@ import type { Parcel } from './parcel.ts'
 
 /** A local copy fills from several tables at a time. */
 export const parcelsPerLinkMax = 16
-/** Of all links. Links that share a read share its parcel, and 100,000 routes take about 10 MB. */
+/** Bounds the open parcels of all links together. A parcel that links share counts once. */
 export const parcelBytesMax = 256 << 20
 /** A parcel is dropped if its next part is not fetched within this time. */
 export const parcelIdleMs = 60_000

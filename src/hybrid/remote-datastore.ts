@@ -35,7 +35,7 @@ export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
   return { read: (request) => calls.call('log.search', [request]) }
 }
 
-/** It has the reads of caches. The others, and all writes, serve the Admin API, which a data plane lacks. */
+/** The store of a data plane has the catalog's reads. Lists, counts and writes serve only the Admin API. */
 export function remoteStore(calls: Calls): Store {
   const refuse = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))
   return {

@@ -122,7 +122,7 @@ export const keyHolders = z.object({
 })
 export type KeyHolders = z.infer<typeof keyHolders>
 
-/** A setting that decides who may use the Admin APIs, and is not the same on all nodes. */
+/** An access setting, such as `enforce_rbac`, whose value differs between nodes. `troop status` shows it. */
 export const accessDifference = z.object({
   setting: z.string(),
   /** The names of the nodes that have the same value, the largest group first. */

@@ -25,7 +25,7 @@ const reply = z.object({
 })
 type Request = z.infer<typeof request>
 
-/** So many names of the greatest length fit into a frame beside the largest push. */
+/** This many node names of the greatest length fit into a frame beside the largest push. */
 const receiversMax = 1000
 
 interface PendingCall extends PromiseWithResolvers<unknown> {
@@ -37,7 +37,7 @@ export class RelayedCalls {
   readonly #carrier: Pick<Peer, 'notify'>
   readonly #clock: Clock
   readonly #pending = new Map<number, PendingCall>()
-  /** It takes further receivers until the current turn ends. */
+  /** The relay request that collects further receivers until its microtask sends it. */
   #unsent: Request | undefined
   #lastId = 0
 

@@ -34,7 +34,7 @@ export interface DatabaseOptions {
   readonly mayIdleInTransaction?: boolean | undefined
   /** A postgres:// URL of a replica for stamped reads. Default: the primary. */
   readonly readUrl?: string | undefined
-  /** As in the setting `keyring_keys`. Default: none. */
+  /** The keys of the keyring in base64, from the setting `keyring_keys`. Default: none. */
   readonly keyringKeys?: readonly string[] | undefined
   /** Shown in pg_stat_activity. Default `troop`. */
   readonly applicationName?: string | undefined

@@ -269,7 +269,7 @@ export class Database {
    * @param work   its handle is invalid afterwards. It can seal only with the option `seals`.
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
-   * @throws {UserRevoked} the actor is a user who has lost a role: nothing changed
+   * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role: nothing changed
    * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
    */
   async transaction<T>(

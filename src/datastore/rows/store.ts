@@ -230,7 +230,7 @@ export interface Store extends StampedReader, RowReader {
    * @param work   must await its calls; the transaction is invalid afterwards
    * @throws {AlreadyExists} {DoesNotExist} {StillReferenced} a constraint is violated
    * @throws {NodesTooOld} for the first row that a registered node cannot serve
-   * @throws {UserRevoked} the actor is a user who has lost a role
+   * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role
    * @throws {OutcomeUnknown} the answer to the commit was lost
    */
   write(

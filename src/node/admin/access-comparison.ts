@@ -20,7 +20,10 @@ const answer = z.record(z.string(), z.string())
 /** Scripts use `troop status` as a probe, so a node that hangs must not hold it up for long. */
 const limitMs = 1000
 
-/** A node that does not answer, or whose version lacks the question or a setting, is left out. */
+/**
+ * Compares the admin tokens and access settings of all nodes. The comparison skips a node that does not
+ * answer, or whose version lacks the method or a setting.
+ */
 export async function compareAccess(
   cluster: Pick<Cluster, 'ask'>,
   random: Random,
@@ -63,7 +66,7 @@ function accessOf(config: Config): Record<string, unknown> {
   const writers = [config.admin_api_token ?? [], config.admin_api_tokens].flat()
   const signIn = signInOf(config)
   return {
-    // An empty file admits nobody, while a node without tokens admits everybody.
+    // An empty token file closes the Admin API, while a node without `admin_api_tokens` leaves it open.
     admin_api_tokens: requiresToken(config) ? asSet(writers) : null,
     admin_api_read_tokens: asSet(config.admin_api_read_tokens),
     admin_api_insecure: config.admin_api_insecure,
