@@ -2,7 +2,7 @@
 // a miss, and receive every change in the tick in which it is applied.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type Clock, withTimeout } from '../base/clock.ts'
+import { type Clock, type Timer, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
 import { Keyring } from '../base/keyring.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -124,6 +124,8 @@ const preparedAtOnce = 200
 
 /** Joins within this time after a purge share the next one. */
 const purgeGapMs = 1000
+/** A revalidation that fails is repeated, ever less often, since each attempt may scan the whole tables. */
+const revalidationGapMsMax = 60_000
 
 /** A copy that is asked first and takes longer than this is no faster than a far datastore. */
 const copyFirstLimitMs = 200
@@ -165,6 +167,8 @@ export class AgentCatalog implements Subscriber {
   }
   readonly #inspector: CacheInspector
   readonly #checker: ConsistencyChecker
+  #revalidationRetry: Timer | undefined
+  #isStopped = false
 
   constructor(options: AgentCatalogOptions) {
     this.#options = options
@@ -229,6 +233,8 @@ export class AgentCatalog implements Subscriber {
 
   /** Ends background reads. Open requests can still look up rows. */
   stop(): void {
+    this.#isStopped = true
+    this.#revalidationRetry?.cancel()
     this.#filter?.stop()
   }
 
@@ -541,13 +547,21 @@ export class AgentCatalog implements Subscriber {
     this.#options.follower.waitForPosition(position).catch(() => undefined)
   }
 
-  async #revalidateRows(): Promise<void> {
+  async #revalidateRows(attempt = 0): Promise<void> {
+    this.#revalidationRetry?.cancel()
     // A load that runs started after the join, and may read newer rows than this check.
     if (!this.#isLoaded) return
     try {
       await this.#checker.repairRows()
     } catch (error) {
-      this.#logger.warn('projected rows not revalidated', { error })
+      if (attempt === 0) this.#logger.warn('projected rows not revalidated', { error })
+      if (this.#isStopped) return
+      const waitMs = Math.min(purgeGapMs * 2 ** attempt, revalidationGapMsMax)
+      this.#revalidationRetry?.cancel()
+      this.#revalidationRetry = this.#options.clock.after(
+        waitMs,
+        () => void this.#revalidateRows(attempt + 1),
+      )
     }
   }
 
