@@ -1,7 +1,7 @@
 import { systemClock } from '../src/base/clock.ts'
 import { describeError, TroopError } from '../src/base/errors.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
-import { certificateFaults, certificateWarnings } from '../src/node/host/certificates.ts'
+import { certificateFaults, certificateWarnings } from '../src/node/host/certificate-checks.ts'
 import {
   type Config,
   type LoadedConfig,

@@ -40,6 +40,7 @@ import * as standbyTargets from './gateway/0024_standby_targets.ts'
 import * as users from './gateway/0025_users.ts'
 import * as keyring from './gateway/0026_keyring.ts'
 import * as fileVaults from './gateway/0027_file_vaults.ts'
+import * as dataPlanes from './gateway/0028_data_planes.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -92,4 +93,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0025_users': users,
   '0026_keyring': keyring,
   '0027_file_vaults': fileVaults,
+  '0028_data_planes': dataPlanes,
 }

@@ -9,6 +9,8 @@ export interface NewerRows {
   /** The first version that serves the rows. */
   readonly version: string
   readonly table: string
+  /** The column that the view shows. Default: `id`. */
+  readonly key?: string
   /** Names the view and the triggers. */
   readonly view: string
   /** Completes "nodes with a version before … cannot serve". */
@@ -18,8 +20,8 @@ export interface NewerRows {
 }
 
 export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
-  const { version, table, view, subject, condition } = rows
-  await sql.raw(`create view ${view} as select id from ${table} where ${condition(table)}`).execute(db)
+  const { version, table, key = 'id', view, subject, condition } = rows
+  await sql.raw(`create view ${view} as select ${key} from ${table} where ${condition(table)}`).execute(db)
   await sql`insert into required_versions values (${view}, ${version})`.execute(db)
 
   const [was, is] = ['old', 'new'].map((row) => `coalesce(${condition(row)}, false)`)

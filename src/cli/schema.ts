@@ -13,12 +13,7 @@ import {
   requirePostgres15,
   resetDatabase,
 } from '../datastore/postgres/migrate.ts'
-import {
-  agreeToDatastore,
-  migrateDatastore,
-  migrationModules,
-  openDatastore,
-} from '../node/host/datastore.ts'
+import { agreeToDatastore, migrateDatastore, migrationModules, openPostgres } from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
 import { importIfDue, isImportDue, reportKongTables } from '../node/kong-import/kong-tables.ts'
 import type { LoadedConfig } from '../settings/config.ts'
@@ -63,7 +58,7 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
   const resources = new CleanupStack()
   try {
     const plugins = await loadPlugins(config.custom_plugins, path)
-    const datastore = await openDatastore(config, services, resources)
+    const datastore = await openPostgres(config, services, resources)
     const options = { ...datastore.options, poolSize: 2, queryTimeoutMs: statementLimitMs }
     const database = resources.use('database', new Database(options, { logger }))
     await requirePostgres15(database.primary)

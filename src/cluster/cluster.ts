@@ -38,7 +38,7 @@ import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
 import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
-import { TransportStopped } from './errors.ts'
+import { NeedsPostgres, TransportStopped } from './errors.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
@@ -486,7 +486,7 @@ export class Cluster {
 
   get #mesh(): MeshDuties {
     const { mesh } = this.#peers
-    if (!mesh) throw new TypeError('a data plane takes no part in the mesh')
+    if (!mesh) throw new NeedsPostgres()
     return mesh
   }
 

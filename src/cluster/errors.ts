@@ -21,6 +21,14 @@ export class KeyConfigured extends TroopError {
   }
 }
 
+export class NeedsPostgres extends TroopError {
+  constructor() {
+    super('needs-postgres', 'a data plane knows neither Postgres nor the other nodes', {
+      hint: 'run the command on a control plane',
+    })
+  }
+}
+
 /** Two rotations ran at the same time. */
 export class KeyReplaced extends TroopError {
   constructor() {

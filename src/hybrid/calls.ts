@@ -31,9 +31,30 @@ const eventSearch = z.object({
   operation: word.optional(),
 })
 
+const texts = z.array(z.string().max(255)).max(1000)
+const suspects = z
+  .object({ columns: z.array(word).max(100), texts: texts.max(20), otherNameThan: texts.exactOptional() })
+  .refine(({ columns, texts, otherNameThan }) => columns.length * texts.length > 0 || otherNameThan)
+const amount = z.number().nonnegative()
+const countRequest = z.object({
+  table: word,
+  api: z.guid(),
+  identifier: z.string(),
+  limits: z.array(z.number().nullable()).max(100),
+  sizes: z.array(z.int().positive()).max(100).exactOptional(),
+  slides: z.boolean().exactOptional(),
+  wanted: amount,
+  forced: amount,
+})
+
 export const calls = {
   inspect: z.tuple([]),
   cluster: z.tuple([]),
+  schema: z.tuple([]),
+  'notes.read': z.tuple([]),
+  'notes.other-cluster': z.tuple([]),
+  count: z.tuple([z.array(countRequest)]),
+  marks: z.tuple([]),
   'log.fetch': z.tuple([stamp]),
   'log.head': z.tuple([]),
   'log.read': z.tuple([stamp, z.int().positive().nullable()]),
@@ -44,6 +65,8 @@ export const calls = {
   'store.page': z.tuple([word, page]),
   'store.scan': z.tuple([z.array(word).max(1000)]),
   'store.distinct': z.tuple([word, word]),
+  'store.suspects': z.tuple([z.array(z.tuple([word, suspects])).max(1000)]),
+  'store.suspect': z.tuple([word, z.guid()]),
   'node.runs': z.tuple([nodeName]),
   'node.row': z.tuple([nodeName]),
   'node.require-writable': z.tuple([]),
@@ -65,8 +88,15 @@ export type Arguments<M extends Method> = z.output<(typeof calls)[M]>
 /** `guard` is the fingerprint of the datastore that the data plane has accepted (postgres/gate.ts). */
 export const request = z.object({ guard: z.string().max(64).optional(), args: z.array(z.unknown()) })
 
-/** Calls without a guard: `inspect` yields the fingerprint, and the others do not reach Postgres. */
-export const unguarded: ReadonlySet<Method> = new Set(['inspect', 'log.fetch', 'node.runs'])
+/** Calls without a guard: `inspect` yields the fingerprint, and the others read no configuration. */
+export const unguarded: ReadonlySet<Method> = new Set([
+  'inspect',
+  'log.fetch',
+  'node.runs',
+  'notes.other-cluster',
+  'count',
+  'marks',
+])
 
 /** Calls that write to Postgres. A lost answer is `OutcomeUnknown`, and the call is never repeated. */
 export const writes: ReadonlySet<string> = new Set<Method>([

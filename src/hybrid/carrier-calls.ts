@@ -9,10 +9,13 @@ import { ownerTimeoutMs } from '../cluster/membership/node-registrar.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
 import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../datastore/postgres/errors.ts'
 import { type Gate, type Inspection, otherFingerprint } from '../datastore/postgres/gate.ts'
+import type { Notes } from '../datastore/postgres/notes.ts'
 import type { RowWriter } from '../datastore/rows/row-writer.ts'
 import type { Store } from '../datastore/rows/store.ts'
+import type { SuspectRows } from '../datastore/rows/suspect-rows.ts'
 import type { EventLog } from '../event-log/event-log.ts'
 import type { EventPages, LogPage } from '../event-log/event-pages.ts'
+import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
 import { type Arguments, calls, type Method, request, unguarded, writes } from './calls.ts'
 import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
@@ -32,11 +35,24 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly cluster: Pick<Cluster, 'log' | 'peer'>
   /** Returns a writer that reports the stamp of each write that changes a logged row. */
   readonly writer: (onWritten: (stamp: Stamp) => void) => RowWriter
+  /** Returns the migrations that this node knows, and the versions that the datastore requires. */
+  readonly schema: () => Promise<Schema>
+  readonly notes: Pick<Notes, 'read' | 'noteOtherCluster'>
+  readonly suspects: SuspectRows
+  readonly countAll: CountAll
+  /** Returns the verdicts by hand about targets, as JSON. */
+  readonly marks: () => Promise<unknown>
   /** Returns true if the last attempt to reach the datastore failed. */
   readonly isAway: () => boolean
   /** Returns why a datastore that answers cannot be used. */
   readonly fault: () => DatastoreAway | undefined
   readonly poolSize: number
+}
+
+export interface Schema {
+  /** By the table that records them. */
+  readonly migrations: Readonly<Record<string, readonly string[]>>
+  readonly requirements: readonly string[]
 }
 
 /** The result of each call. That of a scan is the last record of its parcel. */
@@ -77,7 +93,7 @@ export class CarrierCalls {
 }
 
 function answersOf(deps: CarrierCallsDeps) {
-  const { log, eventPages, store, registry, cluster } = deps
+  const { log, eventPages, store, registry, cluster, notes, suspects } = deps
   const tables = new OfferedTables(deps)
   const shared = new SharedReads()
   const { read, scan, ...lanes } = lanesOf(deps.poolSize)
@@ -101,6 +117,15 @@ function answersOf(deps: CarrierCallsDeps) {
   return {
     inspect,
     cluster: async () => (await inspect()).cluster,
+    schema: () => shared.read('schema', () => read(deps.schema)),
+    'notes.read': () => shared.read('notes', () => read(notes.read)),
+    'notes.other-cluster': () => shared.read('other cluster', () => lanes.write(notes.noteOtherCluster)),
+    // The counters have a queue and a connection of their own.
+    count(requests) {
+      for (const { table } of requests) tables.requireCounters(table)
+      return deps.countAll(requests)
+    },
+    marks: () => shared.read('marks', deps.marks),
     'log.fetch': (applied) => cluster.log.answer(applied),
     // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head()),
@@ -131,6 +156,18 @@ function answersOf(deps: CarrierCallsDeps) {
     'store.distinct'(name, column) {
       const table = tables.logged(name, [column])
       return read(() => store.distinct(table, column))
+    },
+    'store.suspects'(asked) {
+      const all = asked.map(([name, suspects]) => ({
+        table: tables.readable(name, [...suspects.columns, ...(suspects.otherNameThan ? ['name'] : [])]),
+        suspects,
+      }))
+      const readAll = async () => [...(await suspects.readAll(all))]
+      return shared.read(`suspects ${JSON.stringify(asked)}`, () => scan(readAll))
+    },
+    'store.suspect'(name, id) {
+      const table = tables.readable(name, ['id'])
+      return read(() => suspects.readOne(table.name, id))
     },
     /** Without an answer, the process may be gone or cut off. */
     'node.runs': async (name) =>

@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { withTimeout } from '../base/clock.ts'
 import { type Address, formatAddress } from '../base/net/address.ts'
 import type { RpcConnection } from '../base/rpc/rpc.ts'
-import { PeerUnreachable } from '../cluster/errors.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
+import { LinkFailed } from './errors.ts'
 import { failure } from './failure.ts'
 import { type LinkOptions, linkMethods, linkVersion, openLink, welcome } from './link.ts'
 import { ParcelReader } from './parcel.ts'
@@ -23,6 +23,7 @@ export type Reply = Omit<z.infer<typeof reply>, 'parcel'>
 
 /** For the connection, its handshake and the hello. A round trip between continents takes 0.3 s. */
 const dialLimitMs = 3000
+const silenceHint = 'check the host and the port in cluster_control_plane, and the firewalls on the way'
 /** Pings find a dead link, and the carrier's pool bounds each statement. This only fits the longest scan. */
 const callLimitMs = 300_000
 /** A former link stays this long, so that the mesh hears of the new carrier before it loses the old one. */
@@ -57,7 +58,9 @@ export class CarrierLink {
     }
     const attempt = streams.connect(address, { onOpened, onFailed: reject })
     const late = () =>
-      new PeerUnreachable(formatAddress(address), new Error(`no answer within ${dialLimitMs} ms`))
+      new LinkFailed(formatAddress(address), `does not answer within ${dialLimitMs} ms`, {
+        hint: silenceHint,
+      })
     return withTimeout(options.clock, dialLimitMs, promise, late).catch((error) => {
       attempt.abort()
       throw error

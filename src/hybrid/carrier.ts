@@ -12,17 +12,24 @@ import type { Position } from '../base/stamp.ts'
 import { isDataPlane } from '../cluster/membership/member.ts'
 import type { CarriedLinks } from '../cluster/relay/carried-links.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
-import { RefusedConnections } from '../cluster/transport/refused-connections.ts'
+import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
 import type { CarrierCalls } from './carrier-calls.ts'
 import { encodeFailure } from './failure.ts'
 import { hello, introduction, linkMethods, linkVersion, openLink, type welcome } from './link.ts'
 import { OpenParcels } from './open-parcels.ts'
 import { Parcel } from './parcel.ts'
+import { type CarriedPermits, carryPermits } from './permits.ts'
+
+/** Accepts streams whose other end is a data plane of this cluster. */
+export interface LinkListener extends Pick<StreamLayer, 'markAuthenticated' | 'stop'> {
+  /** Returns the bound address. */
+  listen(handlers: { readonly onStream: (stream: Duplex, from: string) => void }): Promise<Address>
+}
 
 export interface CarrierDeps {
-  /** Streams whose other end is a data plane of this cluster. */
-  readonly streams: Pick<StreamLayer, 'listen' | 'markAuthenticated' | 'stop'>
+  readonly streams: LinkListener
+  readonly permits: Pick<NodePermits, 'connect'>
   readonly calls: Pick<CarrierCalls, 'answer'>
   readonly links: CarriedLinks
   /** Returns the name of this node. */
@@ -49,6 +56,8 @@ interface Session {
   isWelcome: boolean
   /** Takes back the claim that this node carries the data plane. Undefined before its introduction. */
   release?: () => void
+  /** Undefined before its first claim. */
+  permits?: CarriedPermits
 }
 
 export class Carrier {
@@ -67,12 +76,12 @@ export class Carrier {
 
   /** Must follow the start of the agent. Returns the bound address. */
   start(): Promise<Address> {
-    const { streams, clock, logger } = this.#deps
-    const refused = new RefusedConnections(clock, logger)
-    return streams.listen({
-      onStream: (stream, from) => this.#accept(stream, from),
-      onRefused: (reason, from) => refused.add(reason, { from }),
-    })
+    return this.#deps.streams.listen({ onStream: (stream, from) => this.#accept(stream, from) })
+  }
+
+  /** Asks the data planes for new links, which they open before they close the present ones. */
+  relink(): void {
+    this.#notifyAll(linkMethods.move, null)
   }
 
   /** Tells the data planes of a change, or of a full reload. Not all changes are pushed. */
@@ -93,7 +102,7 @@ export class Carrier {
     const { streams, clock } = this.#deps
     this.#isStopping = true
     const stopped = streams.stop()
-    this.#notifyAll(linkMethods.move, null)
+    this.relink()
     const links = [...this.#sessions].map(({ link }) => link)
     await waitAtMost(
       clock,
@@ -118,6 +127,7 @@ export class Carrier {
       this.#sessions.delete(session)
       this.#parcels.dropAll(session)
       session.release?.()
+      session.permits?.close()
       if (!session.isWelcome) streams.markAuthenticated(from)
       logger.debug('link of a data plane closed', { from, error })
     })
@@ -154,10 +164,16 @@ export class Carrier {
 
   /** An invalid message throws, which closes the link. Notices of newer versions are ignored. */
   #receive(session: Session, method: string, params: unknown): void {
-    const { links, applied } = this.#deps
     if (!session.isWelcome) throw new RpcProtocol(`expected a hello first, got "${method}"`)
-    if (method !== linkMethods.introduce) return
-    const { name, life } = introduction.parse(params)
+    if (method === linkMethods.introduce) this.#claim(session, introduction.parse(params))
+    else if (method === linkMethods.permitOrders) {
+      session.permits ??= carryPermits(this.#deps.permits, session.link)
+      session.permits.receive(params)
+    }
+  }
+
+  #claim(session: Session, { name, life }: z.infer<typeof introduction>): void {
+    const { links, applied } = this.#deps
     if (!isDataPlane(name)) throw new RpcProtocol('expected the name of a data plane')
     const releaseFormer = session.release
     session.release = links.add({ name, life, call: (...call) => session.link.call(...call) })

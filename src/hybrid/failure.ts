@@ -1,7 +1,7 @@
 // The errors of the datastore on their way to a data plane. Their kinds arrive, so that the data plane acts
 // as a node with Postgres would. Their causes do not, since these name the server and its user.
 import { z } from 'zod'
-import { codeOf, TroopError } from '../base/errors.ts'
+import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import {
   DatastoreAway,
@@ -22,9 +22,14 @@ export const failure = z.object({
 })
 export type Failure = z.infer<typeof failure>
 
+/** Troop's triggers raise it with a text about versions and names of nodes (migrations/gateway/0002). */
+const unmetRequirement = '55000'
+
 export function encodeFailure(error: unknown): Failure {
   const code = codeOf(error) ?? 'internal'
   if (error instanceof DatastoreUnusable) return { code, message: error.message, condition: error.condition }
+  if (error instanceof DatastoreError && error.sqlState === unmetRequirement)
+    return { code, sqlState: error.sqlState, message: describeError(error.cause) }
   if (error instanceof DatastoreError)
     return { code, sqlState: error.sqlState, isBusy: error instanceof NoFreeConnection }
   const isPublic = error instanceof RpcProtocol || (error instanceof TroopError && error.expose)
@@ -37,7 +42,8 @@ export function decodeFailure({ code, message, condition, sqlState, isBusy }: Fa
     return new DatastoreAway(undefined, 'the control plane cannot reach Postgres')
   if (code === 'outcome-unknown') return new OutcomeUnknown(undefined)
   if (isBusy) return new NoFreeConnection('the control plane has no free connection to Postgres')
-  if (code === 'rpc-protocol') return new DatastoreError(`the control plane refuses the call: ${message}`)
+  if (code === 'rpc-protocol' || (sqlState && message))
+    return new DatastoreError(`the control plane refuses the call: ${message}`, undefined, sqlState)
   if (message) return new TroopError(code, message, { expose: true })
   return new DatastoreError(`the call failed on the control plane (${sqlState ?? code})`, undefined, sqlState)
 }

@@ -15,9 +15,12 @@ export const linkMethods = {
   part: 'link.part',
   /** A notice of the carrier: it has applied this position. */
   position: 'link.position',
-  /** A notice of the carrier: it is about to stop. */
+  /** A notice of the carrier: it is about to stop, or has a new certificate. */
   move: 'link.move',
   ping: 'link.ping',
+  /** Notices of the data plane and of the carrier, see permits.ts. */
+  permitOrders: 'permits.orders',
+  permitReplies: 'permits.replies',
 }
 
 /** Must be raised if a message changes its meaning. Additions need no new version. */

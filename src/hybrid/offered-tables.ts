@@ -5,6 +5,9 @@ import { RpcProtocol } from '../base/rpc/errors.ts'
 import { Relations } from '../catalog/relations.ts'
 import type { Relation } from '../datastore/rows/store.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
+import { isCounterTable } from '../plugins/kit/limits/counter-table.ts'
+import { windowsTable } from '../plugins/kit/limits/window-batch.ts'
+import { WriteRefused } from './errors.ts'
 
 export interface OfferedTablesDeps {
   /** Must return the same list until a reload changes the plugins. */
@@ -24,17 +27,32 @@ export class OfferedTables {
 
   /** The log shows data planes these rows anyway. */
   logged(name: string, columns: readonly string[] = []): Table {
-    return this.#find(name, columns, 'read', ({ logged }) => logged !== false)
+    return this.#find(name, columns, ({ logged }) => logged !== false)
   }
 
   /** For `RowWriter.read`. */
   readable(name: string, columns: readonly string[]): Table {
-    return this.#find(name, columns, 'read', (table) => table.logged !== false || this.#deps.mayWrite(table))
+    return this.#find(name, columns, (table) => table.logged !== false || this.#deps.mayWrite(table))
   }
 
-  /** @param parts  objects whose members are columns */
+  /**
+   * @param parts  objects whose members are columns
+   * @throws {WriteRefused}
+   */
   writable(name: string, ...parts: readonly object[]): Table {
-    return this.#find(name, parts.flatMap(Object.keys), 'write', this.#deps.mayWrite)
+    const table = this.#deps.entities().find((one) => one.name === name)
+    if (!table || !this.#deps.mayWrite(table)) throw new WriteRefused(name)
+    return this.readable(name, parts.flatMap(Object.keys))
+  }
+
+  /** The name selects an SQL function. */
+  requireCounters(name: string): void {
+    if (
+      name === windowsTable ||
+      this.#deps.entities().some((one) => one.name === name && isCounterTable(one))
+    )
+      return
+    throw new RpcProtocol(`there are no counters ${name}`)
   }
 
   lookup({ name, lookups }: Table, prefix: string): Lookup {
@@ -47,9 +65,9 @@ export class OfferedTables {
     return this.#relationsOf(this.#deps.entities()).of(lookup, ({ name }) => tables.includes(name))
   }
 
-  #find(name: string, columns: readonly string[], use: string, isAllowed: (table: Table) => boolean): Table {
+  #find(name: string, columns: readonly string[], isAllowed: (table: Table) => boolean): Table {
     const table = this.#deps.entities().find((one) => one.name === name)
-    if (!table || !isAllowed(table)) throw new RpcProtocol(`a data plane may not ${use} the table ${name}`)
+    if (!table || !isAllowed(table)) throw new RpcProtocol(`a data plane may not read the table ${name}`)
     const unknown = columns.find((column) => !Object.hasOwn(table.fields, column))
     if (unknown !== undefined) throw new RpcProtocol(`${name} has no column ${unknown}`)
     return table

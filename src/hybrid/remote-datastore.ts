@@ -2,12 +2,18 @@
 import type { Row } from '../base/json.ts'
 import type { Position, Stamped } from '../base/stamp.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
+import { DatastoreAway } from '../datastore/postgres/errors.ts'
+import type { NeededMigrations } from '../datastore/postgres/inspection.ts'
+import { moduleOf, requireVersion } from '../datastore/postgres/migrate.ts'
+import type { Notes } from '../datastore/postgres/notes.ts'
 import type { RowWriter } from '../datastore/rows/row-writer.ts'
 import type { Relation, Store } from '../datastore/rows/store.ts'
+import type { SuspectRows } from '../datastore/rows/suspect-rows.ts'
 import { extendsChain } from '../event-log/digest.ts'
 import type { EventLog } from '../event-log/event-log.ts'
 import type { EventPages } from '../event-log/event-pages.ts'
 import type { PrunableLog } from '../event-log/log-pruner.ts'
+import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
 import type { Arguments } from './calls.ts'
 import type { RemoteCalls } from './remote-calls.ts'
@@ -88,8 +94,7 @@ export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): Ow
 /**
  * The carrier writes each row and delivers it to all nodes.
  * @param reach  resolves once this node has applied a position, or has given up. It must not reject, since
- *   the
- *   write is committed.
+ *   the write is committed.
  */
 export function remoteWriter(calls: Calls, reach: (position: Position) => Promise<void>): RowWriter {
   const applied = async <T>(written: Promise<{ value: T; position: Position | undefined }>) => {
@@ -106,6 +111,49 @@ export function remoteWriter(calls: Calls, reach: (position: Position) => Promis
     },
     exchange: (from, where, to, values) => applied(calls.call('rows.exchange', [from, where, to, values])),
     remove: (entity, where) => applied(calls.call('rows.remove', [entity, where])),
+  }
+}
+
+export function remoteSuspects(calls: Calls): SuspectRows {
+  return {
+    async readAll(tables) {
+      const asked = tables.map(({ table, suspects }) => [table.name, suspects])
+      return new Map(await calls.call('store.suspects', [asked] as Arguments<'store.suspects'>))
+    },
+    readOne: (table, id) => calls.call('store.suspect', [table, id]),
+  }
+}
+
+export function remoteNotes(calls: Calls): Notes {
+  return {
+    read: () => calls.call('notes.read', []),
+    noteOtherCluster: () => calls.call('notes.other-cluster', []),
+    // The control planes do that.
+    forgetOtherCluster: async () => {},
+  }
+}
+
+export function remoteCounters(calls: Calls): CountAll {
+  return (requests) => calls.call('count', [requests] as Arguments<'count'>)
+}
+
+/**
+ * A control plane has run all migrations that it knows, and offers only their tables.
+ * @throws {DatastoreAway} if it lacks one of `needed`
+ * @throws {DatastoreTooNew}
+ */
+export async function requireRemoteSchema(calls: Calls, needed: NeededMigrations): Promise<void> {
+  const { migrations, requirements } = await calls.call('schema', [])
+  requireVersion(requirements)
+  for (const [table, names] of needed) {
+    const missing = names.find((name) => !migrations[table]?.includes(name))
+    if (missing === undefined) continue
+    const hint = 'upgrade the control planes first, and give them the custom plugins of the data planes'
+    throw new DatastoreAway(
+      undefined,
+      `the control plane lacks the migration ${missing} of ${moduleOf(table)}`,
+      hint,
+    )
   }
 }
 

@@ -3,15 +3,17 @@
 import { z } from 'zod'
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
+import { describeError } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Address } from '../base/net/address.ts'
 import type { Random } from '../base/random.ts'
 import { RpcClosed } from '../base/rpc/errors.ts'
-import type { RpcHandler } from '../base/rpc/rpc.ts'
+import type { RpcConnection, RpcHandler } from '../base/rpc/rpc.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
 import { DatastoreAway } from '../datastore/postgres/errors.ts'
 import type { Subscribe } from '../event-log/notification-listener.ts'
 import { CarrierLink } from './carrier-link.ts'
+import { LinkFailed } from './errors.ts'
 import { type introduction, linkMethods } from './link.ts'
 
 export interface UplinkDeps {
@@ -24,6 +26,13 @@ export interface UplinkDeps {
   readonly logger: Logger
 }
 
+/** A part of the node that sends and receives notices of its own. */
+export interface LinkFollower {
+  /** Called with the present link at once, and after each change. */
+  onLink(link: Pick<RpcConnection, 'notify'> | undefined): void
+  receive(method: string, params: unknown): void
+}
+
 const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
 
 export class Uplink {
@@ -34,9 +43,12 @@ export class Uplink {
   readonly #links = new Set<CarrierLink>()
   #link: CarrierLink | undefined
   /** Why the node looks for another carrier although it has one. */
-  #complaint: 'no-datastore' | 'stops' | undefined
-  /** Why the last dial failed, or the last link closed. */
-  #failure: unknown
+  #complaint: 'no-datastore' | 'outdated' | undefined
+  /** Why the last dial to each address failed, since the last link was opened. */
+  readonly #failures = new Map<Address, unknown>()
+  /** Why the last link closed. */
+  #loss: unknown
+  #follower: LinkFollower | undefined
   /** Aborted when the node needs a carrier more than before. */
   #pause = new AbortController()
   #self: z.infer<typeof introduction> | undefined
@@ -50,6 +62,15 @@ export class Uplink {
   /** The name of the carrier; undefined without one. */
   get carrier(): string | undefined {
     return this.#link?.carrier.name
+  }
+
+  /** Why the node has no link, with a cause for each address; undefined if it has one. */
+  get failure(): DatastoreAway | undefined {
+    if (this.#link) return undefined
+    const causes = this.#deps.addresses.flatMap((address) => this.#failures.get(address) ?? [])
+    const hint = causes.find((cause) => cause instanceof LinkFailed)?.hint
+    const text = (causes.length > 0 ? causes : [this.#loss ?? 'the node dials']).map(describeError).join('; ')
+    return new DatastoreAway(undefined, `the node has no link to a control plane: ${text}`, hint)
   }
 
   start(): void {
@@ -69,13 +90,13 @@ export class Uplink {
    */
   async link(): Promise<CarrierLink> {
     await this.#firstSearch.promise
-    if (!this.#link) throw new DatastoreAway(this.#failure, 'no control plane can be reached')
+    if (!this.#link) throw this.failure
     return this.#link
   }
 
   /** Records whether the carrier of `link` could reach Postgres when it answered a call. */
   onAnswered(link: CarrierLink, hasDatastore: boolean): void {
-    if (link !== this.#link || this.#complaint === 'stops') return
+    if (link !== this.#link || this.#complaint === 'outdated') return
     if (hasDatastore) this.#complaint = undefined
     else if (!this.#complaint) this.#complain('no-datastore')
   }
@@ -85,6 +106,16 @@ export class Uplink {
     this.#self = self
     this.#handle = handle
     this.#link?.connection.notify(linkMethods.introduce, self)
+  }
+
+  follow(follower: LinkFollower): void {
+    this.#follower = follower
+    follower.onLink(this.#link?.connection)
+  }
+
+  /** Opens a new link, and then closes the present one. */
+  relink(): void {
+    this.#complain('outdated')
   }
 
   /** One subscription outlasts all links, since each carrier begins by telling its position. */
@@ -120,17 +151,24 @@ export class Uplink {
 
   /** Tries each address once. It begins with a random one, which spreads the data planes. */
   async #search(): Promise<void> {
-    const { addresses, random, logger } = this.#deps
+    const { addresses, random } = this.#deps
     const first = Math.floor(random.fraction() * addresses.length)
     for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
       if (this.#isContent) return
       try {
         await this.#tryCarrier(address)
       } catch (error) {
-        this.#failure = error
-        logger.debug('control plane not connected', { address, error })
+        this.#onFailed(address, error)
       }
     }
+  }
+
+  #onFailed(address: Address, error: unknown): void {
+    const reason = describeError(error)
+    const isNew = reason !== describeError(this.#failures.get(address)) && !this.#stopping.signal.aborted
+    this.#failures.set(address, error)
+    const hint = error instanceof LinkFailed ? error.hint : undefined
+    if (isNew) this.#deps.logger.warn('control plane not connected', { reason, hint })
   }
 
   async #tryCarrier(address: Address): Promise<void> {
@@ -146,7 +184,7 @@ export class Uplink {
       },
       receive: (method, params) => isPresent() && this.#receive(method, params),
     })
-    const isBetter = !this.#link || this.#complaint === 'stops' || link.carrier.hasDatastore
+    const isBetter = !this.#link || this.#complaint === 'outdated' || link.carrier.hasDatastore
     if (isBetter && !this.#isContent) this.#adopt(link)
     else void link.connection.stop()
   }
@@ -158,12 +196,15 @@ export class Uplink {
     this.#links.add(link)
     this.#complaint = link.carrier.hasDatastore ? undefined : 'no-datastore'
     if (this.#self) link.connection.notify(linkMethods.introduce, this.#self)
+    this.#failures.clear()
+    this.#follower?.onLink(link.connection)
     logger.info('linked to a control plane', { carrier: link.carrier.name })
     void link.connection.closed.then((error) => {
       this.#links.delete(link)
       if (link !== this.#link) return
       this.#link = undefined
-      this.#failure = error
+      this.#loss = error
+      this.#follower?.onLink(undefined)
       this.#pause.abort()
       if (!this.#stopping.signal.aborted) logger.warn('link to the control plane lost', { error })
     })
@@ -171,10 +212,11 @@ export class Uplink {
 
   #receive(method: string, params: unknown): void {
     if (method === linkMethods.position) this.#onPosition?.(z.int().parse(params))
-    else if (method === linkMethods.move) this.#complain('stops')
+    else if (method === linkMethods.move) this.relink()
+    else this.#follower?.receive(method, params)
   }
 
-  #complain(complaint: 'no-datastore' | 'stops'): void {
+  #complain(complaint: 'no-datastore' | 'outdated'): void {
     this.#complaint = complaint
     this.#pause.abort()
   }

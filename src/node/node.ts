@@ -7,11 +7,12 @@ import { releaseStartGarbage } from '../base/node-internals/start-garbage.ts'
 import { openAdmin } from './steps/admin.ts'
 import { createAgent } from './steps/agent.ts'
 import { openControl } from './steps/control.ts'
-import { openDatabase } from './steps/database.ts'
+import { openDatastore } from './steps/datastore.ts'
 import { applyFiles } from './steps/files.ts'
 import { type NodeOptions, openHost } from './steps/host.ts'
 import { startJobs } from './steps/jobs.ts'
 import { joinCluster } from './steps/joining.ts'
+import { startMetrics } from './steps/metrics.ts'
 import { NodeLife } from './steps/node-life.ts'
 import { readListenerSetup } from './steps/node-setup.ts'
 import { watchProblems } from './steps/problems.ts'
@@ -65,17 +66,22 @@ async function runSteps(options: NodeOptions, life: NodeLife) {
   const host = await openHost(options, life)
   const setup = await readListenerSetup(options.config, host)
   const withStatus = await step(openStatusListener(host, setup))
-  const withDatabase = await step(openDatabase(withStatus))
-  const withAgent = await step(createAgent(withDatabase))
+  const withDatastore = await step(openDatastore(withStatus))
+  const withAgent = await step(createAgent(withDatastore))
   // The workers receive the whole tables while the agent loads them.
   const withWorkers = await step(launchWorkers(withAgent))
   const joined = await step(joinCluster(withWorkers))
   const withFiles = await step(applyFiles(joined))
   const withProblems = await step(watchProblems(withFiles))
   const withProxy = await step(openProxy(withProblems))
-  // A job can make another server call the proxy's ports.
-  const withJobs = startJobs(withProxy)
-  const node = await step(openAdmin(withJobs))
+  const node = startMetrics(withProxy)
+  const { database, links } = node.datastore
+  if (links) await step((await import('./steps/carrier.ts')).openCarrier(node))
+  if (database) {
+    // A job can make another server call the proxy's ports.
+    startJobs(node, database)
+    await step(openAdmin(node, database))
+  }
   // Commands reach a node that serves. Only a node that has to wait for Postgres has opened this port
   // earlier.
   await step(openControl(node))

@@ -21,6 +21,7 @@ import {
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
+import { roleFaults, roleWarnings } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
@@ -35,7 +36,7 @@ const serverDefaults = {
   'postgres.database': 'troop',
 } as const satisfies Partial<Values>
 
-/** Without `database`, the node runs the embedded server. */
+/** Without `database`, the node runs the embedded server, or is a data plane. */
 type Server =
   | { readonly database: undefined }
   | { readonly [Name in keyof typeof serverDefaults]: NonNullable<Values[Name]> }
@@ -111,6 +112,7 @@ export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfi
       ...shortOfFiles(config, filesMax),
       ...listenerWarnings(config),
       ...tokenWarnings(config),
+      ...roleWarnings(config),
     ],
   }
 }
@@ -135,6 +137,10 @@ export function maskConfiguration(config: Config): Readonly<Record<string, unkno
 /** Names the files that the node applies, for messages. The list is empty if the node applies no file. */
 export function appliedNames({ apply, apply_text }: Config): readonly string[] {
   return apply_text === undefined ? apply : [...apply, 'apply_text']
+}
+
+export function runsEmbedded({ database, role }: Config): boolean {
+  return database === undefined && role !== 'data_plane'
 }
 
 /** Nodes that share a Postgres server need one writer, so they never pass for Kongs without a database. */
@@ -275,7 +281,12 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
       remedy: `use 127.0.0.1:${values.cluster_listen_rpc.port}`,
     })
   }
-  faults.push(...pairFaults(values), ...userFaults(values), ...signInFaults(loaded))
+  faults.push(
+    ...pairFaults(values),
+    ...userFaults(values),
+    ...signInFaults(loaded),
+    ...roleFaults(values, loaded.faults),
+  )
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
     faults.push({

@@ -10,6 +10,10 @@ export type CertificateOwner = (typeof certificateOwners)[number]
 /** The certificate or the key of an owner. */
 export type PairPart = `${CertificateOwner}_${'cert' | 'key'}`
 
+/** The files of a link. Each is given as a path, or as a text in `<name>_text`. */
+export const linkFiles = ['cluster_cert', 'cluster_cert_key', 'cluster_ca_cert'] as const
+export type LinkFile = (typeof linkFiles)[number]
+
 /** Returns the setting that gives the part, or undefined if it is not given. */
 export function settingOf(part: PairPart, values: Values): `${PairPart}_${'path' | 'text'}` | undefined {
   return ([`${part}_path`, `${part}_text`] as const).find((name) => values[name] !== undefined)

@@ -16,6 +16,13 @@ export const listenerSettings = {
 
 export const adminSettings = [...listenerSettings.kong08Admin, ...listenerSettings.admin] as const
 
+/** The ports for other nodes, by role. */
+export const clusterListeners = {
+  traditional: ['cluster_listen'],
+  control_plane: ['cluster_listen', 'cluster.data_plane_listen'],
+  data_plane: [],
+} as const
+
 /** Returns the listeners of several settings as one list. */
 export function listenersOf<Name extends SettingName>(
   values: Readonly<Record<NoInfer<Name>, readonly Listener[] | undefined>>,
@@ -95,7 +102,7 @@ function openListeners(values: Values): (readonly [SettingName, Listener])[] {
     ...Object.values(listenerSettings).flat(),
     'stream_listen',
     'status_listen',
-    'cluster_listen',
+    ...clusterListeners[values.role],
     'cluster_listen_rpc',
   ] as const
   return names.flatMap((name) => [values[name] ?? []].flat().map((listener) => [name, listener] as const))

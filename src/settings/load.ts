@@ -20,6 +20,7 @@ import {
   shown,
   withoutLogin,
 } from './parse.ts'
+import { forRole } from './roles.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
@@ -73,9 +74,10 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
     if (folder !== undefined)
       ofKong = translateVariables(variables, { ...around, vaultFiles: await readVaultFolder(folder) })
   }
-  const merged = await withSecretFiles(merge([ofKong, ...own], { home, cwd }))
-  const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
-  const fromKong = ofKong.given.map(({ name }) => name)
+  const used = forRole(merge([ofKong, ...own], { home, cwd }).values.role, ofKong, own)
+  const merged = await withSecretFiles(merge([used.defaults, used.kong, ...used.own], { home, cwd }))
+  const hidden = used.kong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
+  const fromKong = used.kong.given.map(({ name }) => name)
   const templates = await checkTemplates(merged, fromKong)
   return {
     ...merged,

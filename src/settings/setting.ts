@@ -63,6 +63,7 @@ export type Setting = Common &
 export type Form =
   | 'ip-or-cidr'
   | 'host'
+  | 'address'
   | 'header'
   | 'response-header'
   | 'upstream-header'

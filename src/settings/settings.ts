@@ -9,6 +9,7 @@ import { bodySettings } from './topics/body.ts'
 import { clusterSettings } from './topics/cluster.ts'
 import { dnsSettings } from './topics/dns.ts'
 import { eventLogSettings } from './topics/event-log.ts'
+import { hybridSettings } from './topics/hybrid.ts'
 import { ignoredSettings } from './topics/ignored.ts'
 import { nodeSettings } from './topics/node.ts'
 import { observabilitySettings } from './topics/observability.ts'
@@ -28,6 +29,7 @@ export const settings = {
   ...dnsSettings,
   ...eventLogSettings,
   ...clusterSettings,
+  ...hybridSettings,
   ...ignoredSettings,
 } as const satisfies Record<string, Setting>
 

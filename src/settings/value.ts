@@ -6,7 +6,14 @@ import { domainToASCII } from 'node:url'
 import { parseDuration } from '../base/duration.ts'
 import { isUrl, parseOrigin } from '../base/http/url.ts'
 import { splitList } from '../base/list.ts'
-import { type Address, canonicalHost, parseAddress, parseHost, unbracketed } from '../base/net/address.ts'
+import {
+  type Address,
+  canonicalHost,
+  formatAddress,
+  parseAddress,
+  parseHost,
+  unbracketed,
+} from '../base/net/address.ts'
 import { validateRange } from '../base/net/address-list.ts'
 import { type Listener, parseFlag } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
@@ -293,6 +300,13 @@ const forms: Readonly<
   'port-map': {
     parse: (text) => (/^\d+:\d+$/.test(text) && text.split(':').map(Number).every(isPort) ? text : undefined),
     reason: (text) => `${text} is not a public port and the port of a listener, such as 443:8443`,
+  },
+  address: {
+    parse(text) {
+      const address = parseAddress(text)
+      return address && isPort(address.port) && parseHost(address.host) ? formatAddress(address) : undefined
+    },
+    reason: (text) => `${text} is not a host with a port, such as gateway.example.com:8005`,
   },
   'name-server': {
     parse: parseNameServer,

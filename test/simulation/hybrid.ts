@@ -59,6 +59,10 @@ const unwatched: SessionWatcher = {
   registers() {},
 }
 
+function unsimulated(): never {
+  throw new TypeError('an agent does not use this part of a carrier')
+}
+
 export function carrierOf(
   machine: Machine,
   session: Session,
@@ -89,9 +93,15 @@ export function carrierOf(
     isAway,
     fault: () => agent.datastoreFault,
     poolSize: 10,
+    schema: unsimulated,
+    countAll: unsimulated,
+    marks: unsimulated,
+    notes: { read: unsimulated, noteOtherCluster: unsimulated },
+    suspects: { readAll: unsimulated, readOne: unsimulated },
   })
   const carrier = new Carrier({
     streams: wireOf(machine),
+    permits: { connect: unsimulated },
     calls,
     links: options.links,
     self: () => agent.cluster.name,

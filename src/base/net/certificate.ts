@@ -31,7 +31,7 @@ export interface Validity {
 }
 
 /** Leaves time to order another certificate by hand. */
-const warningMs = 14 * 24 * 60 * 60 * 1000
+const usualWarningMs = 14 * 24 * 60 * 60 * 1000
 /**
  * Short-lived certificates are renewed when a third of their life is left, so at a sixth the renewal has
  * failed.
@@ -45,7 +45,11 @@ export function validityOf(pem: string): Validity | undefined {
 }
 
 /** Returns the warning about a certificate that has ended, or ends soon. */
-export function describeEnd({ fromMs, toMs }: Validity, nowMs: number): string | undefined {
+export function describeEnd(
+  { fromMs, toMs }: Validity,
+  nowMs: number,
+  warningMs = usualWarningMs,
+): string | undefined {
   if (toMs - nowMs > Math.min(warningMs, (toMs - fromMs) * warningShare)) return undefined
   const time = new Date(toMs).toISOString().replace('.000Z', 'Z')
   return toMs <= nowMs ? `the certificate has expired at ${time}` : `the certificate expires at ${time}`

@@ -60,7 +60,8 @@ export interface ReceiptStorage {
 export interface Applicant {
   /** Undefined if the working directory has no name. */
   readonly name: string | undefined
-  readonly address: string
+  /** Undefined for a data plane, which no node dials. */
+  readonly address: string | undefined
   /**
    * Keys that only the receipt has are ignored: a plugin that is missing now blocks only the requests that
    * need it.
@@ -90,7 +91,7 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   const [changed] =
     Object.entries({
       ...applicant.circumstances,
-      'the advertised address': applicant.address,
+      'the advertised address': applicant.address ?? address,
       'the node name': applicant.name,
     }).find(([subject, value]) => before[subject] !== value) ?? []
   if (changed) return `${changed} has changed since the copy was made`

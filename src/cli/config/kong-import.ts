@@ -6,7 +6,7 @@ import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { DatabaseOptions } from '../../datastore/postgres/database.ts'
 import { noteExpectation } from '../../datastore/postgres/notes.ts'
-import { openDatastore } from '../../node/host/datastore.ts'
+import { openPostgres } from '../../node/host/datastore.ts'
 import { loadPlugins } from '../../node/host/plugins.ts'
 import { waitForNodes } from '../../node/kong-import/confirmation.ts'
 import { ImportRefused, KongNotFound } from '../../node/kong-import/errors.ts'
@@ -101,7 +101,7 @@ async function sourceOptions({ from, loaded: { config } }: ImportRequest): Promi
       "name Kong's database with --from <url>",
     )
   // Only the embedded server would need a release.
-  return (await openDatastore(config, services, new CleanupStack())).options
+  return (await openPostgres(config, services, new CleanupStack())).options
 }
 
 function printCounts(printer: Printer, { counts }: Inventory): void {

@@ -16,19 +16,21 @@ const graceMs = 30_000
  * milliseconds, so an attacker would need ten thousand connections per second to keep it out, instead of 64
  * in half a minute.
  */
-const slotsMax = 64
+const usualSlots = 64
 
 type OnFailed = (reason: 'too-slow' | 'too-many' | 'no-handshake', from: string) => void
 
 export class PendingHandshakes {
   readonly #clock: Clock
   readonly #onFailed: OnFailed
+  readonly #slotsMax: number
   /** By remote address and port, oldest first. */
   readonly #waiting = new Map<string, { socket: Socket; timer: Timer }>()
 
-  constructor(clock: Clock, onFailed: OnFailed) {
+  constructor(clock: Clock, onFailed: OnFailed, slotsMax = usualSlots) {
     this.#clock = clock
     this.#onFailed = onFailed
+    this.#slotsMax = slotsMax
   }
 
   get size(): number {
@@ -38,7 +40,7 @@ export class PendingHandshakes {
   add(socket: Socket): void {
     const from = addressOf(socket)
     const [oldest] = this.#waiting.keys()
-    if (this.#waiting.size >= slotsMax && oldest !== undefined) this.#evict(oldest, 'too-many')
+    if (this.#waiting.size >= this.#slotsMax && oldest !== undefined) this.#evict(oldest, 'too-many')
     const timer = this.#clock.after(graceMs, () => this.#evict(from, 'too-slow'))
     this.#waiting.set(from, { socket, timer })
     socket.once('close', () => {

@@ -187,8 +187,14 @@ async function findPending(db: AnyDatabase, modules: readonly MigrationModule[])
   return compared.filter(({ pending }) => pending.length > 0)
 }
 
+/** Returns the records that `requireVersion` takes. */
+export async function readRequirements(db: AnyDatabase): Promise<string[]> {
+  const names = (await readRecords(db, ['migrations_core'])).map(({ name }) => name)
+  return names.filter((name) => name.startsWith(requirementPrefix))
+}
+
 /** @throws {DatastoreTooNew} */
-function requireVersion(records: readonly string[]): void {
+export function requireVersion(records: readonly string[]): void {
   const own = packageVersion()
   for (const record of records) {
     if (!record.startsWith(requirementPrefix)) continue
@@ -405,7 +411,7 @@ function recordTable({ name }: MigrationModule): string {
 }
 
 /** Module names contain no `_`. */
-function moduleOf(table: string): string {
+export function moduleOf(table: string): string {
   return table.slice(recordTablePrefix.length).replaceAll('_', '-')
 }
 

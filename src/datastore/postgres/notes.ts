@@ -12,6 +12,22 @@ export type Expectation = (typeof expectations)[number]
 /** The names are stored, so the list only ever grows. */
 export type NoteName = Expectation | 'imported'
 
+/** What a running node does with the notes. */
+export interface Notes {
+  readonly read: () => Promise<readonly Expectation[]>
+  /** Writes past the gate, which refuses the datastore of another cluster. */
+  readonly noteOtherCluster: () => Promise<void>
+  readonly forgetOtherCluster: () => Promise<void>
+}
+
+export function postgresNotes(database: Readonly<Record<'primary' | 'ungated', AnyDatabase>>): Notes {
+  return {
+    read: () => readExpectations(database.primary),
+    noteOtherCluster: () => noteExpectation(database.ungated, 'other-cluster'),
+    forgetOtherCluster: () => forgetOtherCluster(database.primary),
+  }
+}
+
 /**
  * The time that nodes of another cluster get to leave their note in new tables. They inspect a datastore that
  * they cannot use every 250 ms (event-log/head-poller.ts).

@@ -21,6 +21,20 @@ export interface SuspectTable {
   readonly suspects: Suspects
 }
 
+export interface SuspectRows {
+  /** See `readSuspects`. */
+  readonly readAll: (tables: readonly SuspectTable[]) => Promise<ReadonlyMap<string, readonly Row[]>>
+  /** See `readSuspect`. */
+  readonly readOne: (table: string, id: string) => Promise<Row | undefined>
+}
+
+export function postgresSuspects(database: Database): SuspectRows {
+  return {
+    readAll: (tables) => readSuspects(database, tables),
+    readOne: (table, id) => readSuspect(database, table, id),
+  }
+}
+
 /** Of each table. They arrive in one reply, which the main thread parses at once. */
 const rowsMax = 5000
 

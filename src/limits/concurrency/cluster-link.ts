@@ -2,10 +2,9 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import { isInMesh, type Member } from '../../cluster/membership/member.ts'
 import type { Peer } from '../../cluster/transport/transport.ts'
-import type { PermitAsk } from '../../plugins/api/shipped.ts'
 import { type PermitBatch, type PermitMessage, permitsMethod } from './message.ts'
 import { PeerOutbox } from './peer-outbox.ts'
-import { type PermitEffects, PermitState } from './permit-state.ts'
+import { type ClaimAsk, type PermitEffects, PermitState } from './permit-state.ts'
 import { View } from './view.ts'
 
 export interface PermitCluster {
@@ -26,7 +25,7 @@ const callLimitMs = 5000
 const tickMs = 250
 
 export class ClusterLink {
-  readonly state: PermitState
+  readonly #state: PermitState
   readonly #cluster: PermitCluster
   readonly #clock: Clock
   readonly #watches: readonly { end(): void }[]
@@ -39,23 +38,31 @@ export class ClusterLink {
   constructor(cluster: PermitCluster, clock: Clock, onVerdict: PermitEffects['onVerdict']) {
     this.#cluster = cluster
     this.#clock = clock
-    this.state = new PermitState(this.#view(), { send: (to, message) => this.#send(to, message), onVerdict })
+    this.#state = new PermitState(this.#view(), { send: (to, message) => this.#send(to, message), onVerdict })
     this.#watches = [
       cluster.watchMembers(() => this.#update()),
       cluster.watchPeers((name) => this.#onPeerChanged(name)),
     ]
   }
 
-  claim(id: number, ask: PermitAsk): void {
-    this.state.claim(id, ask)
-    if (this.state.dependsOnOthers) this.#tickSoon()
+  claim(id: number, ask: ClaimAsk): void {
+    this.#state.claim(id, ask)
+    if (this.#state.dependsOnOthers) this.#tickSoon()
+  }
+
+  expire(id: number): void {
+    this.#state.expire(id)
+  }
+
+  release(id: number): void {
+    this.#state.release(id)
   }
 
   receive({ from, number, messages }: PermitBatch): void {
     if (number <= (this.#lastReceived.get(from) ?? 0)) return
     this.#lastReceived.set(from, number)
-    for (const message of messages) this.state.receive(from, message)
-    if (this.state.dependsOnOthers) this.#tickSoon()
+    for (const message of messages) this.#state.receive(from, message)
+    if (this.#state.dependsOnOthers) this.#tickSoon()
   }
 
   stop(): void {
@@ -71,14 +78,14 @@ export class ClusterLink {
   }
 
   #update(): void {
-    this.state.setView(this.#view())
+    this.#state.setView(this.#view())
   }
 
   #onPeerChanged(name: string): void {
     this.#outboxes.get(name)?.close()
     this.#outboxes.delete(name)
     this.#lastReceived.delete(name)
-    this.state.reset(name)
+    this.#state.reset(name)
     // A node that registers again can have a new name and new members, and only its connections show that.
     this.#update()
   }
@@ -102,7 +109,7 @@ export class ClusterLink {
         const batch: PermitBatch = { from: this.#cluster.name, number: ++this.#lastSent, messages }
         return peer.call(permitsMethod, batch, callLimitMs)
       },
-      onFailure: () => this.state.reset(to),
+      onFailure: () => this.#state.reset(to),
       clock: this.#clock,
     })
     this.#outboxes.set(to, outbox)
@@ -113,9 +120,9 @@ export class ClusterLink {
     this.#timer ??= this.#clock.after(tickMs, () => {
       this.#timer = undefined
       this.#update()
-      this.state.tick(this.#clock.monotonic(), (name) => this.#outboxes.get(name)?.isFailing === false)
-      if (this.state.isSettled && !this.state.dependsOnOthers) return
-      for (const name of this.state.others) this.#outboxTo(name)?.probe()
+      this.#state.tick(this.#clock.monotonic(), (name) => this.#outboxes.get(name)?.isFailing === false)
+      if (this.#state.isSettled && !this.#state.dependsOnOthers) return
+      for (const name of this.#state.others) this.#outboxTo(name)?.probe()
       this.#tickSoon()
     })
   }

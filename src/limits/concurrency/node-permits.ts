@@ -2,13 +2,20 @@
 // them.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { answerLimits } from '../../cluster/answer-limits.ts'
-import type { PermitAsk, PermitOutcome } from '../../plugins/api/shipped.ts'
+import type { PermitOutcome } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
 import { ClusterLink, type PermitCluster } from './cluster-link.ts'
 import { permitBatch } from './message.ts'
 import type { PermitOrder, PermitReply } from './permit-client.ts'
+import type { ClaimAsk } from './permit-state.ts'
 
 type RefusalReason = Exclude<PermitOutcome, 'granted' | 'withdrawn'>
+
+/** Decides about the claims of a node: the mesh, or the carrier of a data plane (hybrid/permits.ts). */
+export type PermitDecider = Pick<ClusterLink, 'claim' | 'expire' | 'release' | 'receive' | 'stop'>
+
+/** @param isAlone  true if this node has decided without the others */
+export type OnOutcome = (id: number, outcome: 'granted' | RefusalReason, isAlone: boolean) => void
 
 export interface PermitCounts {
   held: number
@@ -20,6 +27,8 @@ export interface PermitCounts {
 
 /** The agent's end of a `PermitClient`. */
 export interface WorkerPermits {
+  /** The number of open claims. */
+  readonly size: number
   order(orders: readonly PermitOrder[]): void
   /** Releases all claims of a worker that has ended. */
   close(): void
@@ -45,17 +54,22 @@ export class NodePermits {
     fallbacks: 0,
     refused: { full: 0, timeout: 0, unanswered: 0 },
   }
-  readonly #cluster: PermitCluster
+  readonly #makeDecider: (onOutcome: OnOutcome) => PermitDecider
   readonly #clock: Clock
   readonly #ackTimeoutMs: () => number
   readonly #claims = new Map<number, OpenClaim>()
   /** Undefined until the first claim or message. */
-  #openLink: ClusterLink | undefined
+  #madeDecider: PermitDecider | undefined
   #lastId = 0
 
   /** @param ackTimeoutMs  returns `cluster.ack_timeout`; without it, a verdict gets the shortest time */
-  constructor(cluster: PermitCluster, clock: Clock, ackTimeoutMs = () => 0) {
-    this.#cluster = cluster
+  constructor(
+    cluster: PermitCluster,
+    clock: Clock,
+    ackTimeoutMs = () => 0,
+    makeDecider = (onOutcome: OnOutcome): PermitDecider => new ClusterLink(cluster, clock, onOutcome),
+  ) {
+    this.#makeDecider = makeDecider
     this.#clock = clock
     this.#ackTimeoutMs = ackTimeoutMs
   }
@@ -63,10 +77,14 @@ export class NodePermits {
   connect(send: (replies: readonly PermitReply[]) => void): WorkerPermits {
     const worker: WorkerEnd = { ids: new Map(), reply: batcher(send) }
     return {
+      get size() {
+        return worker.ids.size
+      },
       order: (orders) => {
         for (const { id, ask } of orders) {
+          // A data plane may repeat an id, whose first claim could otherwise never be released.
+          this.#release(worker.ids.get(id))
           if (ask) this.#claim(worker, id, ask)
-          else this.#release(worker.ids.get(id))
         }
       },
       close: () => {
@@ -81,29 +99,30 @@ export class NodePermits {
    * @throws if it is invalid
    */
   receive(params: unknown): null {
-    this.#link.receive(permitBatch.parse(params))
+    this.#decider.receive(permitBatch.parse(params))
     return null
   }
 
   stop(): void {
-    this.#openLink?.stop()
+    this.#madeDecider?.stop()
   }
 
-  get #link(): ClusterLink {
-    this.#openLink ??= new ClusterLink(this.#cluster, this.#clock, (id, verdict, isFromShare) => {
-      if (isFromShare && verdict === 'granted') this.counts.fallbacks++
-      this.#conclude(id, verdict)
+  get #decider(): PermitDecider {
+    this.#madeDecider ??= this.#makeDecider((id, outcome, isAlone) => {
+      if (isAlone && outcome === 'granted') this.counts.fallbacks++
+      this.#conclude(id, outcome)
     })
-    return this.#openLink
+    return this.#madeDecider
   }
 
-  #claim(worker: WorkerEnd, workerId: number, ask: PermitAsk): void {
+  #claim(worker: WorkerEnd, workerId: number, ask: ClaimAsk): void {
     const id = ++this.#lastId
     const claim: OpenClaim = { worker, workerId, isHeld: false, timer: undefined }
     this.#claims.set(id, claim)
     worker.ids.set(workerId, id)
     this.counts.waiting++
-    this.#link.claim(id, ask)
+    this.#decider.claim(id, ask)
+    if (ask.isHeld) this.#conclude(id, 'granted')
     if (!claim.isHeld && this.#claims.has(id))
       claim.timer = this.#clock.after(ask.waitMs, () => this.#expire(id, claim))
   }
@@ -111,9 +130,9 @@ export class NodePermits {
   #expire(id: number, claim: OpenClaim): void {
     claim.timer = this.#clock.after(answerLimits(this.#ackTimeoutMs()).verdictMs, () => {
       this.#conclude(id, 'unanswered')
-      this.#link.state.release(id)
+      this.#decider.release(id)
     })
-    this.#link.state.expire(id)
+    this.#decider.expire(id)
   }
 
   #conclude(id: number, outcome: 'granted' | RefusalReason): void {
@@ -135,7 +154,7 @@ export class NodePermits {
   #release(id: number | undefined): void {
     if (id === undefined) return
     this.#forget(id, this.#claims.get(id) as OpenClaim)
-    this.#link.state.release(id)
+    this.#decider.release(id)
   }
 
   #forget(id: number, { worker, workerId, isHeld, timer }: OpenClaim): void {

@@ -1,11 +1,12 @@
 // The permits of limit-conn as a worker asks the agent for them.
 import type { PermitAsk, PermitOutcome, Permits, RequestPermit } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
+import type { ClaimAsk } from './permit-state.ts'
 
 /** Without `ask`, it releases the claim. The id is the worker's own. */
 export interface PermitOrder {
   readonly id: number
-  readonly ask?: PermitAsk
+  readonly ask?: ClaimAsk
 }
 
 export interface PermitReply {

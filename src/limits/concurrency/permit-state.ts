@@ -14,6 +14,11 @@ export interface PermitEffects {
   onVerdict(id: number, verdict: Verdict, isFromShare: boolean): void
 }
 
+export interface ClaimAsk extends PermitAsk {
+  /** True for a permit that a data plane holds already. The claim takes no turn, and gets no verdict. */
+  readonly isHeld?: boolean
+}
+
 export class PermitState {
   readonly #claims = new Map<number, Claim & { readonly isLocal: boolean }>()
   readonly #local: Ledger<Claim>
@@ -58,8 +63,8 @@ export class PermitState {
   }
 
   /** @param id  higher than all before */
-  claim(id: number, { key, conn, burst, policy }: Omit<PermitAsk, 'waitMs'>): void {
-    const claim = { id, key, conn, burst, isHeld: false, isLate: false, isLocal: policy === 'local' }
+  claim(id: number, { key, conn, burst, policy, isHeld = false }: Omit<ClaimAsk, 'waitMs'>): void {
+    const claim = { id, key, conn, burst, isHeld, isLate: false, isLocal: policy === 'local' }
     this.#claims.set(id, claim)
     this.#pass(id, 'add')
   }

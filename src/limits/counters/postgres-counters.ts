@@ -1,108 +1,8 @@
-// Counts batches of all workers in Postgres. It runs one statement at a time and collects further batches for
-// the next one.
+// Counts requests in Postgres, with one statement for each table.
 import { sql } from 'kysely'
-import type { Clock } from '../../base/clock.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
-import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
-import { CountersAway } from '../../plugins/kit/limits/errors.ts'
-
-/**
- * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
- * noticed.
- */
-const statementMs = 2000
-
-/** Counters per statement. It holds their locks until the end, about 100 µs each. */
-const requestsMax = 500
-
-export interface PostgresCountersOptions {
-  readonly database: Database
-  /** True while Postgres counts as unreachable. Then no query is sent. */
-  readonly isAway: () => boolean
-  readonly clock: Clock
-}
-
-export class PostgresCounters {
-  readonly #options: PostgresCountersOptions
-  #queue: Batch[] = []
-  #busy = false
-  /** True after the running statement has exceeded its time. New calls fail at once. */
-  #isLate = false
-
-  constructor(options: PostgresCountersOptions) {
-    this.#options = options
-  }
-
-  /**
-   * Returns results in the same order.
-   * @throws {CountersAway}
-   */
-  async count(requests: readonly CountRequest[]): Promise<readonly CountResult[]> {
-    if (this.#options.isAway()) throw new CountersAway('the datastore does not answer')
-    if (this.#isLate) throw timeoutError()
-    const { promise, resolve, reject } = Promise.withResolvers<readonly CountResult[]>()
-    this.#queue.push({ requests, resolve, reject })
-    if (!this.#busy) void this.#work()
-    return promise
-  }
-
-  async #work(): Promise<void> {
-    this.#busy = true
-    while (this.#queue.length > 0) await this.#countAll(this.#next())
-    this.#busy = false
-  }
-
-  /** Takes at least one batch, and as many as fit into a statement. */
-  #next(): Batch[] {
-    let requests = 0
-    const beyond = this.#queue.findIndex((batch) => {
-      requests += batch.requests.length
-      return requests > requestsMax
-    })
-    return this.#queue.splice(0, beyond < 0 ? this.#queue.length : Math.max(1, beyond))
-  }
-
-  /** Resolves when the statement has ended, perhaps after its callers gave up. */
-  async #countAll(batches: readonly Batch[]): Promise<void> {
-    const timer = this.#options.clock.after(statementMs, () => {
-      this.#isLate = true
-      rejectAll([...batches, ...this.#queue.splice(0)], timeoutError())
-    })
-    try {
-      const results = await this.#query(batches.flatMap(({ requests }) => requests))
-      let first = 0
-      for (const { requests, resolve } of batches) {
-        resolve(results.slice(first, first + requests.length))
-        first += requests.length
-      }
-    } catch (cause) {
-      rejectAll(batches, new CountersAway('the datastore did not count the requests', cause))
-    } finally {
-      timer.cancel()
-      this.#isLate = false
-    }
-  }
-
-  async #query(requests: readonly CountRequest[]): Promise<CountResult[]> {
-    const results = new Array<CountResult>(requests.length)
-    const numbered = requests.map((request, number) => ({ request, number }))
-    for (const [table, group] of Map.groupBy(numbered, ({ request }) => request.table)) {
-      const body = JSON.stringify(group.map(({ request }) => request))
-      const query = sql<CountedRow>`select * from ${sql.id(`count_${table}`)}(${body}::jsonb)`
-      const { rows } = await query.execute(this.#options.database.urgent)
-      for (const { place, granted, used_now: used, left_ms: leftMs } of rows) {
-        results[group[place]?.number as number] = { granted, used, leftMs }
-      }
-    }
-    return results
-  }
-}
-
-interface Batch {
-  readonly requests: readonly CountRequest[]
-  readonly resolve: (results: readonly CountResult[]) => void
-  readonly reject: (error: unknown) => void
-}
+import type { CountResult } from '../../plugins/kit/limits/batch.ts'
+import type { CountAll } from './counter-queue.ts'
 
 /** Result of `count_<table>` for each request, see plugins/kit/limits/counter-table.ts. */
 interface CountedRow {
@@ -112,10 +12,18 @@ interface CountedRow {
   readonly left_ms: number[]
 }
 
-function rejectAll(batches: readonly Batch[], error: CountersAway): void {
-  for (const { reject } of batches) reject(error)
-}
-
-function timeoutError(): CountersAway {
-  return new CountersAway(`the datastore did not count the requests within ${statementMs} ms`)
+export function postgresCounters(database: Database): CountAll {
+  return async (requests) => {
+    const results = new Array<CountResult>(requests.length)
+    const numbered = requests.map((request, number) => ({ request, number }))
+    for (const [table, group] of Map.groupBy(numbered, ({ request }) => request.table)) {
+      const body = JSON.stringify(group.map(({ request }) => request))
+      const query = sql<CountedRow>`select * from ${sql.id(`count_${table}`)}(${body}::jsonb)`
+      const { rows } = await query.execute(database.urgent)
+      for (const { place, granted, used_now: used, left_ms: leftMs } of rows) {
+        results[group[place]?.number as number] = { granted, used, leftMs }
+      }
+    }
+    return results
+  }
 }

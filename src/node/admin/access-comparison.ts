@@ -1,10 +1,12 @@
 // Finds the access settings in which nodes differ: the question to the nodes, and the answer of each. The
 // answers are digests, by which a guessed token could be tested, so only names of nodes leave this file.
+
 import { createHmac } from 'node:crypto'
 import { z } from 'zod'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { isInMesh } from '../../cluster/membership/member.ts'
 import type { AccessDifference } from '../../reports/node-reports.ts'
 import { requiresToken } from '../../settings/admin-tokens.ts'
 import { type Config, signInOf } from '../../settings/config.ts'
@@ -28,7 +30,11 @@ export async function compareAccess(
   cluster: Pick<Cluster, 'ask'>,
   random: Random,
 ): Promise<AccessDifference[]> {
-  const replies = await cluster.ask(method, { salt: random.hex(16) }, { limitMs, isReport: true })
+  const replies = await cluster.ask(
+    method,
+    { salt: random.hex(16) },
+    { limitMs, isReport: true, only: isInMesh },
+  )
   const digests = [...replies].flatMap(([node, reply]) => {
     const bySetting = 'value' in reply ? answer.safeParse(reply.value).data : undefined
     return Object.entries(bySetting ?? {}).map(([setting, digest]) => ({ node, setting, digest }))

@@ -21,6 +21,8 @@ export interface WaitingRoomOptions {
   readonly pair: KeyPair | undefined
   /** A supervisor runs the node, so it waits without a limit, unless the start is strict. */
   readonly foreground: boolean
+  /** Names the datastore in messages. Default: `Postgres`. */
+  readonly awaited?: string
   readonly workers: () => Health['workers']
   /** Called once, when the wait begins. */
   readonly onOpen: () => Promise<void>
@@ -90,17 +92,17 @@ export class WaitingRoom {
 
   /** Says why the node waits, and answers probes from now on. */
   async #announce(error: unknown, obstacle?: string): Promise<void> {
-    const { onOpen, report, services } = this.#options
+    const { awaited = 'Postgres', onOpen, report, services } = this.#options
     const failure = withObstacle(error, obstacle)
     const before = this.#reason
     this.#reason = describeError(failure)
-    this.#publicReason = `the node waits for Postgres${obstacle ? `, since ${obstacle}` : ''}`
+    this.#publicReason = `the node waits for ${awaited}${obstacle ? `, since ${obstacle}` : ''}`
     if (before === this.#reason) return
     this.#opened ??= this.#listen().then(onOpen)
     await this.#opened
     const hint = failure instanceof TroopError ? failure.hint : undefined
     services.logger.scope('node').warn('waiting for the datastore', { reason: this.#reason, hint })
-    report(`Waiting for Postgres: ${this.#reason}`)
+    report(`Waiting for ${awaited}: ${this.#reason}`)
   }
 
   /** Probes are answered until `stop`, since the rest of the start takes time. */

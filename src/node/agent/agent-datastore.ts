@@ -27,7 +27,7 @@ export interface AgentDatastore {
   /** Opens the row images of events. The store seals and opens by itself. */
   readonly keyring: Keyring
   /** All of the above pass it. */
-  readonly gate: Pick<Gate, 'attach'>
+  readonly gate: Pick<Gate, 'attach' | 'onOtherCluster'>
 }
 
 /** The datastore of a node in the mesh. */

@@ -70,7 +70,7 @@ export interface AgentOptions {
  * Time to apply a committed write. If Postgres fails in between, the response says that the change is
  * committed but not applied here.
  */
-const applyLimitMs = 5000
+export const applyLimitMs = 5000
 
 export class Agent {
   readonly store: Store

@@ -4,20 +4,23 @@ import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
 import type { CopyFolder } from '../host/copy-folder.ts'
-import type { Datastore } from '../host/datastore.ts'
 import type { AgentOptions } from './agent.ts'
 
-/** @param plugins  returns the plugins of the last reload */
+/**
+ * @param datastore  its description
+ * @param plugins    returns the plugins of the last reload
+ */
 export function copyOptions(
   folder: CopyFolder | undefined,
   config: Config,
-  datastore: Datastore,
+  datastore: string,
   plugins: () => readonly Plugin[],
 ): Pick<AgentOptions, 'copy' | 'resumption'> {
   if (!folder) return {}
-  const describe = memoize((loaded: readonly Plugin[]) => circumstancesOf(datastore, loaded))
+  const describe = memoize((loaded: readonly Plugin[]) => circumstancesOf(config, datastore, loaded))
+  const isFar = config['cluster.profile'] === 'wan' || config.role === 'data_plane'
   return {
-    copy: { storage: folder.storage, isAskedFirst: config['cluster.profile'] === 'wan' },
+    copy: { storage: folder.storage, isAskedFirst: isFar },
     resumption: {
       receipts: folder.receipts,
       mode: modeOf(config),

@@ -2,9 +2,10 @@
 // them over.
 import { z } from 'zod'
 import type { WriteDelivery } from '../../admin/server/delivery.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { isInMesh } from '../../cluster/membership/member.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 
 /** Wire format: fields may only be added. */
@@ -30,6 +31,9 @@ const adoptMs = 1000
 /** Nodes write their heartbeat every 10 s. */
 const silentMsMax = 20_000
 
+/** The oldest data planes have had every verdict. Asking all would cost a fleet that starts n² calls. */
+const dataPlanesAsked = 3
+
 export class TargetMarks {
   /** For other nodes. */
   readonly answers: Answers
@@ -49,24 +53,45 @@ export class TargetMarks {
     return { applied: replies.length - lagging.length, of: replies.length, lagging }
   }
 
-  /** Copies the verdicts by hand of other nodes. Waits for the first reply, at most `adoptMs`. */
-  async adopt(cluster: Pick<Cluster, 'ask' | 'name' | 'registered'>, clock: Clock): Promise<void> {
+  /**
+   * Copies the verdicts by hand of other nodes. Waits for the first reply, at most `adoptMs`.
+   * @param readCollected  for a data plane; returns the result of `collect` on its carrier
+   */
+  async adopt(
+    cluster: Pick<Cluster, 'ask' | 'name' | 'registered' | 'members'>,
+    clock: Clock,
+    readCollected?: () => Promise<unknown>,
+  ): Promise<void> {
     // The verdicts are about addresses, so names have to be resolved first.
     await this.#monitor.settle()
+    if (readCollected) {
+      const adopted = readCollected().then(
+        (list) => this.#applyAll(list),
+        () => {},
+      )
+      return waitAtMost(clock, 2 * adoptMs, adopted)
+    }
     const endMs = clock.monotonic() + adoptMs
     const rows = await cluster.registered().catch(() => [])
     const isAlone = rows.every(({ name, silentMs }) => name === cluster.name || silentMs > silentMsMax)
     while (!(await this.#adoptOnce(cluster)) && !isAlone && clock.monotonic() < endMs) await clock.sleep(20)
   }
 
+  /** Returns the verdicts by hand of all nodes, for a data plane that starts. */
+  async collect(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<unknown[]> {
+    return [...(await readLists(cluster)).values()].flat()
+  }
+
   /** Returns false if no other node has answered. */
-  async #adoptOnce(cluster: Pick<Cluster, 'ask' | 'name'>): Promise<boolean> {
-    const all = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs })
-    const replies = [...all].filter(([name]) => name !== cluster.name)
-    const lists = replies.flatMap(([, reply]) => ('value' in reply ? [reply.value] : []))
-    for (const list of lists)
-      for (const mark of z.array(targetMark).safeParse(list).data ?? []) this.#apply(mark)
-    return lists.length > 0
+  async #adoptOnce(cluster: Pick<Cluster, 'ask' | 'name' | 'members'>): Promise<boolean> {
+    const lists = await readLists(cluster)
+    lists.delete(cluster.name)
+    for (const list of lists.values()) this.#applyAll(list)
+    return lists.size > 0
+  }
+
+  #applyAll(list: unknown): void {
+    for (const mark of z.array(targetMark).safeParse(list).data ?? []) this.#apply(mark)
   }
 
   #apply({ upstream, target, address, isHealthy }: TargetMark): object {
@@ -79,4 +104,16 @@ export class TargetMarks {
       marked.map(([target, address]) => ({ upstream, target, address, isHealthy: false })),
     )
   }
+}
+
+/** Returns the replies by the name of the node. */
+async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map<string, unknown>> {
+  const oldest = cluster
+    .members()
+    .filter((member) => !isInMesh(member) && member.status === 'alive')
+    .sort((a, b) => a.life - b.life)
+    .slice(0, dataPlanesAsked)
+  const only = (node: { name: string }) => isInMesh(node) || oldest.some(({ name }) => name === node.name)
+  const replies = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs, only })
+  return new Map([...replies].flatMap(([name, reply]) => ('value' in reply ? [[name, reply.value]] : [])))
 }

@@ -8,15 +8,15 @@ import type { MigrationModule } from '../../datastore/postgres/migrate.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
-import type { Config } from '../../settings/config.ts'
-import { type Datastore, migrationModules } from './datastore.ts'
+import { type Config, runsEmbedded } from '../../settings/config.ts'
+import { migrationModules } from './datastore.ts'
 import { findAdvertised } from './identity.ts'
 import { entitiesOf } from './plugins.ts'
 import { readName, workingDirAt } from './working-dir.ts'
 
 /** The embedded Postgres starts with the node, so a copy would serve no purpose. */
 export function keepsCopy(config: Config): boolean {
-  return config.database !== undefined && config['cluster.start_without_postgres'] !== 'never'
+  return !runsEmbedded(config) && config['cluster.start_without_postgres'] !== 'never'
 }
 
 export function modeOf(config: Config): Applicant['mode'] {
@@ -26,14 +26,21 @@ export function modeOf(config: Config): Applicant['mode'] {
 export async function applicantOf(config: Config): Promise<Omit<Applicant, 'circumstances'>> {
   return {
     name: await readName(workingDirAt(config.working_dir).nameFile),
-    address: formatAddress(findAdvertised(config).address),
+    address: config.role === 'data_plane' ? undefined : formatAddress(findAdvertised(config).address),
     mode: modeOf(config),
     refusesStale: config['cluster.on_stale'] === 'refuse',
   }
 }
 
-/** Each custom plugin has its own entry, so that a node can start without one of them. */
-export function circumstancesOf(datastore: Datastore, plugins: readonly Plugin[]): Receipt['circumstances'] {
+/**
+ * Each custom plugin has its own entry, so that a node can start without one of them.
+ * @param datastore  its description
+ */
+export function circumstancesOf(
+  { role }: Config,
+  datastore: string,
+  plugins: readonly Plugin[],
+): Receipt['circumstances'] {
   const custom = plugins
     .filter((plugin) => !kong08Plugins.includes(plugin))
     .filter(({ entities, migrations }) => entities.length + Object.keys(migrations).length > 0)
@@ -41,7 +48,8 @@ export function circumstancesOf(datastore: Datastore, plugins: readonly Plugin[]
   return {
     'the version of Troop': packageVersion(),
     'the schema of Troop': schemaHash(migrationModules(kong08Plugins), entitiesOf(kong08Plugins)),
-    'the address, database, schema or user of Postgres': datastore.description,
+    [role === 'data_plane' ? 'cluster_control_plane' : 'the address, database, schema or user of Postgres']:
+      datastore,
     'the host name': hostname(),
     ...Object.fromEntries(custom),
   }

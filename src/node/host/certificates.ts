@@ -3,22 +3,15 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { access, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { createSecureContext } from 'node:tls'
-import { describeEnd, validityOf } from '../../base/net/certificate.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
-import type { ConfigIssue } from '../../settings/errors.ts'
-import {
-  type CertificateOwner,
-  certificateOwners,
-  type PairPart,
-  settingOf,
-} from '../../settings/key-pairs.ts'
+import { type CertificateOwner, type PairPart, settingOf } from '../../settings/key-pairs.ts'
 import type { SystemServices } from './datastore.ts'
 import { CertificateUnusable, type NamedFile } from './errors.ts'
 import { makeSelfSigned } from './self-signed.ts'
 import type { WorkingDir } from './working-dir.ts'
 
-interface PemFile extends NamedFile {
+export interface PemFile extends NamedFile {
   /** The content, if a setting has it in place of a path. */
   readonly text?: string | undefined
 }
@@ -47,7 +40,8 @@ export async function loadPair(
   return (await loadNamedPair(owner, config)) ?? loadOwnPair(dir, services)
 }
 
-async function loadNamedPair(owner: CertificateOwner, config: Config): Promise<KeyPair | undefined> {
+/** @throws {CertificateUnusable} */
+export async function loadNamedPair(owner: CertificateOwner, config: Config): Promise<KeyPair | undefined> {
   const [certificate, key] = [fileOf(`${owner}_cert`, config), fileOf(`${owner}_key`, config)]
   return certificate && key && loadConfiguredPair({ certificate, key })
 }
@@ -91,45 +85,9 @@ export async function loadOwnPair(dir: WorkingDir, services: SystemServices): Pr
 
 /** @throws {CertificateUnusable} */
 export async function readAuthorities(file: NamedFile): Promise<string> {
-  const text = await read(file)
+  const text = await readPem(file)
   parseCertificate(file, text)
   return text
-}
-
-/** Faults of the certificate files that `config` names. */
-export async function certificateFaults(config: Config): Promise<ConfigIssue[]> {
-  const results = await Promise.allSettled([
-    loadNamedPair('ssl', config),
-    loadNamedPair('admin_api_ssl', config),
-    loadUpstreamAuthorities(config),
-  ])
-  return results.flatMap((result) => (result.status === 'rejected' ? [toConfigIssue(result.reason)] : []))
-}
-
-/**
- * Warns of the certificates that `config` names and that have ended, or end soon. They are served all the
- * same.
- */
-export async function certificateWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
-  const warnings: ConfigIssue[] = []
-  for (const owner of certificateOwners) {
-    const pair = await loadNamedPair(owner, config)
-    const validity = pair && validityOf(pair.certificate)
-    const reason = validity && describeEnd(validity, nowMs)
-    const property = settingOf(`${owner}_cert`, config)
-    if (reason && property) warnings.push({ property, reason, remedy: 'renew it, then run troop reload' })
-  }
-  return warnings
-}
-
-function toConfigIssue(error: unknown): ConfigIssue {
-  if (!(error instanceof CertificateUnusable)) throw error
-  const { file, why, hint } = error
-  return {
-    property: file.setting,
-    reason: `${file.path} ${why}`,
-    ...(hint !== undefined && { remedy: hint }),
-  }
 }
 
 async function makePair({ certificate, key }: PairFiles, { clock, random, logger }: SystemServices) {
@@ -150,7 +108,7 @@ async function makePair({ certificate, key }: PairFiles, { clock, random, logger
 }
 
 async function readPair(files: PairFiles): Promise<{ pair: KeyPair; expiresAt: number }> {
-  const pair = { certificate: await read(files.certificate), key: await read(files.key) }
+  const pair = { certificate: await readPem(files.certificate), key: await readPem(files.key) }
   const parsed = parseCertificate(files.certificate, pair.certificate)
   if (!parsed.checkPrivateKey(parseKey(files.key, pair.key))) {
     const why = `is not the key of the certificate in ${files.certificate.path}`
@@ -165,7 +123,8 @@ async function readPair(files: PairFiles): Promise<{ pair: KeyPair; expiresAt: n
   return { pair, expiresAt: parsed.validToDate.getTime() }
 }
 
-async function read(file: PemFile): Promise<string> {
+/** @throws {CertificateUnusable} */
+export async function readPem(file: PemFile): Promise<string> {
   try {
     return file.text ?? (await readFile(file.path, 'utf8'))
   } catch (cause) {
@@ -181,7 +140,8 @@ function parseCertificate(file: NamedFile, text: string): X509Certificate {
   }
 }
 
-function parseKey(file: NamedFile, text: string): KeyObject {
+/** @throws {CertificateUnusable} */
+export function parseKey(file: NamedFile, text: string): KeyObject {
   if (text.includes('ENCRYPTED')) {
     const hint = `openssl pkey -in ${file.path} -out <another file> writes it without`
     throw new CertificateUnusable(file, 'is protected by a passphrase', { hint })

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
+import { NeedsPostgres } from '../../cluster/errors.ts'
 import { prepareKeyring } from '../../datastore/keyring/keyring.ts'
 import { recordAgreement } from '../../datastore/postgres/agreement.ts'
 import type { Database, DatabaseOptions } from '../../datastore/postgres/database.ts'
@@ -58,13 +59,17 @@ function hasMigrations({ migrations }: MigrationModule): boolean {
   return Object.keys(migrations).length > 0
 }
 
-/** Starts the embedded server if none is configured, and registers its stop. */
-export async function openDatastore(
+/**
+ * Starts the embedded server if none is configured, and registers its stop.
+ * @throws {NeedsPostgres} on a data plane
+ */
+export async function openPostgres(
   config: Config,
   { clock, random, logger }: SystemServices,
   resources: CleanupStack,
   signal?: AbortSignal,
 ): Promise<Datastore> {
+  if (config.role === 'data_plane') throw new NeedsPostgres()
   const common = {
     poolSize: config['postgres.pool_size'],
     connectTimeoutMs: config['postgres.connect_timeout'],
@@ -95,6 +100,11 @@ export async function openDatastore(
     ...passwordsOf(config),
   }
   return { options, description: describeServer(options) + inSchema }
+}
+
+/** Describes the datastore of a data plane. */
+export function describeControlPlanes({ cluster_control_plane: addresses }: Config): string {
+  return `control plane at ${addresses.toSorted().join(', ')}`
 }
 
 /** Kong writes only to its prefix, so that folder may be the only writable one. */

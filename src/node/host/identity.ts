@@ -5,12 +5,13 @@ import { formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { advertisedAddress } from '../../cluster/membership/advertised.ts'
+import { dataPlaneMark, isDataPlane } from '../../cluster/membership/member.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
 import type { Config } from '../../settings/config.ts'
 import { loadOrCreateName, replaceName, workingDirAt } from './working-dir.ts'
 
 /**
- * Gives the node a name if it has none.
+ * Gives the node a name if it has none, or one of another role.
  * @param port  bound port for other nodes
  */
 export async function identify(
@@ -19,17 +20,14 @@ export async function identify(
   report: (line: string) => void,
   logger: Logger,
 ): Promise<NodeIdentity> {
-  const found = findAdvertised(config, port)
-  const address = formatAddress(found.address)
-  if (found.localOnly) report(`no address but ${found.address.host} was found; cluster.advertise sets one`)
-  if (found.interface !== undefined) {
-    const fields = { address, interface: found.interface, setting: 'cluster.advertise' }
-    logger.info('advertising the first address of this machine', fields)
-  }
+  const isCarried = config.role === 'data_plane'
+  // No node dials a data plane, so its address has no port, and only tells people where it runs.
+  const address = isCarried ? findAdvertised(config).address.host : advertise(config, port, report, logger)
   const { nameFile } = workingDirAt(config.working_dir)
+  const stored = await loadOrCreateName(nameFile, newNodeName(config, address), systemRandom)
   const refuses = config['cluster.on_stale'] === 'refuse'
   return {
-    name: await loadOrCreateName(nameFile, newNodeName(address), systemRandom),
+    name: isDataPlane(stored) === isCarried ? stored : await rename(config, address),
     address,
     version: packageVersion(),
     ttlSeconds: Math.round(config['cluster.ttl_on_failure']),
@@ -39,7 +37,7 @@ export async function identify(
 
 /** Stores and returns a new name. */
 export function rename(config: Config, address: string): Promise<string> {
-  return replaceName(workingDirAt(config.working_dir).nameFile, newNodeName(address), systemRandom)
+  return replaceName(workingDirAt(config.working_dir).nameFile, newNodeName(config, address), systemRandom)
 }
 
 export function findAdvertised(
@@ -50,7 +48,18 @@ export function findAdvertised(
   return advertisedAddress(config['cluster.advertise'], listen, networkInterfaces())
 }
 
-/** `<host>_<advertised address>_<id>`. */
-function newNodeName(advertised: string): string {
-  return `${hostname()}_${advertised}_${systemRandom.hex(16)}`
+function advertise(config: Config, port: number, report: (line: string) => void, logger: Logger): string {
+  const found = findAdvertised(config, port)
+  const address = formatAddress(found.address)
+  if (found.localOnly) report(`no address but ${found.address.host} was found; cluster.advertise sets one`)
+  if (found.interface !== undefined) {
+    const fields = { address, interface: found.interface, setting: 'cluster.advertise' }
+    logger.info('advertising the first address of this machine', fields)
+  }
+  return address
+}
+
+/** `<host>_<advertised address>_<id>`, or `<host>_data-plane_<id>`. */
+function newNodeName({ role }: Config, advertised: string): string {
+  return `${hostname()}_${role === 'data_plane' ? dataPlaneMark : advertised}_${systemRandom.hex(16)}`
 }

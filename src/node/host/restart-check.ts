@@ -8,18 +8,30 @@ import { systemRandom } from '../../base/random.ts'
 import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../catalog/local-copy/receipt.ts'
 import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
 import { Database } from '../../datastore/postgres/database.ts'
-import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
+import { asRefusalOfWrites, type GateUser } from '../../datastore/postgres/gate.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
 import { neededMigrations, ownModules, requirePostgres15 } from '../../datastore/postgres/migrate.ts'
 import { requireKey } from '../../datastore/postgres/sealing.ts'
-import type { LoadedConfig } from '../../settings/config.ts'
+import { RemoteCalls } from '../../hybrid/remote-calls.ts'
+import { requireRemoteSchema } from '../../hybrid/remote-datastore.ts'
+import { type Config, type LoadedConfig, runsEmbedded } from '../../settings/config.ts'
 import { readCopyId } from '../control/token.ts'
 import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
-import { type Datastore, openDatastore } from './datastore.ts'
+import { describeControlPlanes, openPostgres } from './datastore.ts'
 import { withObstacle } from './errors.ts'
+import { parseLinkSources, readLinkSources } from './link-trust.ts'
 import { bringsConfiguration } from './own-configuration.ts'
 import { loadUsablePlugins, pluginVersions } from './plugins.ts'
+import { createUplink } from './uplink-options.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
+
+/** Tries out the datastore as a start would, and changes nothing. */
+interface Trial {
+  readonly description: string
+  readonly run: () => Promise<void>
+}
+
+const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 
 /**
  * @param activeKey  the id of the key that the running node uses
@@ -35,31 +47,49 @@ export async function requireRestartable(
   const { config } = loaded
   await prepareWorkingDir(config.working_dir, systemRandom)
   // The running node may have the last instance of a key that was removed from the settings.
-  requireKey(new Keyring(config.keyring_keys), activeKey ?? null)
+  const keyring = new Keyring(config.keyring_keys)
+  requireKey(keyring, activeKey ?? null)
   // The embedded Postgres starts with the node.
-  if (config.database === undefined) return
-  const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
-  const datastore = await openDatastore(config, services, new CleanupStack())
+  if (runsEmbedded(config)) return
   const { receiptFile, controlFile } = workingDirAt(config.working_dir)
-  const database = new Database({ ...datastore.options, poolSize: 1 }, services)
-  const copyId = await readCopyId(controlFile)
-  const receipt = await readReceipt(receiptFile, copyId, database.keyring).catch(() => undefined)
-  database.gate.attach({
+  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), keyring).catch(
+    () => undefined,
+  )
+  const user = {
     heldCluster: async () => ((await bringsConfiguration(config)) ? undefined : clusterOf(receipt)),
     onMended: () => undefined,
-  })
+  }
+  const resources = new CleanupStack()
+  const trial = await (config.role === 'data_plane' ? tryControlPlane : tryPostgres)(config, user, resources)
   try {
-    await requireUsable(database)
+    await trial.run()
   } catch (thrown) {
     const error = asRefusalOfWrites(thrown) ?? thrown
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
     const obstacle = receipt
-      ? await findRestartObstacle(loaded, datastore, receipt, await wouldPause())
+      ? await findRestartObstacle(loaded, trial.description, receipt, await wouldPause())
       : noReceipt
     if (obstacle) throw withObstacle(error, obstacle)
   } finally {
-    await database.stop()
+    await resources.release()
   }
+}
+
+async function tryPostgres(config: Config, user: GateUser, resources: CleanupStack): Promise<Trial> {
+  const { options, description } = await openPostgres(config, services, resources)
+  const database = resources.use('database', new Database({ ...options, poolSize: 1 }, services))
+  database.gate.attach(user)
+  return { description, run: () => requireUsable(database) }
+}
+
+async function tryControlPlane(config: Config, user: GateUser, resources: CleanupStack): Promise<Trial> {
+  const { trust } = await parseLinkSources(await readLinkSources(config))
+  const { uplink } = createUplink(config, trust, services)
+  resources.use('link', uplink).start()
+  const calls = new RemoteCalls(uplink, new Keyring(config.keyring_keys))
+  calls.gate.attach(user)
+  const run = () => requireRemoteSchema(calls, neededMigrations(ownModules))
+  return { description: describeControlPlanes(config), run }
 }
 
 /**
@@ -76,13 +106,16 @@ async function requireUsable(database: Database): Promise<void> {
 
 async function findRestartObstacle(
   { config, path }: LoadedConfig,
-  datastore: Datastore,
+  datastore: string,
   receipt: Receipt,
   keepsLease: boolean,
 ): Promise<string | undefined> {
   const versions = await pluginVersions(config.custom_plugins, path)
   const { plugins } = await loadUsablePlugins(config.custom_plugins, path, versions)
-  const applicant = { ...(await applicantOf(config)), circumstances: circumstancesOf(datastore, plugins) }
+  const applicant = {
+    ...(await applicantOf(config)),
+    circumstances: circumstancesOf(config, datastore, plugins),
+  }
   const obstacle = findObstacle(receipt, applicant, systemClock.now())
   if (obstacle || keepsLease || applicant.mode === 'always') return obstacle
   return 'the running node reaches Postgres, so it would leave the cluster'

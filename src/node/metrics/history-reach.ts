@@ -4,7 +4,8 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Reach } from '../../reports/reach.ts'
 
 export interface HistoryReachDeps {
-  readonly read: () => Promise<Reach>
+  /** Returns undefined on a data plane. */
+  readonly read: () => Promise<Reach | undefined>
   readonly isAway: () => boolean
   readonly clock: Clock
 }

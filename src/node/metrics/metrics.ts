@@ -7,7 +7,6 @@ import { Histogram } from '../../base/histogram.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
-import type { Database } from '../../datastore/postgres/database.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
@@ -24,7 +23,7 @@ import { pluginFamilies } from './plugin-families.ts'
 
 export interface MetricsDeps {
   readonly agent: Agent
-  readonly database: Database
+  readonly pools: () => MetricsSnapshot['datastore']['pools']
   readonly workers: WorkerPool
   readonly permits: { readonly counts: MetricsSnapshot['permits'] }
   readonly logs: { readonly dropped: number }
@@ -83,7 +82,7 @@ export class Metrics {
   }
 
   #read(): Omit<MetricsSnapshot, 'heaps' | 'history'> {
-    const { agent, database, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
+    const { agent, pools, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
       this.#deps
     const { cluster, catalog } = agent
     return {
@@ -117,7 +116,7 @@ export class Metrics {
       copy: agent.copyState,
       members: countStatuses(cluster.members()),
       cluster: cluster.counts(),
-      datastore: { reachable: agent.reachability.reachable, pools: database.pools() },
+      datastore: { reachable: agent.reachability.reachable, pools: pools() },
       files: { open: openFiles(), max: openFilesMax() },
       residentBytes: process.memoryUsage.rss(),
       cpuMicroseconds: process.cpuUsage(),

@@ -3,9 +3,8 @@
 import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreUnusable } from '../../datastore/postgres/errors.ts'
-import { forgetOtherCluster, readExpectations } from '../../datastore/postgres/notes.ts'
+import type { Notes } from '../../datastore/postgres/notes.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 
 const consent = '"troop migrations up" agrees to an empty gateway'
@@ -33,7 +32,7 @@ const reasons = {
 export type Reason = keyof typeof reasons
 
 export interface ExpectedConfigurationDeps {
-  readonly database: Database
+  readonly notes: Notes
   readonly log: Pick<LogView, 'watch'>
   /** True if the node has a route or an API. */
   readonly isConfigured: () => boolean
@@ -121,12 +120,12 @@ export class ExpectedConfiguration {
   }
 
   async #readReason(): Promise<void> {
-    const { database, isConfigured, hasEntities, waived, logger } = this.#deps
+    const { notes, isConfigured, hasEntities, waived, logger } = this.#deps
     const former = this.#reason
-    let noted = await readExpectations(database.primary)
+    let noted = await notes.read()
     if (noted.includes('other-cluster') && isConfigured()) {
-      await forgetOtherCluster(database.primary)
-      noted = await readExpectations(database.primary)
+      await notes.forgetOtherCluster()
+      noted = await notes.read()
     }
     this.#awaitsFirst &&= !(await hasEntities?.())
     this.#reason = noted.find((name) => !waived.includes(name)) ?? (this.#awaitsFirst ? 'unsent' : undefined)

@@ -1,25 +1,22 @@
-// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches Postgres or other
-// nodes yet.
+// Puts the agent together, with the health checks that its catalog feeds. Nothing reaches the datastore or
+// other nodes yet.
 
 import assert from 'node:assert/strict'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
-import { Mesh, type MeshOptions } from '../../cluster/mesh.ts'
-import { parseKeys } from '../../cluster/transport/keys.ts'
-import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
 import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
+import { takesTraffic } from '../../settings/roles.ts'
 import { accessAnswers } from '../admin/access-comparison.ts'
 import { keyringAnswers } from '../admin/keyring-operator.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
 import { Agent, type AgentOptions } from '../agent/agent.ts'
-import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
 import { copyOptions } from '../agent/copy-options.ts'
 import { probeTls } from '../agent/probe-tls.ts'
 import { TargetMarks } from '../agent/target-marks.ts'
@@ -31,11 +28,11 @@ import { createResolver } from '../host/network-options.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { activityAnswers } from '../metrics/node-activity.ts'
-import type { WithDatabase } from './database.ts'
+import type { WithDatastore } from './datastore.ts'
 import type { LaterParts } from './later-parts.ts'
 import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
 
-export interface WithAgent extends WithDatabase {
+export interface WithAgent extends WithDatastore {
   readonly agent: Agent
   readonly upstreams: HealthMonitor
   /** Resolves the names of targets. Each worker has a resolver of its own for services. */
@@ -50,11 +47,11 @@ export interface WithAgent extends WithDatabase {
   readonly vaultSources: () => VaultSources
 }
 
-export async function createAgent(node: WithDatabase): Promise<WithAgent> {
-  const { setup, services, life, later, database } = node
+export async function createAgent(node: WithDatastore): Promise<WithAgent> {
+  const { setup, services, life, later, datastore } = node
   const { clock, logger } = services
   const { config } = setup
-  const folder = await openCopyFolder(config, node.nodeFiles, database.keyring, services, life.resources)
+  const folder = await openCopyFolder(config, node.nodeFiles, datastore.keyring, services, life.resources)
   const resolver = createResolver(node.setup.config, node.services.clock)
   const upstreams = life.resources.use('upstreams', createMonitor(node, resolver))
   const targetMarks = new TargetMarks(upstreams)
@@ -64,14 +61,13 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
     workers: () => later.workers,
   })
-  const datastore = postgresDatastore(database, clock, logger.scope('database'))
   const agent: Agent = new Agent({
-    ...copyOptions(folder, config, node.datastore, () => setup.plugins),
+    ...copyOptions(folder, config, datastore.description, () => setup.plugins),
     datastore,
     entities: entitiesOf(setup.plugins),
     heartbeatIntervalMs: config['cluster.heartbeat_interval'],
     cluster: {
-      attach: (host) => new Mesh(meshOptions(node, datastore), host),
+      attach: datastore.attach,
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
       staleness,
@@ -79,7 +75,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
         ...targetMarks.answers,
         ...endAnswers,
         ...accessAnswers(() => setup.config),
-        ...keyringAnswers(database.keyring, () => setup.plugins),
+        ...keyringAnswers(datastore.keyring, () => setup.plugins),
         [permitsMethod]: (params) => permits.receive(params),
         ...laterAnswers(later),
       },
@@ -97,7 +93,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
   const ackTimeoutMs = () => setup.config['cluster.ack_timeout']
   const permits: NodePermits = life.resources.use(
     'places',
-    new NodePermits(agent.cluster, clock, ackTimeoutMs),
+    new NodePermits(agent.cluster, clock, ackTimeoutMs, datastore.decidePermits?.bind(null, agent)),
   )
   const vault = await watchVault(node, agent, () => feed.onVaultFilesChanged())
   const vaultSources = () => ({ envPrefix: config.vault_env_prefix, files: vault?.files })
@@ -106,7 +102,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
     ...vaultSources(),
     logger: vaultLogger,
   }))
-  agent.catalog.attach(feed)
+  if (takesTraffic(config)) agent.catalog.attach(feed)
   return {
     ...node,
     agent,
@@ -123,7 +119,7 @@ export async function createAgent(node: WithDatabase): Promise<WithAgent> {
 
 /** @param onChange  called before the later parts hear of a change */
 async function watchVault(
-  { setup, services, life, later }: WithDatabase,
+  { setup, services, life, later }: WithDatastore,
   { catalog }: Agent,
   onChange: () => void,
 ): Promise<VaultWatcher | undefined> {
@@ -149,7 +145,7 @@ async function watchVault(
 }
 
 function createMonitor(
-  { setup, services: { clock, logger } }: WithDatabase,
+  { setup, services: { clock, logger } }: WithDatastore,
   resolver: HostResolver,
 ): HealthMonitor {
   return new HealthMonitor({
@@ -162,34 +158,7 @@ function createMonitor(
   })
 }
 
-function meshOptions({ setup, services }: WithDatabase, { registry, log }: MeshDatastore): MeshOptions {
-  const { config } = setup
-  const logger = services.logger.scope('cluster')
-  const keys =
-    config['cluster.encrypt'].length > 0 ? () => parseKeys(setup.config['cluster.encrypt']) : undefined
-  return {
-    ...services,
-    logger,
-    registry,
-    log,
-    makeTransport: (urgent) =>
-      new TlsTransport({ listen: config.cluster_listen, urgent, clock: services.clock, logger, keys }),
-    profile: config['cluster.profile'],
-    timing: {
-      probeIntervalMs: config['cluster.probe_interval'],
-      probeTimeoutMs: config['cluster.probe_timeout'],
-      indirectProbes: config['cluster.indirect_probes'],
-      suspicionMs: config['cluster.suspicion_timeout'],
-      lagToleratedMs: config['cluster.lag_tolerated'],
-      syncIntervalMs: config['cluster.sync_interval'],
-      redialMostMs: config['cluster.redial_interval'],
-    },
-    autoJoin: config['cluster.auto-join'],
-    recordsReturns: config['cluster.purge_on_join'] === 'all',
-  }
-}
-
-function clusterSettings({ options, setup, services }: WithDatabase) {
+function clusterSettings({ options, setup, services }: WithDatastore) {
   const { config } = setup
   return {
     identify: (port) => identify(config, port, options.report, services.logger.scope('cluster')),

@@ -78,7 +78,7 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
   const { life, later } = node
   const history = await node.historyReach.read()
   const waitsFor = later.waitingRoom?.reason
-  const activeKey = node.database.keyring.active?.id
+  const activeKey = node.datastore.keyring.active?.id
   return {
     pid: process.pid,
     version: node.version,
@@ -97,8 +97,8 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
 }
 
 /** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
-async function checkLogin({ life, agent, database, services }: Controlled): Promise<void> {
-  if (life.state !== 'serving' || agent.isAway()) return
+async function checkLogin({ life, agent, datastore: { database }, services }: Controlled): Promise<void> {
+  if (!database || life.state !== 'serving' || agent.isAway()) return
   await waitAtMost(services.clock, loginLimitMs, database.logins.check())
 }
 

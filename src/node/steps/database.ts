@@ -1,78 +1,110 @@
-// Loads the plugins, starts the embedded Postgres if the node has one, and opens the pools of connections.
+// The datastore of a node with Postgres. Starts the embedded server if the node has one, and opens the pools
+// of connections.
 import { withTimeout } from '../../base/clock.ts'
 import { TroopError } from '../../base/errors.ts'
+import { Mesh, type MeshOptions } from '../../cluster/mesh.ts'
+import { CarriedLinks } from '../../cluster/relay/carried-links.ts'
+import { parseKeys } from '../../cluster/transport/keys.ts'
+import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { Database } from '../../datastore/postgres/database.ts'
 import { neededMigrations } from '../../datastore/postgres/migrate.ts'
-import { noteExpectation } from '../../datastore/postgres/notes.ts'
-import type { Config } from '../../settings/config.ts'
+import { postgresNotes } from '../../datastore/postgres/notes.ts'
+import type { RowWriter } from '../../datastore/rows/row-writer.ts'
+import { postgresSuspects } from '../../datastore/rows/suspect-rows.ts'
+import { postgresCounters } from '../../limits/counters/postgres-counters.ts'
+import type { Agent } from '../agent/agent.ts'
+import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
 import {
-  type Datastore,
   migrationModules,
-  openDatastore,
+  openPostgres,
   passwordsOf,
+  requireOwnVersion,
   type SystemServices,
 } from '../host/datastore.ts'
-import { loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
-import { SecretWatcher } from '../host/secret-watcher.ts'
-import { type NodeSetup, withPlugins } from './node-setup.ts'
-import type { WithStatus } from './status.ts'
-
-export interface WithDatabase extends WithStatus {
-  readonly setup: NodeSetup
-  readonly datastore: Datastore
-  readonly database: Database
-}
+import { entitiesOf } from '../host/plugins.ts'
+import { rowWriter } from '../workers/row-writer.ts'
+import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
 
 /** Time for running queries at a stop. Their callers have stopped already. */
 const databaseStopMs = 2000
 
-export async function openDatabase(node: WithStatus): Promise<WithDatabase> {
-  const { options, services, life, later } = node
-  const setup = await loadPlugins(node)
-  const datastore = await openDatastore(setup.config, services, life.resources, life.interruption)
-  options.report(`database...........${datastore.description}`)
-  const database = new Database(datastore.options, {
-    logger: services.logger.scope('database'),
+export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
+  const { setup, services, life } = node
+  const logger = services.logger.scope('database')
+  const { options, description } = await openPostgres(
+    setup.config,
+    services,
+    life.resources,
+    life.interruption,
+  )
+  const database = new Database(options, {
+    logger,
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
   life.resources.defer('database', () => closeDatabase(database, services))
-  warnOtherCluster(database, services)
   // Between datacenters, a new connection costs a request too many round trips.
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
-  // A removed secret must also end on a node that starts or drains, which can take minutes.
-  const takeSecrets = (config: Config) => {
-    setup.config = config
-    database.changePasswords(passwordsOf(config))
-    database.changeKeys(config.keyring_keys)
-    later.cluster?.onKeysChanged()
-    later.reloadAdmins?.()
+  const datastore = postgresDatastore(database, services.clock, logger)
+  const links = setup.config.role === 'control_plane' ? new CarriedLinks() : undefined
+  return {
+    ...datastore,
+    description,
+    database,
+    links,
+    notes: postgresNotes(database),
+    suspects: postgresSuspects(database),
+    countAll: postgresCounters(database),
+    attach: (host) => new Mesh({ ...meshOptions(node, datastore), links }, host),
+    writerOf: (agent) => writerOf(node, database, agent),
+    requireSchema: (plugins) => requireOwnVersion(database, plugins),
+    takeSecrets(config) {
+      database.changePasswords(passwordsOf(config))
+      database.changeKeys(config.keyring_keys)
+    },
   }
-  life.resources.use('secret files', new SecretWatcher(() => setup.config, takeSecrets, services)).start()
-  return { ...node, setup, datastore, database }
 }
 
-async function loadPlugins({ options, setup, services }: WithStatus): Promise<NodeSetup> {
-  const { config, proxy } = setup
-  const loaded = await loadUsablePlugins(config.custom_plugins, options.configPath, proxy.pluginVersions)
-  if (config.strict_start) for (const error of loaded.failures.values()) throw error
-  logSharedNames(services.logger.scope('node'), loaded.plugins, [])
-  return withPlugins(setup, loaded)
-}
-
-/** Leaves a note in an empty datastore of another cluster, which keeps its nodes from serving it. */
-function warnOtherCluster({ gate, ungated }: Database, { logger }: SystemServices): void {
-  let isWriting = false
-  gate.onOtherCluster(() => {
-    if (isWriting) return
-    isWriting = true
-    void noteExpectation(ungated, 'other-cluster')
-      // The table of notes may not exist yet. The next inspection tries again.
-      .catch((error) => logger.debug('no note was left for the other cluster', { error }))
-      .finally(() => {
-        isWriting = false
-      })
+export function writerOf(
+  { setup, services }: WithPlugins,
+  { keyring }: Database,
+  agent: Pick<Agent, 'store' | 'publish'>,
+): RowWriter {
+  return rowWriter({
+    store: agent.store,
+    entities: () => entitiesOf(setup.plugins),
+    publish: (written, waitMs) => agent.publish(written, waitMs),
+    ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
+    keyring,
+    logger: services.logger.scope('node'),
   })
+}
+
+function meshOptions({ setup, services }: WithPlugins, { registry, log }: MeshDatastore): MeshOptions {
+  const { config } = setup
+  const logger = services.logger.scope('cluster')
+  const keys =
+    config['cluster.encrypt'].length > 0 ? () => parseKeys(setup.config['cluster.encrypt']) : undefined
+  return {
+    ...services,
+    logger,
+    registry,
+    log,
+    makeTransport: (urgent) =>
+      new TlsTransport({ listen: config.cluster_listen, urgent, clock: services.clock, logger, keys }),
+    profile: config['cluster.profile'],
+    timing: {
+      probeIntervalMs: config['cluster.probe_interval'],
+      probeTimeoutMs: config['cluster.probe_timeout'],
+      indirectProbes: config['cluster.indirect_probes'],
+      suspicionMs: config['cluster.suspicion_timeout'],
+      lagToleratedMs: config['cluster.lag_tolerated'],
+      syncIntervalMs: config['cluster.sync_interval'],
+      redialMostMs: config['cluster.redial_interval'],
+    },
+    autoJoin: config['cluster.auto-join'],
+    recordsReturns: config['cluster.purge_on_join'] === 'all',
+  }
 }
 
 /** Does not wait for an unresponsive server. */

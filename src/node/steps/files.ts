@@ -1,5 +1,6 @@
 // Applies the files that describe the gateway (`troop start --apply`), before the proxy takes its first
 // request.
+import assert from 'node:assert/strict'
 import { appliedNames } from '../../settings/config.ts'
 import { ConfigurationProcesses } from '../declarative/configuration-processes.ts'
 import { FileApplier } from '../declarative/file-applier.ts'
@@ -27,9 +28,9 @@ export async function applyFiles(joined: Joined): Promise<WithFiles> {
   return node
 }
 
-function createProcesses({ setup, database }: Joined): ConfigurationProcesses {
+function createProcesses({ setup, datastore }: Joined): ConfigurationProcesses {
   return new ConfigurationProcesses(() => ({
-    database: database.options,
+    database: (datastore.database ?? assert.fail('a data plane changes no configuration')).options,
     customPlugins: setup.proxy.config.custom_plugins,
     pluginDir: setup.proxy.pluginDir,
     pluginVersions: setup.proxy.pluginVersions,

@@ -8,6 +8,7 @@ import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
+import { clusterListeners } from '../../settings/listeners.ts'
 import { adminAddresses } from '../admin/admin-apis.ts'
 import { makeToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
@@ -89,7 +90,7 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     proxy_listen_ssl: config.proxy_listen_ssl,
     stream_listen: config.stream_listen ?? [],
     ...adminAddresses(config),
-    cluster_listen: config.cluster_listen,
+    ...Object.fromEntries(clusterListeners[config.role].map((name) => [name, config[name]])),
     cluster_listen_rpc: config.cluster_listen_rpc,
   })
   return host

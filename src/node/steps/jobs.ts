@@ -1,17 +1,14 @@
 // Starts the background jobs of plugins, such as the orders of acme.
+import type { Database } from '../../datastore/postgres/database.ts'
 import { PluginJobs } from '../admin/plugin-jobs.ts'
 import type { WithProxy } from './proxy.ts'
 
-export interface WithJobs extends WithProxy {
-  readonly jobs: PluginJobs
-}
-
-export function startJobs(node: WithProxy): WithJobs {
+export function startJobs(node: WithProxy, database: Database): void {
   const { setup } = node
   const jobs = new PluginJobs({
     ...node.services,
     agent: node.agent,
-    database: node.database,
+    database,
     hosts: node.pluginHosts,
     plugins: () => setup.plugins,
     config: () => setup.config,
@@ -21,5 +18,4 @@ export function startJobs(node: WithProxy): WithJobs {
   })
   node.later.jobs = jobs
   node.life.resources.use('jobs of plugins', jobs).start()
-  return { ...node, jobs }
 }

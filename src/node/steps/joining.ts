@@ -2,13 +2,14 @@
 // Postgres the node serves from its local copy, or waits.
 
 import { ChangeLog } from '../../admin/history/change-log.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
 import { waitForOtherCluster } from '../../datastore/postgres/notes.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { PluginHosts } from '../admin/plugin-hosts.ts'
 import { WaitingRoom } from '../admin/waiting-room.ts'
 import { LogIndexer } from '../agent/log-indexer.ts'
 import { Sweeper } from '../agent/sweeper.ts'
-import { migrateDatastore, migratePatiently, requireOwnVersion } from '../host/datastore.ts'
+import { migrateDatastore, migratePatiently } from '../host/datastore.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf, reportMissingPlugins, requirePlugins, requireRoutePlugins } from '../host/plugins.ts'
 import { importIfDue, reportKongTables } from '../kong-import/kong-tables.ts'
@@ -22,15 +23,16 @@ import type { WithWorkers } from './workers.ts'
 export interface Joined extends Controlled {
   readonly pluginHosts: PluginHosts
   readonly waitingRoom: WaitingRoom
-  readonly kongWatcher: KongWatcher
+  /** Undefined on a data plane. */
+  readonly kongWatcher: KongWatcher | undefined
 }
 
 export async function joinCluster(launched: WithWorkers): Promise<Joined> {
   const node = prepareToJoin(launched)
-  const { options, setup, life, later, agent, waitingRoom } = node
+  const { options, setup, life, later, agent, datastore, waitingRoom } = node
   const bound = await agent.start(life.resources, {
     prepare: () => prepareDatastore(node),
-    checkSchema: () => requireOwnVersion(node.database, setup.plugins),
+    checkSchema: () => datastore.requireSchema(setup.plugins),
     onWaiting: (delay) => waitingRoom.wait(delay),
     onLoadStalled: (error) => waitingRoom.waitForLoad(error),
     onReturned: () => later.files?.follow(),
@@ -40,9 +42,13 @@ export async function joinCluster(launched: WithWorkers): Promise<Joined> {
   // A start from the copy has skipped `prepare`.
   if (setup.config.strict_start) requireRoutePlugins(setup.plugins, agent.catalog.rows(gatewayTables.plugins))
   if (agent.copyState.resumedMs !== undefined)
-    options.report('Postgres is away: the node serves from its local copy')
-  node.listeners.add('cluster_listen', bound)
-  startUpkeep(node)
+    options.report(
+      `${datastore.database ? 'Postgres' : 'The control plane'} is away: the node serves from its local copy`,
+    )
+  if (datastore.database) {
+    node.listeners.add('cluster_listen', bound)
+    startUpkeep(node, datastore.database)
+  }
   return node
 }
 
@@ -51,7 +57,8 @@ export async function joinCluster(launched: WithWorkers): Promise<Joined> {
  * Postgres.
  */
 function prepareToJoin(launched: WithWorkers): Joined {
-  const { options, setup, services, life, later, agent, workers, database } = launched
+  const { options, setup, services, life, later, agent, workers } = launched
+  const { database } = launched.datastore
   const pluginHosts = new PluginHosts({
     cluster: agent.cluster,
     plugins: () => setup.plugins,
@@ -61,49 +68,59 @@ function prepareToJoin(launched: WithWorkers): Joined {
     clock: services.clock,
   })
   const historyReach = new HistoryReach({
-    read: () => new ChangeLog(database, retentionOf(setup.config)).reach(),
+    read: async () => database && new ChangeLog(database, retentionOf(setup.config)).reach(),
     isAway: () => life.state !== 'serving' || agent.isAway(),
     clock: services.clock,
   })
   const waitingRoom = new WaitingRoom({
     ...options,
     pair: setup.adminPair,
+    awaited: database ? 'Postgres' : 'a control plane',
     workers: () => workers.state,
     onOpen: () => openControl({ ...launched, historyReach }),
     services,
   })
   later.pluginHosts = pluginHosts
   later.waitingRoom = life.resources.use('waiting room', waitingRoom)
-  const kongWatcher = new KongWatcher({
-    database,
-    config: setup.config,
-    plugins: () => setup.plugins,
-    services,
-  })
+  const kongWatcher =
+    database &&
+    new KongWatcher({
+      database,
+      config: setup.config,
+      plugins: () => setup.plugins,
+      services,
+    })
   return { ...launched, pluginHosts, historyReach, waitingRoom, kongWatcher }
 }
 
 async function prepareDatastore(node: Joined): Promise<void> {
-  const { options, setup, agent } = node
+  const { options, setup, agent, datastore } = node
   const { plugins, pluginFailures: failures } = setup
+  await (datastore.database ? prepareDatabase(node, datastore.database) : datastore.requireSchema(plugins))
+  if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
+  else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
+}
+
+async function prepareDatabase(node: Joined, database: Database): Promise<void> {
+  const { options, setup } = node
+  const { plugins } = setup
   const migrate = options.foreground && !setup.config.strict_start ? migratePatiently : migrateDatastore
-  await migrate(node.database, plugins, node.services, options.report, node.life.interruption)
+  await migrate(database, plugins, node.services, options.report, node.life.interruption)
   // Nodes on the embedded Postgres keep no copies, and a node with files fills the datastore anyway.
   if (setup.config.database !== undefined && !(await bringsConfiguration(setup.config)))
-    await waitForOtherCluster(node.database.primary, node.services.clock)
+    await waitForOtherCluster(database.primary, node.services.clock)
   const importing = {
     plugins,
     services: node.services,
     report: options.report,
     signal: node.life.interruption,
   }
-  node.kongWatcher.setWarning(await importIfDue(node.database, setup.config, importing))
-  await reportKongTables(node.database, importing)
-  if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
-  else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
+  const warning = await importIfDue(database, setup.config, importing)
+  node.kongWatcher?.setWarning(warning)
+  await reportKongTables(database, importing)
 }
 
-function startUpkeep({ setup, services, life, agent, database, kongWatcher }: Joined): void {
+function startUpkeep({ setup, services, life, agent, kongWatcher }: Joined, database: Database): void {
   const { clock, logger } = services
   const entities = () => entitiesOf(setup.plugins)
   const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
@@ -111,5 +128,5 @@ function startUpkeep({ setup, services, life, agent, database, kongWatcher }: Jo
   const isAway = () => agent.isAway()
   const indexer = new LogIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
   life.resources.use('log indexer', indexer).start()
-  life.resources.use('kong watcher', kongWatcher).start()
+  if (kongWatcher) life.resources.use('kong watcher', kongWatcher).start()
 }

@@ -1,4 +1,5 @@
 import type { Cluster } from '../../cluster/cluster.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import type { PluginHosts } from '../admin/plugin-hosts.ts'
 import type { PluginJobs } from '../admin/plugin-jobs.ts'
@@ -24,9 +25,14 @@ export interface LaterParts {
   expected?: ExpectedConfiguration
   problems?: ProblemMonitor
   activity?: NodeActivity
+  /** Stays undefined on a data plane, as does `admins`. */
   jobs?: PluginJobs
-  /** Gives the Admin APIs the present settings. */
-  reloadAdmins?: () => void
+  admins?: {
+    /** @throws if a route of these plugins is taken */
+    check(plugins: readonly Plugin[]): void
+    /** Gives the Admin APIs the present settings. */
+    reload(): void
+  }
   reloader?: Reloading
 }
 

@@ -1,7 +1,6 @@
 // Starts to watch the stored rows for problems, which `troop status` and the page list.
 
 import { withTimeout } from '../../base/clock.ts'
-import { readSuspect, readSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
@@ -24,14 +23,14 @@ export interface WithProblems extends WithFiles {
 const firstScanMs = 500
 
 export async function watchProblems(node: WithFiles): Promise<WithProblems> {
-  const { setup, later, agent } = node
+  const { setup, later, agent, datastore } = node
   const { clock, logger } = node.services
   const expected = await watchExpectations(node)
   later.expected = expected
   const ofKeyring = new KeyringProblems({
-    keyring: node.database.keyring,
+    keyring: datastore.keyring,
     log: agent.events,
-    read: (table, id) => readSuspect(node.database, table, id),
+    read: datastore.suspects.readOne,
     isAway: () => agent.isAway(),
     plugins: () => setup.plugins,
     onNewProblem: () => problems.logOthers(),
@@ -40,15 +39,16 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
   const problems: ProblemMonitor = new ProblemMonitor({
     catalog: agent.catalog,
     log: agent.events,
-    readSuspects: (tables) => readSuspects(node.database, tables),
+    readSuspects: datastore.suspects.readAll,
     otherProblems: () => [
       ...ofKeyring.problems,
       ...expected.problems,
-      ...node.kongWatcher.problems,
+      ...(node.kongWatcher?.problems ?? []),
       ...(later.jobs?.problems ?? []),
       ...node.lostChanges.problems,
       ...(node.vault?.problems ?? []),
-      ...loginProblems(node.database.logins.refusal),
+      ...loginProblems(datastore.database?.logins.refusal),
+      ...(node.linkCertificates?.problems ?? []),
     ],
     vaultSources: node.vaultSources,
     clock,
@@ -67,7 +67,7 @@ async function watchExpectations(node: WithFiles): Promise<ExpectedConfiguration
   const { config } = node.setup
   const hasEntities = async () => (await agent.store.count(...Object.values(gatewayTables))) > 0
   const expected = new ExpectedConfiguration({
-    database: node.database,
+    notes: node.datastore.notes,
     log: agent.events,
     isConfigured: () => agent.catalog.hasRows(gatewayTables.routes) || agent.catalog.hasRows(api),
     hasEntities: isDbless(config) && appliedNames(config).length === 0 ? hasEntities : undefined,

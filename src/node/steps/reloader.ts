@@ -11,21 +11,20 @@ import {
 import type { SettingName } from '../../settings/settings.ts'
 import { templateSettings } from '../../settings/template-files.ts'
 import type { Reloaded } from '../control/control.ts'
-import { migrateDatastore, passwordsOf } from '../host/datastore.ts'
+import { migrateDatastore } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'
 import { entitiesOf, findMissingPlugins, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
-import type { WholeNode } from './admin.ts'
-import { adminOptionsOf } from './admin-options.ts'
 import type { Reloading } from './later-parts.ts'
+import { statusSourcesOf, type WithMetrics } from './metrics.ts'
 import { type NodeSetup, readListenerSetup, retentionOf, withPlugins } from './node-setup.ts'
 import { sourcesOf } from './problems.ts'
 
 export class Reloader implements Reloading {
-  readonly #node: WholeNode
+  readonly #node: WithMetrics
   /** Reloads run one after the other. */
   #latest: Promise<unknown> = Promise.resolve()
 
-  constructor(node: WholeNode) {
+  constructor(node: WithMetrics) {
     this.#node = node
   }
 
@@ -56,6 +55,7 @@ export class Reloader implements Reloading {
     logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
     Object.assign(setup, next)
     this.#tellParts()
+    await this.#node.linkCertificates?.refresh()
     services.logger.scope('node').info('reloaded', changed)
     return changed
   }
@@ -64,6 +64,7 @@ export class Reloader implements Reloading {
   async #read(config: Config): Promise<NodeSetup> {
     const { options, setup } = this.#node
     const read = await readListenerSetup(config, this.#node)
+    await this.#node.linkCertificates?.check(config)
     const loaded = await loadUsablePlugins(
       config.custom_plugins,
       options.configPath,
@@ -78,11 +79,12 @@ export class Reloader implements Reloading {
    * goes.
    */
   async #prepareFor(plugins: readonly Plugin[]): Promise<void> {
-    const { agent, admins, database, services, setup } = this.#node
+    const { agent, later, datastore, services, setup } = this.#node
     const differing = agent.catalog.findChangedLookups(entitiesOf(plugins))
     if (differing !== undefined) throw new LookupsChanged(differing)
-    admins.check(adminOptionsOf(this.#node, plugins))
-    await migrateDatastore(database, plugins, services, () => undefined)
+    later.admins?.check(plugins)
+    if (datastore.database) await migrateDatastore(datastore.database, plugins, services, () => undefined)
+    else await datastore.requireSchema(plugins)
     const missing = await findMissingPlugins(plugins, agent.store)
     const dropped = setup.plugins.find(({ name }) => missing.includes(name))
     if (dropped) throw new PluginMissing(dropped.name)
@@ -92,16 +94,15 @@ export class Reloader implements Reloading {
   #tellParts(): void {
     const node = this.#node
     const { config } = node.setup
-    node.database.changePasswords(passwordsOf(config))
-    node.database.changeKeys(config.keyring_keys)
+    node.datastore.takeSecrets(config)
     void node.problems.reload(sourcesOf(node.setup))
     node.agent.cluster.onKeysChanged()
-    node.jobs.reload()
+    node.later.jobs?.reload()
     node.resolver.expireAll()
     node.agent.keep(retentionOf(config))
     node.workers.setStallLimit(config.worker_timeout)
-    node.admins.reload(adminOptionsOf(node))
-    node.statusListener.serve(adminOptionsOf(node))
+    node.later.admins?.reload()
+    node.statusListener.serve(statusSourcesOf(node))
     node.later.files?.retry()
   }
 }

@@ -131,11 +131,13 @@ function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroun
   const ownNames = new Set(own.map(({ name }) => heldBy(name)))
   const isOff = own.some(({ name, raw }) => name === 'database' && isDefaultWord(settings[name], raw))
   const database = isOff ? 'off' : textOf('DATABASE')
+  const role = own.findLast(({ name }) => name === 'role')?.raw ?? textOf('ROLE')
   return {
     textOf,
     exists,
     isOwn: (name) => ownNames.has(name),
     usesPostgres: database === undefined ? serverVariables.some(textOf) : database !== 'off',
+    isHybrid: /_plane\s*$/i.test(String(role)),
     hasKeyring: own.some(({ name, raw }) => heldBy(name) === 'keyring_keys' && /\w/.test(String(raw))),
     prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),
   }

@@ -33,6 +33,8 @@ export interface Context {
   exists(path: string): boolean
   /** False if the node stands in for a Kong without a database. */
   readonly usesPostgres: boolean
+  /** True on a control plane or a data plane. */
+  readonly isHybrid: boolean
   /** True if Troop's own file or variables give a key for the keyring, or a file of them. */
   readonly hasKeyring: boolean
   /** Relative paths of logs start here. */
@@ -68,6 +70,11 @@ export function translated(settings: readonly SettingName[], help: string, trans
 /** @param reason  a clause, which follows "has no effect:" */
 export function unneeded(reason: string): Row {
   return { kind: 'unneeded', settings: [], help: sentence(reason), translate: () => ({ unused: reason }) }
+}
+
+/** Troop behaves as `off` asks, so that value needs no message. */
+export function unlessOff(row: Row): Row {
+  return { ...row, translate: (text, context) => (text === 'off' ? {} : row.translate(text, context)) }
 }
 
 /** The values of a variable that ask for nothing beyond Troop's behaviour. */

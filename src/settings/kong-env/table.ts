@@ -8,6 +8,7 @@ import type { SettingName } from '../settings.ts'
 import { differingRows } from './differences.ts'
 import { dnsRows } from './dns-rows.ts'
 import { errorRows } from './error-rows.ts'
+import { hybridRows } from './hybrid-rows.ts'
 import { keepaliveRows } from './keepalive-rows.ts'
 import { keyringRows } from './keyring-rows.ts'
 import { luaRows } from './lua-rows.ts'
@@ -22,12 +23,12 @@ import {
   flag,
   guard,
   type Outcome,
-  oneOf,
   type Row,
   type SettingTexts,
   setting,
   switchedOff,
   translated,
+  unlessOff,
   unneeded,
   wordsOf,
 } from './row.ts'
@@ -107,17 +108,7 @@ const nodeRows: Record<string, Row> = {
 }
 
 const roleRows: Record<string, Row> = {
-  ROLE: guard(
-    'Troop has no control planes and data planes',
-    'let all nodes share one Postgres, with admin_listen off on the nodes that only proxy, and remove the variable',
-    oneOf('traditional'),
-  ),
-  ...each(
-    `CLUSTER_LISTEN CLUSTER_CONTROL_PLANE CLUSTER_CERT CLUSTER_CERT_KEY CLUSTER_MTLS CLUSTER_CA_CERT CLUSTER_SERVER_NAME
-     CLUSTER_DATA_PLANE_PURGE_DELAY CLUSTER_OCSP CLUSTER_MAX_PAYLOAD CLUSTER_USE_PROXY CLUSTER_DP_LABELS CLUSTER_RPC
-     CLUSTER_INCREMENTAL_SYNC CLUSTER_CJSON PROXY_SERVER PROXY_SERVER_SSL_VERIFY`,
-    unlessOff(unneeded('it concerns control planes and data planes')),
-  ),
+  ...hybridRows,
   KONNECT_MODE: guard(
     'Troop cannot be managed by Konnect',
     'export the configuration with decK',
@@ -200,11 +191,6 @@ function streamListeners(text: string): Outcome {
       warning: 'has ports for udp, which stay closed: Troop does not proxy UDP',
     }),
   }
-}
-
-/** Troop behaves as `off` asks, so that value needs no message. */
-function unlessOff(row: Row): Row {
-  return { ...row, translate: (text, context) => (text === 'off' ? {} : row.translate(text, context)) }
 }
 
 function accessLog(name: SettingName, help: string): Row {

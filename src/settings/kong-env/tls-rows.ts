@@ -1,6 +1,7 @@
 // Kong's variables for certificates and TLS.
 import { splitList } from '../../base/list.ts'
 import type { PairPart } from '../key-pairs.ts'
+import type { SettingName } from '../settings.ts'
 import {
   type Context,
   each,
@@ -35,13 +36,13 @@ export const trustedAuthorities = translated(
 )
 
 export const tlsRows: Record<string, Row> = {
-  SSL_CERT: pem(
+  SSL_CERT: pairPart(
     'ssl_cert',
     'It is a path, or the PEM text itself, which may be in base64. Of several, the first is used.',
   ),
-  SSL_CERT_KEY: pem('ssl_key'),
-  ADMIN_SSL_CERT: pem('admin_api_ssl_cert'),
-  ADMIN_SSL_CERT_KEY: pem('admin_api_ssl_key'),
+  SSL_CERT_KEY: pairPart('ssl_key'),
+  ADMIN_SSL_CERT: pairPart('admin_api_ssl_cert'),
+  ADMIN_SSL_CERT_KEY: pairPart('admin_api_ssl_key'),
   LUA_SSL_TRUSTED_CERTIFICATE: trustedAuthorities,
   SSL_CIPHER_SUITE: translated(
     ['ssl_min_version', 'ssl_ciphers'],
@@ -93,8 +94,12 @@ function isContent(text: string): boolean {
   return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)
 }
 
-function pem(part: PairPart, help = ''): Row {
-  const [path, content] = [`${part}_path`, `${part}_text`] as const
+function pairPart(part: PairPart, help = ''): Row {
+  return pem(`${part}_path`, `${part}_text`, help)
+}
+
+/** A variable with a path, or with the content of the file. */
+export function pem(path: SettingName, content: SettingName, help = ''): Row {
   return translated([path, content], help, (text, { isOwn }) => {
     if (isOwn(content)) return { unused: `${content} is given too, and comes first` }
     const [first = '', ...others] = splitList(text)

@@ -6,6 +6,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import {
   noteExpectation,
+  postgresNotes,
   readExpectations,
   waitForOtherCluster,
 } from '../../../src/datastore/postgres/notes.ts'
@@ -46,7 +47,7 @@ describe('the notes of a datastore', () => {
   it('keeps a node without routes from being ready until it has read them', async () => {
     let hasRoutes = false
     const expected = new ExpectedConfiguration({
-      database,
+      notes: postgresNotes(database),
       log: { watch: () => ({ end() {} }) as never },
       isConfigured: () => hasRoutes,
       waived: [],

@@ -8,7 +8,8 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { ThreadRpc } from '../../../src/base/threads/thread-rpc.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
-import { PostgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
+import { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
+import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
 import { Sweeper } from '../../../src/node/agent/sweeper.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { createAgentClient } from '../../../src/node/workers/agent-client.ts'
@@ -46,8 +47,9 @@ describe('cluster counters on Postgres', () => {
     away = false
   })
 
-  const agentOf = (on = database) => new PostgresCounters({ database: on, isAway: () => away, clock })
-  const workerOf = (agent: PostgresCounters) =>
+  const agentOf = (on = database) =>
+    new CounterQueue({ countAll: postgresCounters(on), isAway: () => away, clock })
+  const workerOf = (agent: CounterQueue) =>
     new ClusterCounters({ count: (asks) => agent.count(asks), clock, logger: silentLogger })
 
   /** What is counted becomes that of the window before. */

@@ -7,9 +7,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { certificateFaults, certificateWarnings } from '../../../src/node/host/certificate-checks.ts'
 import {
-  certificateFaults,
-  certificateWarnings,
   loadConfiguredPair,
   loadOwnPair,
   loadPair,

@@ -29,6 +29,7 @@ import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
 import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
 import { Uplink } from '../../../src/hybrid/uplink.ts'
 import { keyauthCredential } from '../../../src/kong08/plugins/key-auth-credential.ts'
+import { NodePermits } from '../../../src/limits/concurrency/node-permits.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ticket } from '../../simulation/hybrid.ts'
@@ -38,6 +39,7 @@ const name = 'edge_data-plane_1'
 const stamp = { position: 7, digest: 'a'.repeat(64) }
 const unlogged = { ...consumer, name: 'counters', logged: false }
 const entities = [consumer, keyauthCredential, ticket, unlogged]
+const watch = () => ({ end() {} })
 const rejection = (promise: Promise<unknown>) =>
   promise.then(
     () => expect.fail('it succeeded'),
@@ -89,6 +91,10 @@ async function link(parts: Record<string, unknown> = {}) {
   }
   const carrier = new Carrier({
     streams,
+    permits: new NodePermits(
+      { name: 'hub', members: () => [], peer: () => undefined, watchMembers: watch, watchPeers: watch },
+      clock,
+    ),
     calls: answers,
     links,
     self: () => 'hub',

@@ -122,7 +122,7 @@ describe("Kong's variables", () => {
       const env = {
         TROOP_KONG_ENV: 'false',
         KONG_DECLARATIVE_CONFIG: '/kong.yml',
-        KONG_ROLE: 'data_plane',
+        KONG_FIPS: 'on',
         KONG_DNS_NO_SYNC: 'on',
         KONG_PROXY_SERVICE_HOST: '10.1.1.1',
         KONG_DATADOG_AGENT_HOST: 'agent',
@@ -131,7 +131,7 @@ describe("Kong's variables", () => {
       expect(await noticesOf(env)).to.have.members([
         "KONG_DECLARATIVE_CONFIG: it is Kong's; set TROOP_APPLY, or TROOP_KONG_ENV=true",
         "KONG_DNS_NO_SYNC: it is Kong's; Troop needs nothing in its place",
-        "KONG_ROLE: it is Kong's; Troop has nothing in its place (docs/reference/kong-variables.md)",
+        "KONG_FIPS: it is Kong's; Troop has nothing in its place (docs/reference/kong-variables.md)",
       ])
     })
 
@@ -593,7 +593,6 @@ describe("Kong's variables", () => {
 
   describe('that guard something', () => {
     const guards: Variables = {
-      KONG_ROLE: 'data_plane',
       KONG_ENFORCE_RBAC: 'both',
       KONG_ADMIN_GUI_AUTH: 'basic-auth',
       KONG_CLIENT_SSL: 'on',

@@ -33,6 +33,11 @@ export function counterTable(name: string): CounterTable {
   return { entity, migration }
 }
 
+/** A custom plugin may have its table from another copy of this module, so the columns decide. */
+export function isCounterTable({ fields, logged }: Table): boolean {
+  return logged === false && ['api_id', 'identifier', 'windows', 'used'].every((column) => column in fields)
+}
+
 /**
  * One row holds the windows of all periods, so one lock covers check and count. The fill factor leaves room
  * for updates in place, which touch no index. There is no reference to `apis`: deleting an API must not fail

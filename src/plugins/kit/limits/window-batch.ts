@@ -4,14 +4,21 @@ import type { WindowAsk } from '../../api/shipped.ts'
 import type { Counter, CountResult } from './batch.ts'
 
 /** Selects the SQL function of migrations/gateway/0023_window_counts.ts. */
-const table = 'windows'
+export const windowsTable = 'windows'
 
 /** The key alone identifies a counter, so all rows have the same `api_id`. */
 const api = '00000000-0000-0000-0000-000000000000'
 
 export function windowCounterOf({ key, windows, slides }: WindowAsk): Required<Counter> {
   const limits = windows.map(({ limit }) => limit)
-  return { table, api, identifier: key, limits, sizes: windows.map(({ seconds }) => seconds), slides }
+  return {
+    table: windowsTable,
+    api,
+    identifier: key,
+    limits,
+    sizes: windows.map(({ seconds }) => seconds),
+    slides,
+  }
 }
 
 export function windowCountsOf(

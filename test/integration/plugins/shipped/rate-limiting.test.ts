@@ -4,8 +4,9 @@ import { type Period, windowEndsAt } from '../../../../src/base/calendar.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Database } from '../../../../src/datastore/postgres/database.ts'
+import { CounterQueue } from '../../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
-import { PostgresCounters } from '../../../../src/limits/counters/postgres-counters.ts'
+import { postgresCounters } from '../../../../src/limits/counters/postgres-counters.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
@@ -48,7 +49,11 @@ describe('rate-limiting', () => {
     clock.advance(Date.parse('2024-01-15T12:34:56Z'))
     away = false
     const buffer = localCountersBuffer(1000)
-    const agent = new PostgresCounters({ database, isAway: () => away, clock: parts.clock })
+    const agent = new CounterQueue({
+      countAll: postgresCounters(database),
+      isAway: () => away,
+      clock: parts.clock,
+    })
     const counting = {
       local: new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger }),
       cluster: new ClusterCounters({ ...parts, count: (asks) => agent.count(asks) }),

@@ -4,8 +4,9 @@ import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Database } from '../../../../src/datastore/postgres/database.ts'
 import { responseRatelimiting } from '../../../../src/kong08/plugins/response-ratelimiting.ts'
+import { CounterQueue } from '../../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
-import { PostgresCounters } from '../../../../src/limits/counters/postgres-counters.ts'
+import { postgresCounters } from '../../../../src/limits/counters/postgres-counters.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { encodings, sendAs, startAdminOnPostgres } from '../../../support/admin/admin.ts'
@@ -51,7 +52,11 @@ describe('response-ratelimiting', () => {
     away = false
     const clock = new ManualClock()
     clock.advance(Date.parse('2024-01-15T12:34:56Z'))
-    const agent = new PostgresCounters({ database, isAway: () => away, clock: parts.clock })
+    const agent = new CounterQueue({
+      countAll: postgresCounters(database),
+      isAway: () => away,
+      clock: parts.clock,
+    })
     cluster = new ClusterCounters({ ...parts, count: (asks) => agent.count(asks) })
     const counting = {
       local: new LocalCounters({ buffer: localCountersBuffer(1000), owner: 1, clock, logger: silentLogger }),

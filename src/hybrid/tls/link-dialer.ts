@@ -1,0 +1,126 @@
+// Opens the links of a data plane: mutual TLS 1.3, perhaps through a proxy, and a cause for each failure.
+import { isIP } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { type Address, formatAddress } from '../../base/net/address.ts'
+import type { StreamLayer } from '../../cluster/transport/mesh-transport.ts'
+import type { OutgoingProxy } from '../../plugins/kit/outgoing-proxy.ts'
+import { LinkFailed } from '../errors.ts'
+import { linkProtocol, readGreeting } from './greeting.ts'
+import { OpenSockets } from './open-sockets.ts'
+import { chainOf, type Trust } from './trust.ts'
+
+export interface LinkDialerOptions {
+  readonly trust: Trust
+  /** Default: the dialled host. */
+  readonly serverName: string | undefined
+  readonly proxy: Pick<OutgoingProxy, 'connect'> | undefined
+  readonly clock: Clock
+}
+
+type Outcome = Parameters<StreamLayer['connect']>[1]
+
+const portHint = 'name the port of cluster.data_plane_listen (8005) in cluster_control_plane'
+const foreign =
+  'is no control plane of Troop, but a Kong, Konnect, a port for HTTPS, or a load balancer that ends TLS'
+const foreignHint = `${portHint}, and let load balancers pass TCP on; a data plane cannot link to Kong`
+const certificateHint = 'see docs/reference/hybrid.md#certificates'
+
+export class LinkDialer implements Pick<StreamLayer, 'connect'> {
+  readonly #options: LinkDialerOptions
+  readonly #open = new OpenSockets()
+  #trust: Trust
+  #context: SecureContext
+
+  constructor(options: LinkDialerOptions) {
+    this.#options = options
+    this.#trust = options.trust
+    this.#context = createSecureContext(options.trust.context)
+  }
+
+  /** `onFailed` gets a {LinkFailed}. */
+  connect(address: Address, { onOpened, onFailed }: Outcome): { abort(): void } {
+    const aborting = new AbortController()
+    this.#dial(address, aborting.signal).then((socket) => {
+      onOpened(socket)
+      socket.resume()
+    }, onFailed)
+    return { abort: () => aborting.abort() }
+  }
+
+  /** Applies `trust` to new links and to the open ones. Call it regularly, since certificates expire. */
+  enforce(trust: Trust): void {
+    if (trust !== this.#trust) this.#context = createSecureContext(trust.context)
+    this.#trust = trust
+    // The uplink logs the error of its socket.
+    this.#open.closeRefused(trust, this.#options.clock.now(), () => {})
+  }
+
+  async #dial(address: Address, signal: AbortSignal): Promise<TLSSocket> {
+    const where = formatAddress(address)
+    const name = this.#options.serverName ?? address.host
+    const tunnel = await this.#openTunnel(where, signal)
+    const socket = connect({
+      ...address,
+      ...(tunnel && { socket: tunnel }),
+      // SNI has no place for an address (RFC 6066, 3).
+      ...(isIP(name) === 0 && { servername: name }),
+      secureContext: this.#context,
+      ALPNProtocols: [linkProtocol],
+      rejectUnauthorized: false,
+    }).setNoDelay(true)
+    signal.addEventListener('abort', () => socket.destroy())
+    return this.#greeted(socket, where).catch((error) => {
+      socket.destroy()
+      throw error
+    })
+  }
+
+  #openTunnel(where: string, signal: AbortSignal): Promise<Duplex> | undefined {
+    const { proxy } = this.#options
+    if (!proxy) return undefined
+    return new Promise((resolve, reject) =>
+      proxy.connect(where, signal, (result) =>
+        result instanceof Error ? reject(dialFailure(where, result)) : resolve(result),
+      ),
+    )
+  }
+
+  #greeted(socket: TLSSocket, where: string): Promise<TLSSocket> {
+    const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()
+    const fail = (why: string, hint?: string) => reject(new LinkFailed(where, why, { hint }))
+    socket.on('error', (error) => reject(dialFailure(where, error)))
+    socket.once('close', () => fail('has closed the connection'))
+    socket.once('secureConnect', () => {
+      if (socket.alpnProtocol !== linkProtocol) return fail(foreign, foreignHint)
+      const chain = chainOf(socket)
+      const why = this.#trust.whyNotAdmitted(socket, chain, this.#options.clock.now())
+      if (why) return fail(`is not trusted: ${why}`, certificateHint)
+      this.#open.add(socket, chain)
+      readGreeting(socket, (refusal) =>
+        refusal ? fail(`refuses this node: ${refusal}`, certificateHint) : resolve(socket),
+      )
+    })
+    return promise
+  }
+}
+
+function dialFailure(where: string, cause: Error): LinkFailed {
+  const code = codeOf(cause) ?? ''
+  if (code === 'ECONNREFUSED')
+    return new LinkFailed(where, 'has no listener', { hint: `start a control plane there, or ${portHint}` })
+  if (/NO_APPLICATION_PROTOCOL|PROTOCOL_VERSION/.test(code))
+    return new LinkFailed(where, foreign, { hint: foreignHint })
+  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code))
+    return new LinkFailed(where, 'speaks no TLS, so it is another port, such as the Admin API', {
+      hint: portHint,
+    })
+  // The port of the mesh has no certificate.
+  if (code.includes('HANDSHAKE_FAILURE'))
+    return new LinkFailed(where, 'shows no certificate, so it is another port, such as cluster_listen', {
+      hint: portHint,
+    })
+  return new LinkFailed(where, 'cannot be reached', { cause })
+}

@@ -1,0 +1,132 @@
+// The port of a control plane for data planes: mutual TLS 1.3, and a reason for each refusal.
+import { createServer, type Server, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Address } from '../../base/net/address.ts'
+import { listen } from '../../base/os/port.ts'
+import { addressOf, PendingHandshakes } from '../../cluster/transport/pending-handshakes.ts'
+import type { LinkListener } from '../carrier.ts'
+import { greetingOf, linkProtocol } from './greeting.ts'
+import { OpenSockets } from './open-sockets.ts'
+import { chainOf, type Trust } from './trust.ts'
+
+export interface LinkServerOptions {
+  readonly listen: Address
+  readonly trust: Trust
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** All data planes of another control plane can arrive at once, and a far one needs a second to its hello. */
+const handshakesMax = 1024
+
+/** Kong's data planes ask for a WebSocket, and log the status line of a refusal. */
+const notHttp = 'This port takes only the data planes of Troop'
+const httpRefusal = `HTTP/1.1 400 ${notHttp}\r\nConnection: close\r\nContent-Length: ${notHttp.length + 1}\r\n\r\n${notHttp}\n`
+
+export class LinkServer implements LinkListener {
+  readonly #options: LinkServerOptions
+  readonly #pending: PendingHandshakes
+  readonly #handshakes: TlsServer
+  readonly #server: Server
+  readonly #open = new OpenSockets()
+  readonly #throttle: LogThrottle
+  #trust: Trust
+  #onStream: ((stream: Duplex, from: string) => void) | undefined
+
+  constructor(options: LinkServerOptions) {
+    const { clock, trust } = options
+    this.#options = options
+    this.#trust = trust
+    this.#throttle = new LogThrottle(clock)
+    this.#pending = new PendingHandshakes(
+      clock,
+      (...failure) => this.#onUnfinished(...failure),
+      handshakesMax,
+    )
+    const ALPNProtocols = [linkProtocol, 'http/1.1']
+    this.#handshakes = createTlsServer({
+      ...trust.context,
+      ALPNProtocols,
+      requestCert: true,
+      rejectUnauthorized: false,
+    })
+      .on('secureConnection', (socket) => this.#admit(socket))
+      .on('tlsClientError', (error, socket) => this.#onFailed(error, socket))
+    this.#server = createServer((socket) => this.#onConnection(socket))
+  }
+
+  listen({ onStream }: Parameters<LinkListener['listen']>[0]): Promise<Address> {
+    this.#onStream = onStream
+    const options = { ...this.#options.listen, exclusive: true, backlog: handshakesMax }
+    return listen(this.#server, options, this.#options.logger)
+  }
+
+  markAuthenticated(from: string): boolean {
+    return this.#pending.remove(from)
+  }
+
+  /** Applies `trust` to new links and to the open ones. Call it regularly, since certificates expire. */
+  enforce(trust: Trust): void {
+    const { clock, logger } = this.#options
+    if (trust !== this.#trust) this.#handshakes.setSecureContext(trust.context)
+    this.#trust = trust
+    this.#open.closeRefused(trust, clock.now(), (socket, reason) =>
+      logger.warn('link of a data plane ended', { from: addressOf(socket), reason }),
+    )
+  }
+
+  async stop(): Promise<void> {
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    this.#pending.close()
+    await closed
+  }
+
+  #onConnection(socket: Socket): void {
+    // The TLS server reports errors before the end of the handshake.
+    socket.on('error', () => {})
+    if (socket.remoteAddress === undefined) return void socket.destroy()
+    this.#pending.add(socket.setNoDelay(true))
+    this.#handshakes.emit('connection', socket)
+  }
+
+  #admit(socket: TLSSocket): void {
+    const from = addressOf(socket)
+    socket.on('error', () => {})
+    if (socket.alpnProtocol !== linkProtocol) {
+      this.#logRefusal('protocol', from, 'it is no data plane of Troop; those of Kong cannot link to Troop')
+      return void socket.resume().end(httpRefusal)
+    }
+    const chain = chainOf(socket)
+    const refusal = this.#trust.whyNotAdmitted(socket, chain, this.#options.clock.now())
+    if (refusal !== undefined) {
+      this.#logRefusal('certificate', from, refusal)
+      return void socket.resume().end(greetingOf(refusal))
+    }
+    socket.write(greetingOf(undefined))
+    this.#open.add(socket, chain)
+    this.#onStream?.(socket, from)
+  }
+
+  /** Probes of load balancers connect and close, which is not worth a line. */
+  #onFailed(error: Error, socket: TLSSocket): void {
+    const code = codeOf(error) ?? ''
+    if (code.startsWith('ERR_SSL_') && !code.includes('EOF'))
+      this.#logRefusal('handshake', addressOf(socket), `its handshake is not that of a data plane (${code})`)
+    socket.destroy()
+  }
+
+  #onUnfinished(reason: string, from: string): void {
+    if (reason === 'too-many') this.#logRefusal(reason, from, `${handshakesMax} handshakes are under way`)
+  }
+
+  #logRefusal(kind: string, from: string, reason: string): void {
+    this.#throttle.log(kind, (keptBack) =>
+      this.#options.logger.warn('link refused', { from, reason, sinceLastLine: keptBack + 1 }),
+    )
+  }
+}

@@ -1,0 +1,100 @@
+// Counts the batches of all workers in the datastore. The queue runs one statement at a time and collects
+// further batches for the next one.
+import type { Clock } from '../../base/clock.ts'
+import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
+import { CountersAway } from '../../plugins/kit/limits/errors.ts'
+
+/**
+ * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
+ * noticed.
+ */
+const statementMs = 2000
+
+/** Counters per statement. It holds their locks until the end, about 100 µs each. */
+const requestsMax = 500
+
+/** Returns the results in the order of the requests. */
+export type CountAll = (requests: readonly CountRequest[]) => Promise<readonly CountResult[]>
+
+export interface CounterQueueOptions {
+  readonly countAll: CountAll
+  /** True while Postgres counts as unreachable. Then no query is sent. */
+  readonly isAway: () => boolean
+  readonly clock: Clock
+}
+
+export class CounterQueue {
+  readonly #options: CounterQueueOptions
+  #queue: Batch[] = []
+  #busy = false
+  /** True after the running statement has exceeded its time. New calls fail at once. */
+  #isLate = false
+
+  constructor(options: CounterQueueOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns results in the same order.
+   * @throws {CountersAway}
+   */
+  async count(requests: readonly CountRequest[]): Promise<readonly CountResult[]> {
+    if (this.#options.isAway()) throw new CountersAway('the datastore does not answer')
+    if (this.#isLate) throw timeoutError()
+    const { promise, resolve, reject } = Promise.withResolvers<readonly CountResult[]>()
+    this.#queue.push({ requests, resolve, reject })
+    if (!this.#busy) void this.#work()
+    return promise
+  }
+
+  async #work(): Promise<void> {
+    this.#busy = true
+    while (this.#queue.length > 0) await this.#countAll(this.#next())
+    this.#busy = false
+  }
+
+  /** Takes at least one batch, and as many as fit into a statement. */
+  #next(): Batch[] {
+    let requests = 0
+    const beyond = this.#queue.findIndex((batch) => {
+      requests += batch.requests.length
+      return requests > requestsMax
+    })
+    return this.#queue.splice(0, beyond < 0 ? this.#queue.length : Math.max(1, beyond))
+  }
+
+  /** Resolves when the statement has ended, perhaps after its callers gave up. */
+  async #countAll(batches: readonly Batch[]): Promise<void> {
+    const timer = this.#options.clock.after(statementMs, () => {
+      this.#isLate = true
+      rejectAll([...batches, ...this.#queue.splice(0)], timeoutError())
+    })
+    try {
+      const results = await this.#options.countAll(batches.flatMap(({ requests }) => requests))
+      let first = 0
+      for (const { requests, resolve } of batches) {
+        resolve(results.slice(first, first + requests.length))
+        first += requests.length
+      }
+    } catch (cause) {
+      rejectAll(batches, new CountersAway('the datastore did not count the requests', cause))
+    } finally {
+      timer.cancel()
+      this.#isLate = false
+    }
+  }
+}
+
+interface Batch {
+  readonly requests: readonly CountRequest[]
+  readonly resolve: (results: readonly CountResult[]) => void
+  readonly reject: (error: unknown) => void
+}
+
+function rejectAll(batches: readonly Batch[], error: CountersAway): void {
+  for (const { reject } of batches) reject(error)
+}
+
+function timeoutError(): CountersAway {
+  return new CountersAway(`the datastore did not count the requests within ${statementMs} ms`)
+}

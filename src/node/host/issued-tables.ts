@@ -1,0 +1,22 @@
+// The tables that data planes may write. Their rows are issued to callers, and are no configuration.
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+
+/** Listed by hand: acme's tables count as issued too, and hold the keys of accounts. */
+const shipped: ReadonlySet<string> = new Set([
+  'gateway_sessions',
+  'gateway_oauth2_tokens',
+  'gateway_oauth2_authorization_codes',
+  'oauth2_tokens',
+  'oauth2_authorization_codes',
+])
+
+/** @param plugins  for APIs: shipped and custom ones */
+export function isIssuedToCallers(table: Table, plugins: readonly Plugin[]): boolean {
+  if (shipped.has(table.name)) return true
+  const isCustom = plugins.some(
+    (plugin) => !kong08Plugins.includes(plugin) && plugin.entities.includes(table),
+  )
+  return isCustom && (table.issued === true || table.logged === false)
+}

@@ -1,0 +1,128 @@
+// Keeps the certificates of links up to date while the node runs, so that a rotation needs no reload.
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Trust } from '../../hybrid/tls/trust.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
+import type { Config } from '../../settings/config.ts'
+import {
+  type LinkSources,
+  type LinkTrust,
+  linkWarnings,
+  parseLinkSources,
+  readLinkSources,
+} from './link-trust.ts'
+
+export interface LinkCertificatesDeps {
+  readonly config: () => Config
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** One end of the links. */
+export interface TrustUser {
+  /** Called after each read, changed or not. */
+  enforce(trust: Trust): void
+  /** Called when this node has a new certificate of its own, which its open links do not show. */
+  relink(): void
+}
+
+/** A removed certificate keeps its links for this long at most. Each read costs about 0.3 ms. */
+const intervalMs = 2000
+/** A change counts if a second read confirms it, since a half written file can be a valid, shorter list. */
+const settleMs = 100
+
+export class LinkCertificates {
+  readonly #deps: LinkCertificatesDeps
+  readonly #stopping = new AbortController()
+  #sources: LinkSources
+  #current: LinkTrust
+  /** Why the files of the last read are not used. */
+  #fault: string | undefined
+  #user: TrustUser | undefined
+  /** Reads take turns, so that an older result cannot replace a newer one. */
+  #reading = Promise.resolve()
+
+  private constructor(deps: LinkCertificatesDeps, sources: LinkSources, current: LinkTrust) {
+    this.#deps = deps
+    this.#sources = sources
+    this.#current = current
+  }
+
+  /** @throws {CertificateUnusable} */
+  static async read(deps: LinkCertificatesDeps): Promise<LinkCertificates> {
+    const sources = await readLinkSources(deps.config())
+    return new LinkCertificates(deps, sources, await parseLinkSources(sources))
+  }
+
+  get trust(): Trust {
+    return this.#current.trust
+  }
+
+  get problems(): RowProblem[] {
+    const ends = linkWarnings(this.#current, this.#deps.clock.now())
+    const fault = this.#fault && {
+      property: 'cluster_cert',
+      reason: this.#fault,
+      remedy: 'the former files stay in use',
+    }
+    return [...ends, ...(fault ? [fault] : [])].map(({ property: id, reason, remedy }) => ({
+      entity: 'settings',
+      id,
+      name: null,
+      field: null,
+      closes: false,
+      reason: `${reason}; ${remedy}`,
+    }))
+  }
+
+  /** @throws {CertificateUnusable} if the files that `config` names could not be used */
+  async check(config: Config): Promise<void> {
+    await parseLinkSources(await readLinkSources(config))
+  }
+
+  start(user: TrustUser): void {
+    this.#user = user
+    void this.#run()
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  /** Applies the present settings and files to new and open links. Never rejects. */
+  refresh(): Promise<void> {
+    this.#reading = this.#reading.then(() => this.#refreshNow())
+    return this.#reading
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      await this.refresh()
+      await this.#deps.clock.sleep(intervalMs, signal)
+    }
+  }
+
+  async #refreshNow(): Promise<void> {
+    const { own } = this.#current
+    const fault = await this.#read().then(() => undefined, describeError)
+    if (fault && fault !== this.#fault)
+      this.#deps.logger.warn('certificates of links not used, the former ones stay', { reason: fault })
+    this.#fault = fault
+    this.#user?.enforce(this.trust)
+    if (!own.raw.equals(this.#current.own.raw)) this.#user?.relink()
+  }
+
+  async #read(): Promise<void> {
+    const { config, clock, logger } = this.#deps
+    const sources = await readLinkSources(config())
+    if (isDeepStrictEqual(sources, this.#sources)) return
+    await clock.sleep(settleMs, this.#stopping.signal)
+    if (!isDeepStrictEqual(sources, await readLinkSources(config()))) return
+    this.#current = await parseLinkSources(sources)
+    this.#sources = sources
+    logger.info('certificates of links read again')
+  }
+}

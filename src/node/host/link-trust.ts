@@ -1,0 +1,106 @@
+// Reads the certificates of links from the settings and their files.
+import { X509Certificate } from 'node:crypto'
+import { trustedAuthorities } from '../../base/net/authorities.ts'
+import { describeEnd } from '../../base/net/certificate.ts'
+import { Trust } from '../../hybrid/tls/trust.ts'
+import type { Config } from '../../settings/config.ts'
+import type { ConfigIssue } from '../../settings/errors.ts'
+import { type LinkFile, linkFiles } from '../../settings/key-pairs.ts'
+import {
+  loadConfiguredPair,
+  loadUpstreamAuthorities,
+  type PemFile,
+  parseKey,
+  readPem,
+} from './certificates.ts'
+import { CertificateUnusable } from './errors.ts'
+
+/** All that a `Trust` is made of. Equal values give equal rules. */
+export interface LinkSources {
+  readonly files: Readonly<Partial<Record<LinkFile, PemFile & { readonly text: string }>>>
+  readonly isShared: boolean
+  readonly names: readonly string[] | undefined
+  /** For a data plane without `cluster_ca_cert`. */
+  readonly upstreamAuthorities: string | undefined
+}
+
+export interface LinkTrust {
+  readonly trust: Trust
+  readonly own: X509Certificate
+  /** Empty unless `cluster_ca_cert` is used. */
+  readonly authorities: readonly X509Certificate[]
+}
+
+/** A new certificate has to reach every node, some of them in other hands. */
+const warningMs = 30 * 24 * 60 * 60 * 1000
+
+/** @throws {CertificateUnusable} */
+export async function readLinkSources(config: Config): Promise<LinkSources> {
+  const isShared = config.cluster_mtls === 'shared'
+  const files: Partial<Record<LinkFile, PemFile & { text: string }>> = {}
+  for (const name of linkFiles) {
+    const [path, text] = [config[name], config[`${name}_text`]]
+    if ((path ?? text) === undefined || (isShared && name === 'cluster_ca_cert')) continue
+    const file =
+      path === undefined ? { setting: `${name}_text`, path: '<text>', text } : { setting: name, path }
+    files[name] = { ...file, text: await readPem(file) }
+  }
+  const checksNames = config.role === 'control_plane' && config.cluster_mtls === 'pki_check_cn'
+  return {
+    files,
+    isShared,
+    names: checksNames ? config.cluster_allowed_common_names : undefined,
+    upstreamAuthorities:
+      isShared || files.cluster_ca_cert ? undefined : await loadUpstreamAuthorities(config),
+  }
+}
+
+/** @throws {CertificateUnusable} */
+export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust> {
+  const { isShared, names, upstreamAuthorities } = sources
+  const { cluster_cert: file, cluster_cert_key: key, cluster_ca_cert: ca } = sources.files
+  if (!file || !key) throw new TypeError('the settings name no certificate for links')
+  const listed = parseCertificates(file)
+  const privateKey = parseKey(key, key.text)
+  // During a rotation, the file of a shared certificate has several, in any order.
+  const own = (isShared && listed.find((one) => one.checkPrivateKey(privateKey))) || listed[0]
+  const text = isShared ? String(own) : listed.join('')
+  const pair = await loadConfiguredPair({ certificate: { ...file, text }, key })
+  if (isShared) return { trust: new Trust({ pair, mode: 'shared', accepted: listed }), own, authorities: [] }
+  const authorities = ca ? parseCertificates(ca) : []
+  const accepted = ca ? authorities : trustedAuthorities(upstreamAuthorities).flatMap(certificatesIn)
+  return { trust: new Trust({ pair, mode: 'pki', accepted, names }), own, authorities }
+}
+
+/** Warns of this node's certificate, and of the authority that ends last. */
+export function linkWarnings({ own, authorities }: LinkTrust, nowMs: number): ConfigIssue[] {
+  const [last] = authorities.toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime())
+  return Object.entries({ cluster_cert: own, cluster_ca_cert: last }).flatMap(([property, certificate]) => {
+    const validity = certificate && {
+      fromMs: certificate.validFromDate.getTime(),
+      toMs: certificate.validToDate.getTime(),
+    }
+    const reason = validity && describeEnd(validity, nowMs, warningMs)
+    return reason ? [{ property, reason, remedy: 'replace it, since no link outlasts it' }] : []
+  })
+}
+
+function parseCertificates(
+  file: PemFile & { readonly text: string },
+): [X509Certificate, ...X509Certificate[]] {
+  let certificates: X509Certificate[]
+  try {
+    certificates = certificatesIn(file.text)
+  } catch (cause) {
+    throw new CertificateUnusable(file, 'holds a damaged certificate', { cause })
+  }
+  const [first, ...others] = certificates
+  if (!first) throw new CertificateUnusable(file, 'holds no certificate in PEM')
+  return [first, ...others]
+}
+
+/** A certificate without its last line counts as damaged, since its file may be half written. */
+function certificatesIn(text: string): X509Certificate[] {
+  const blocks = text.matchAll(/-----BEGIN CERTIFICATE-----([^-]*)(-----END CERTIFICATE-----)?/g)
+  return [...blocks].map(([, body = '', end]) => new X509Certificate(Buffer.from(end ? body : '', 'base64')))
+}

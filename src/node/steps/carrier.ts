@@ -1,0 +1,73 @@
+// Opens the port of a control plane for data planes. They move to other control planes before this one
+// leaves.
+import assert from 'node:assert/strict'
+import { memoize } from '../../base/memoize.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { inspect } from '../../datastore/postgres/inspection.ts'
+import { neededMigrations, readRequirements } from '../../datastore/postgres/migrate.ts'
+import { Carrier } from '../../hybrid/carrier.ts'
+import { CarrierCalls } from '../../hybrid/carrier-calls.ts'
+import { LinkServer } from '../../hybrid/tls/link-server.ts'
+import { migrationModules } from '../host/datastore.ts'
+import { isIssuedToCallers } from '../host/issued-tables.ts'
+import { entitiesOf } from '../host/plugins.ts'
+import { writerOf } from './database.ts'
+import type { WithWorkers } from './workers.ts'
+
+export async function openCarrier(node: WithWorkers): Promise<void> {
+  const { setup, life, agent, linkCertificates } = node
+  const { database, links } = node.datastore
+  assert(database && links && linkCertificates, 'a control plane has Postgres and certificates')
+  const { clock } = node.services
+  const logger = node.services.logger.scope('cluster')
+  const listen = setup.config['cluster.data_plane_listen']
+  const server = new LinkServer({ listen, trust: linkCertificates.trust, clock, logger })
+  const carrier = new Carrier({
+    streams: server,
+    permits: node.permits,
+    calls: createCalls(node, database),
+    links,
+    self: () => agent.cluster.name,
+    applied: () => agent.position ?? 0,
+    isAway: () => agent.isAway(),
+    clock,
+    logger,
+  })
+  const watch = agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
+  life.resources.defer('positions for data planes', () => watch.end())
+  life.resources
+    .use('certificates of links', linkCertificates)
+    .start({ enforce: (trust) => server.enforce(trust), relink: () => carrier.relink() })
+  node.listeners.add('cluster.data_plane_listen', await life.resources.use('carrier', carrier).start())
+}
+
+function createCalls(node: WithWorkers, database: Database): CarrierCalls {
+  const { setup, agent, datastore } = node
+  const entities = memoize(entitiesOf)
+  const needed = () => neededMigrations(migrationModules(setup.plugins))
+  return new CarrierCalls({
+    ...datastore,
+    gate: database.gate,
+    inspect: () => inspect(database.ungated, needed()),
+    schema: async () => ({
+      migrations: Object.fromEntries(needed()),
+      requirements: await readRequirements(database.primary),
+    }),
+    cluster: agent.cluster,
+    entities: () => entities(setup.plugins),
+    mayWrite: (table) => isIssuedToCallers(table, setup.plugins),
+    writer: (onWritten) =>
+      writerOf(node, database, {
+        store: agent.store,
+        publish(written, waitMs) {
+          onWritten(written.stamp)
+          return agent.publish(written, waitMs)
+        },
+      }),
+    countAll: (requests) => node.counters.count(requests),
+    marks: () => node.targetMarks.collect(agent.cluster),
+    isAway: () => agent.isAway(),
+    fault: () => agent.datastoreFault,
+    poolSize: setup.config['postgres.pool_size'],
+  })
+}

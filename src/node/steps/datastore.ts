@@ -1,0 +1,69 @@
+// Loads the plugins, and opens the way to the datastore that the role has: Postgres (database.ts), or a link
+// to a control plane (uplink.ts). The later steps work with either.
+import type { Config } from '../../settings/config.ts'
+import type { SystemServices } from '../host/datastore.ts'
+import type { LinkCertificates } from '../host/link-certificates.ts'
+import { loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import { SecretWatcher } from '../host/secret-watcher.ts'
+import { openDatabase } from './database.ts'
+import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
+import { type NodeSetup, withPlugins } from './node-setup.ts'
+import type { WithStatus } from './status.ts'
+
+export interface WithDatastore extends WithPlugins {
+  readonly datastore: NodeDatastore
+}
+
+export async function openDatastore(earlier: WithStatus): Promise<WithDatastore> {
+  const { options, services, life, later } = earlier
+  const setup = await loadPlugins(earlier)
+  const { role } = setup.config
+  const linkCertificates = role === 'traditional' ? undefined : await readLinkCertificates(setup, services)
+  const node = { ...earlier, setup, linkCertificates }
+  const datastore = await (role === 'data_plane' ? (await import('./uplink.ts')).openUplink : openDatabase)(
+    node,
+  )
+  options.report(`database...........${datastore.description}`)
+  warnOtherCluster(datastore, services)
+  // A removed secret must also end on a node that starts or drains, which can take minutes.
+  const takeSecrets = (config: Config) => {
+    setup.config = config
+    datastore.takeSecrets(config)
+    later.cluster?.onKeysChanged()
+    later.admins?.reload()
+  }
+  life.resources.use('secret files', new SecretWatcher(() => setup.config, takeSecrets, services)).start()
+  return { ...node, datastore }
+}
+
+async function loadPlugins({ options, setup, services }: WithStatus): Promise<NodeSetup> {
+  const { config, proxy } = setup
+  const loaded = await loadUsablePlugins(config.custom_plugins, options.configPath, proxy.pluginVersions)
+  if (config.strict_start) for (const error of loaded.failures.values()) throw error
+  logSharedNames(services.logger.scope('node'), loaded.plugins, [])
+  return withPlugins(setup, loaded)
+}
+
+async function readLinkCertificates(
+  setup: NodeSetup,
+  { clock, logger }: SystemServices,
+): Promise<LinkCertificates> {
+  const { LinkCertificates } = await import('../host/link-certificates.ts')
+  return LinkCertificates.read({ config: () => setup.config, clock, logger: logger.scope('cluster') })
+}
+
+/** Leaves a note in an empty datastore of another cluster, which keeps its nodes from serving it. */
+function warnOtherCluster({ gate, notes }: NodeDatastore, { logger }: SystemServices): void {
+  let isWriting = false
+  gate.onOtherCluster(() => {
+    if (isWriting) return
+    isWriting = true
+    void notes
+      .noteOtherCluster()
+      // The table of notes may not exist yet. The next inspection tries again.
+      .catch((error) => logger.debug('no note was left for the other cluster', { error }))
+      .finally(() => {
+        isWriting = false
+      })
+  })
+}

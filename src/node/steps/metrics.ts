@@ -1,0 +1,98 @@
+// Starts the metrics, and gives the status listener the state of the running node.
+import { hash } from 'node:crypto'
+import type { StatusSources } from '../../admin/kong3/status-api.ts'
+import { Deadline } from '../../base/threads/deadline.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
+import { isDbless } from '../../settings/config.ts'
+import { agentHealth } from '../agent/agent-state.ts'
+import { Metrics } from '../metrics/metrics.ts'
+import { readinessDetails } from '../problems/problem-sources.ts'
+import type { WorkerPool } from '../workers/worker-pool.ts'
+import { assumesNoLag, cacheBytesOf } from './node-setup.ts'
+import type { WithProxy } from './proxy.ts'
+
+export interface WithMetrics extends WithProxy {
+  readonly metrics: Metrics
+}
+
+export function startMetrics(earlier: WithProxy): WithMetrics {
+  const node = { ...earlier, metrics: earlier.life.resources.use('metrics', createMetrics(earlier)) }
+  node.metrics.start()
+  node.statusListener.serve(statusSourcesOf(node))
+  return node
+}
+
+/** The Admin APIs answer the same. A reload calls for the sources again. */
+export function statusSourcesOf(node: WithMetrics): StatusSources & { readonly pair: KeyPair | undefined } {
+  const { agent, workers } = node
+  const { config, adminPair } = node.setup
+  const hasHash = isDbless(config) || config.role === 'data_plane'
+  return {
+    pair: adminPair,
+    metrics: () => node.metrics.text(),
+    status: () => connectionCounts(workers),
+    configurationHash: hasHash ? () => configurationHash(node) : undefined,
+    health: () => ({
+      ...readinessOf(node),
+      ...readinessDetails(node.problems.problems),
+      workers: workers.state,
+      ...agentHealth(agent),
+    }),
+  }
+}
+
+function createMetrics(node: WithProxy): Metrics {
+  const { agent, datastore, workers, version, upstreams, problems, logs, setup } = node
+  return new Metrics({
+    permits: node.permits,
+    agent,
+    pools: () => datastore.database?.pools() ?? {},
+    workers,
+    version,
+    upstreams,
+    targetLookups: node.resolver.counters,
+    problems,
+    logs,
+    history: node.historyReach,
+    assumesNoLag: assumesNoLag(setup.config),
+    pluginCounters: node.pluginCounters,
+    jobFailures: () => node.later.jobs?.failures ?? [],
+    plugins: () => setup.plugins,
+    cacheBytesMax: cacheBytesOf(setup.config).all,
+    startedAtMs: node.life.startedAtMs,
+    clock: node.services.clock,
+  })
+}
+
+function connectionCounts(workers: WorkerPool): ReturnType<StatusSources['status']> {
+  return {
+    connections_active: workers.count('active'),
+    connections_reading: workers.count('reading'),
+    connections_writing: workers.count('writing'),
+    connections_waiting: workers.count('waiting'),
+    connections_accepted: workers.count('accepted'),
+    connections_handled: workers.count('handled'),
+    total_requests: workers.count('requests'),
+  }
+}
+
+/** At 32 zeros, Kong's Ingress Controller sends its configuration again although that has not changed. */
+function configurationHash({ expected, agent }: WithMetrics): string {
+  return expected.lack ? '0'.repeat(32) : hash('sha256', agent.events.applied().digest).slice(0, 32)
+}
+
+/** With the reason if the node should get no traffic. */
+function readinessOf(node: WithMetrics): { ready: boolean; reason?: string } {
+  const { life, workers, expected } = node
+  if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
+  if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
+  if (isStale(node))
+    return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
+  if (expected.lack) return { ready: false, reason: expected.lack }
+  return { ready: true }
+}
+
+/** True while `cluster.on_stale` makes the node refuse traffic. */
+export function isStale({ staleness, services }: WithMetrics): boolean {
+  return Boolean(staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
+}

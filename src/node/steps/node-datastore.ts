@@ -1,0 +1,50 @@
+// The datastore as the steps of a start see it: Postgres, or the control plane of a data plane.
+import type { Attachment, PeerHost } from '../../cluster/peers.ts'
+import type { CarriedLinks } from '../../cluster/relay/carried-links.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import type { Notes } from '../../datastore/postgres/notes.ts'
+import type { RowWriter } from '../../datastore/rows/row-writer.ts'
+import type { SuspectRows } from '../../datastore/rows/suspect-rows.ts'
+import type { OnOutcome, PermitDecider } from '../../limits/concurrency/node-permits.ts'
+import type { CountAll } from '../../limits/counters/counter-queue.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import type { Config } from '../../settings/config.ts'
+import type { Agent } from '../agent/agent.ts'
+import type { AgentDatastore } from '../agent/agent-datastore.ts'
+import type { LinkCertificates } from '../host/link-certificates.ts'
+import type { NodeSetup } from './node-setup.ts'
+import type { WithStatus } from './status.ts'
+
+export interface WithPlugins extends WithStatus {
+  readonly setup: NodeSetup
+  /** Undefined with the role `traditional`. */
+  readonly linkCertificates: LinkCertificates | undefined
+}
+
+/** All that a node asks of its datastore. */
+export interface NodeDatastore extends AgentDatastore {
+  /** Without secrets. */
+  readonly description: string
+  /** Undefined on a data plane, which leaves migrations, upkeep, jobs and the Admin API to other nodes. */
+  readonly database: Database | undefined
+  /** Undefined unless this node is a control plane. */
+  readonly links?: CarriedLinks | undefined
+  readonly notes: Notes
+  readonly suspects: SuspectRows
+  readonly countAll: CountAll
+  /** Returns the node's way to the others. */
+  readonly attach: (host: PeerHost) => Attachment
+  /** Returns the writer for the rows of plugins. */
+  readonly writerOf: (agent: Agent) => RowWriter
+  /** Default: the mesh decides. */
+  readonly decidePermits?: (agent: Agent, onOutcome: OnOutcome) => PermitDecider
+  /** Returns the verdicts by hand about targets. Default: the node asks the others itself. */
+  readonly readMarks?: () => Promise<unknown>
+  /**
+   * Changes nothing.
+   * @throws unless the node could serve with these plugins
+   */
+  readonly requireSchema: (plugins: readonly Plugin[]) => Promise<void>
+  /** Applies rotated passwords and keys. */
+  readonly takeSecrets: (config: Config) => void
+}
