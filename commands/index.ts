@@ -21,6 +21,7 @@ import { Dev } from './dev.ts'
 import { EndRequests } from './end-requests.ts'
 import { Explain } from './explain.ts'
 import { History } from './history.ts'
+import { HybridGenCert } from './hybrid/gen-cert.ts'
 import { KeyringActivate } from './keyring/activate.ts'
 import { KeyringGenerate } from './keyring/generate.ts'
 import { KeyringList } from './keyring/list.ts'
@@ -77,6 +78,7 @@ export const commands = {
   'cluster:force-leave': ClusterForceLeave,
   'cluster:keygen': ClusterKeygen,
   'cluster:rotate-key': ClusterRotateKey,
+  'hybrid:gen-cert': HybridGenCert,
   'migrations:list': MigrationsList,
   'migrations:up': MigrationsUp,
   'migrations:reset': MigrationsReset,

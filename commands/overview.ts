@@ -23,9 +23,12 @@ const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
     ['users', 'Manage the users of the Admin API: add, list, remove'],
     ['keyring', 'Seal the secrets in Postgres: generate, list, activate'],
   ],
-  CLUSTER: ['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
-    (name) => `cluster ${name}`,
-  ),
+  CLUSTER: [
+    ...['members', 'positions', 'reachability', 'verify', 'force-leave', 'keygen'].map(
+      (name) => `cluster ${name}`,
+    ),
+    'hybrid gen-cert',
+  ],
   NODE: [
     'start',
     'status',

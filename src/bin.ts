@@ -115,6 +115,7 @@ async function loadCommands(): Promise<Config> {
     config: {
       description: 'Files that describe a gateway: apply, validate, export, diff, import, import-kong.',
     },
+    hybrid: { description: 'Control planes and data planes: gen-cert.' },
     keyring: { description: 'The keys that seal secrets: generate, list, activate.' },
     migrations: { description: 'The tables in Postgres: list, up, reset.' },
     plugin: { description: 'Plugins of your own: create, test, check.' },

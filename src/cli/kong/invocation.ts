@@ -11,6 +11,7 @@ const options = {
   prefix: { ...text, short: 'p' },
   timeout: { ...text, short: 't' },
   wait: { ...text, short: 'w' },
+  days: { ...text, short: 'd' },
   'nginx-conf': text,
   yes: { ...flag, short: 'y' },
   force: { ...flag, short: 'f' },

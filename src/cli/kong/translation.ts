@@ -21,7 +21,7 @@ export interface Translation {
 }
 
 type Translate = (
-  given: { readonly file: string | undefined; readonly flags: Invocation['flags'] },
+  given: { readonly files: readonly string[]; readonly flags: Invocation['flags'] },
   surroundings: Surroundings,
 ) => Translation | Promise<Translation>
 
@@ -60,9 +60,14 @@ const commands: Readonly<Record<string, Translate>> = {
     if (canAsk) return { words: ['migrations', 'reset'] }
     throw new KongCommandRefused('nothing was reset, since there is no terminal to ask at', 'add --yes')
   },
-  'config parse': ({ file }) => ({ words: ['config', 'validate', '--', required(file)] }),
-  'config db_import': ({ file }) => ({ words: ['config', 'db-import', '--', required(file)] }),
-  'config db_export': ({ file }) => ({ words: ['config', 'db-export', ...(file ? ['--', file] : [])] }),
+  'config parse': ({ files: [file] }) => ({ words: ['config', 'validate', '--', required(file)] }),
+  'config db_import': ({ files: [file] }) => ({ words: ['config', 'db-import', '--', required(file)] }),
+  'config db_export': ({ files: [file] }) => ({
+    words: ['config', 'db-export', ...(file ? ['--', file] : [])],
+  }),
+  'hybrid gen_cert': ({ files, flags: { days } }) => ({
+    words: ['hybrid', 'gen-cert', ...(days === undefined ? [] : [`--days=${days}`]), '--', ...files],
+  }),
 }
 
 export const translatedCommands: readonly string[] = Object.keys(commands)
@@ -74,7 +79,7 @@ export async function translate(
 ): Promise<Translation> {
   const [first = '', second = ''] = words
   const hasSubcommands = translatedCommands.some((name) => name.startsWith(`${first} `))
-  const name = hasSubcommands ? `${first} ${second.replace('db-', 'db_')}`.trim() : first
+  const name = hasSubcommands ? `${first} ${second.replace(/^(db|gen)-/, '$1_')}`.trim() : first
   if (!Object.hasOwn(commands, name)) throw new KongCommandRefused(`Troop has no equal of "kong ${name}"`)
   if (flags['nginx-conf'] !== undefined) {
     throw new KongCommandRefused(
@@ -82,7 +87,7 @@ export async function translate(
       'move its rules to routes and plugins, and remove --nginx-conf',
     )
   }
-  return (commands[name] as Translate)({ file: words[2], flags }, surroundings)
+  return (commands[name] as Translate)({ files: words.slice(2), flags }, surroundings)
 }
 
 /** The variables that make the loader of the settings read the same sources as Kong. */

@@ -1,5 +1,5 @@
-// Creates a self-signed certificate, so that the TLS listener works without configuration. Node can only read
-// certificates, so this encodes the necessary fields of RFC 5280 in DER.
+// Creates a self-signed certificate, so that the TLS listener and links need no other program. Node can only
+// read certificates, so this encodes the necessary fields of RFC 5280 in DER.
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { bits, element, integer, oid, sequence } from '../../base/net/der.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
@@ -12,20 +12,50 @@ export interface SelfSignedOptions {
   readonly serial: string
 }
 
-/** As in Kong 0.8, in this order. */
-const subject = [
-  ['2.5.4.6', 'US'],
-  ['2.5.4.8', 'California'],
-  ['2.5.4.7', 'San Francisco'],
-  ['2.5.4.10', 'Troop'],
-  ['2.5.4.11', 'IT Department'],
-  ['2.5.4.3', 'localhost'],
-] as const
+interface Profile {
+  /** The OID and the value of each part. */
+  readonly subject: readonly (readonly [string, string])[]
+  readonly host: string
+  readonly addresses: readonly (readonly number[])[]
+  /** The OIDs of the extended key usages. */
+  readonly purposes: readonly string[]
+}
 
-/** For localhost, with a new P-256 key. */
-export function makeSelfSigned(options: SelfSignedOptions): KeyPair {
+const [serverAuth, clientAuth] = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2']
+
+const profiles = {
+  listener: {
+    // The subject is that of Kong 0.8, in its order.
+    subject: [
+      ['2.5.4.6', 'US'],
+      ['2.5.4.8', 'California'],
+      ['2.5.4.7', 'San Francisco'],
+      ['2.5.4.10', 'Troop'],
+      ['2.5.4.11', 'IT Department'],
+      ['2.5.4.3', 'localhost'],
+    ],
+    host: 'localhost',
+    addresses: [
+      [127, 0, 0, 1],
+      [...Array(15).fill(0), 1],
+    ],
+    purposes: [serverAuth],
+  },
+  link: {
+    subject: [['2.5.4.3', 'kong_clustering']],
+    host: 'kong_clustering',
+    addresses: [],
+    purposes: [serverAuth, clientAuth],
+  },
+} satisfies Record<string, Profile>
+
+/**
+ * Returns a certificate with a new P-256 key.
+ * @param use  a listener on localhost, or both ends of a link
+ */
+export function makeSelfSigned(options: SelfSignedOptions, use: keyof typeof profiles = 'listener'): KeyPair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  const certificate = certificateOf(options, publicKey, privateKey)
+  const certificate = certificateOf(options, profiles[use], publicKey, privateKey)
   return {
     certificate: `-----BEGIN CERTIFICATE-----\n${lines(certificate)}\n-----END CERTIFICATE-----\n`,
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -34,6 +64,7 @@ export function makeSelfSigned(options: SelfSignedOptions): KeyPair {
 
 function certificateOf(
   { validFrom, validTo, serial }: SelfSignedOptions,
+  profile: Profile,
   publicKey: KeyObject,
   privateKey: KeyObject,
 ): Buffer {
@@ -43,32 +74,30 @@ function certificateOf(
     // The first byte keeps the number positive.
     integer(Buffer.from(`01${serial}`, 'hex')),
     ecdsaWithSha256,
-    name(),
+    name(profile),
     sequence(time(validFrom), time(validTo)),
-    name(),
+    name(profile),
     publicKey.export({ type: 'spki', format: 'der' }),
-    element(0xa3, sequence(...extensions())),
+    element(0xa3, sequence(...extensions(profile))),
   )
   return sequence(body, ecdsaWithSha256, bits(sign('sha256', body, privateKey)))
 }
 
-/** Valid for servers only, so that trusting it does not mean trusting certificates signed with its key. */
-function extensions(): Buffer[] {
+/** The certificate is no authority, so trusting it does not mean trusting others that its key has signed. */
+function extensions({ host, addresses, purposes }: Profile): Buffer[] {
   const names = sequence(
-    element(0x82, Buffer.from('localhost')),
-    element(0x87, Buffer.of(127, 0, 0, 1)),
-    element(0x87, Buffer.concat([Buffer.alloc(15), Buffer.of(1)])),
+    element(0x82, Buffer.from(host)),
+    ...addresses.map((bytes) => element(0x87, Buffer.from(bytes))),
   )
   const critical = element(0x01, Buffer.of(0xff))
-  const serverAuth = sequence(oid('1.3.6.1.5.5.7.3.1'))
   return [
     sequence(oid('2.5.29.19'), critical, element(0x04, sequence())),
     sequence(oid('2.5.29.17'), element(0x04, names)),
-    sequence(oid('2.5.29.37'), element(0x04, serverAuth)),
+    sequence(oid('2.5.29.37'), element(0x04, sequence(...purposes.map(oid)))),
   ]
 }
 
-function name(): Buffer {
+function name({ subject }: Profile): Buffer {
   // The country is a PrintableString, other fields are UTF-8.
   const text = (type: string, value: string) => element(type === '2.5.4.6' ? 0x13 : 0x0c, Buffer.from(value))
   return sequence(...subject.map(([type, value]) => element(0x31, sequence(oid(type), text(type, value)))))

@@ -86,6 +86,12 @@ describe('the program kong', () => {
     expect((await run(troopProgram, 'health', {})).stdout).to.include('"troop status" shows whether')
   })
 
+  it('writes a certificate for hybrid mode, but never without its key', async () => {
+    await expectCode(1, 'hybrid gen_cert alone.crt')
+    const { stdout } = await kong('hybrid gen_cert')
+    expect(stdout).to.include(`cluster_cert_key: ${join(dir, 'cluster.key')}`)
+  })
+
   it('names the kong.conf that it reads', async () => {
     const { stdout } = await kong('check kong.conf', { TROOP_CONFIG: '' })
     expect(stdout)

@@ -32,6 +32,8 @@ describe('the commands of kong', () => {
     'config -c kong.conf parse kong.yml': 'config validate -- kong.yml',
     'config db-import kong.yml': 'config db-import -- kong.yml',
     'config db_export': 'config db-export',
+    'hybrid gen_cert': 'hybrid gen-cert --',
+    'hybrid gen_cert a.crt a.key -d 30': 'hybrid gen-cert --days=30 -- a.crt a.key',
   }
   for (const [line, equal] of Object.entries(equals)) {
     it(`run troop ${equal} for ${line}`, async () => {
@@ -70,7 +72,7 @@ describe('the commands of kong', () => {
 
   it('refuse a template of nginx, and commands and flags without an equal', async () => {
     expect(await refusalOf('docker-start --nginx-conf own.template')).to.include('may restrict access')
-    expect(await refusalOf('hybrid gen_cert')).to.equal('Troop has no equal of "kong hybrid"')
+    expect(await refusalOf('vault get')).to.equal('Troop has no equal of "kong vault"')
     expect(await refusalOf('constructor')).to.include('no equal')
     expect(await refusalOf('start --fast')).to.equal("Unknown option '--fast'")
     expect(await refusalOf('config parse')).to.include('needs the name of a file')

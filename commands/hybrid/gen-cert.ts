@@ -1,0 +1,37 @@
+import { resolve } from 'node:path'
+import { Args, Flags } from '@oclif/core'
+import { defaultDays, writeSharedPair } from '../../src/cli/shared-pair.ts'
+import { TroopCommand } from '../../src/cli/troop-command.ts'
+
+/** A hundred years serve those who want no expiry. */
+const daysMax = 36_525
+
+export class HybridGenCert extends TroopCommand {
+  static override summary = 'Write a certificate for control planes and data planes'
+  static override description = 'Give both files to each of these nodes. No file is ever replaced.'
+  static override args = {
+    cert: Args.string({ description: 'for cluster_cert; default: cluster.crt', ignoreStdin: true }),
+    key: Args.string({ description: 'for cluster_cert_key; default: cluster.key', ignoreStdin: true }),
+  }
+  static override flags = {
+    days: Flags.integer({
+      char: 'd',
+      helpValue: '<number>',
+      description: 'how long it is valid',
+      default: defaultDays,
+      min: 1,
+      max: daysMax,
+    }),
+  }
+
+  override async run(): Promise<void> {
+    const { args, flags } = await this.parse(HybridGenCert)
+    const cert = resolve(this.callerDir, args.cert ?? 'cluster.crt')
+    const key = resolve(this.callerDir, args.key ?? 'cluster.key')
+    if ((args.cert !== undefined && args.key === undefined) || cert === key)
+      this.error('Name two files, for the certificate and for its key, or none.')
+    const end = await writeSharedPair(cert, key, flags.days)
+    this.printer.line('ok', `Wrote a certificate that is valid until ${end.toISOString().slice(0, 10)}`)
+    this.printLines([`cluster_cert: ${cert}`, `cluster_cert_key: ${key}`])
+  }
+}
