@@ -12,6 +12,8 @@ import {
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { memoize } from '../../base/memoize.ts'
+import { withoutCircles } from '../../base/net/authorities.ts'
+import { element, oid, sequence } from '../../base/net/der.ts'
 import { removeHandshakeErrorListener } from '../../base/node-internals/server-listeners.ts'
 import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
 import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
@@ -105,7 +107,7 @@ class AskingServers {
     const authorities = this.#options.clientAuthoritiesFor?.(serverName)
     if (!authorities) return undefined
     const key = authorities.join()
-    const server = this.#servers.get(key) ?? this.#create(withoutCircles(authorities))
+    const server = this.#servers.get(key) ?? this.#create(withoutCircles(authorities).map(distrusted))
     this.#servers.set(key, server)
     return server
   }
@@ -134,18 +136,13 @@ class AskingServers {
 }
 
 /**
- * Leaves out each authority that closes a circle of issuers, as two do that have signed each other.
- * `getPeerCertificate` follows the issuers among a server's authorities, and would never return.
+ * Returns the authority in OpenSSL's form with trust settings, rejected for any purpose. Its name is still
+ * announced. Node 24 drops the intermediate certificates of a client that it has verified itself.
  */
-function withoutCircles(authorities: readonly string[]): string[] {
-  const kept: X509Certificate[] = []
-  const leadsTo = (from: X509Certificate, to: X509Certificate): boolean =>
-    kept.some(
-      (next) => next !== from && from.checkIssued(next) && (next.checkIssued(to) || leadsTo(next, to)),
-    )
-  for (const authority of authorities.map((pem) => new X509Certificate(pem)))
-    if (!leadsTo(authority, authority)) kept.push(authority)
-  return kept.map(String)
+function distrusted(authority: string): string {
+  const rejection = sequence(element(0xa0, oid('2.5.29.37.0')))
+  const body = Buffer.concat([new X509Certificate(authority).raw, rejection]).toString('base64')
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${body}\n-----END TRUSTED CERTIFICATE-----\n`
 }
 
 /** The context of a server name replaces the server's list of authorities, so it needs them too. */

@@ -412,6 +412,12 @@ describe('mtls-auth', () => {
         }
       })
 
+    it('takes the intermediate certificates of a client whose authority is announced', async () => {
+      await configure({ send_ca_dn: true })
+      const by = issuing.authority('middle', { by: root })
+      expect(await send(issuing.issue('/CN=alice', { by }))).equal('alice')
+    })
+
     it('announces authorities that have signed each other, and still answers', async () => {
       const other = issuing.authority('other', { by: root })
       const crossed = issuing.authority('root', { by: other, flags: ['-key', `${root.path}.key`] })
