@@ -13,6 +13,16 @@ export function whyTlsRefuses(certificate: string): string | undefined {
   }
 }
 
+/**
+ * node:crypto searches any bytes for PEM first. In DER, it would find another certificate that an extension
+ * quotes.
+ */
+export function certificateOfDer(der: Buffer): X509Certificate {
+  return new X509Certificate(
+    `-----BEGIN CERTIFICATE-----\n${der.toString('base64')}\n-----END CERTIFICATE-----\n`,
+  )
+}
+
 /** Returns the id of the certificate's row, else its subject. */
 export function certificateName({
   id,

@@ -10,7 +10,7 @@ import type { OutgoingProxy } from '../../plugins/kit/outgoing-proxy.ts'
 import { LinkFailed } from '../errors.ts'
 import { linkProtocol, readGreeting } from './greeting.ts'
 import { OpenSockets } from './open-sockets.ts'
-import { chainOf, type Trust } from './trust.ts'
+import type { Trust } from './trust.ts'
 
 export interface LinkDialerOptions {
   readonly trust: Trust
@@ -72,7 +72,7 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
       rejectUnauthorized: false,
     }).setNoDelay(true)
     signal.addEventListener('abort', () => socket.destroy())
-    return this.#greeted(socket, where).catch((error) => {
+    return this.#greeted(socket, where, this.#trust).catch((error) => {
       socket.destroy()
       throw error
     })
@@ -88,17 +88,17 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
     )
   }
 
-  #greeted(socket: TLSSocket, where: string): Promise<TLSSocket> {
+  /** @param trust  the rule whose context the socket has */
+  #greeted(socket: TLSSocket, where: string, trust: Trust): Promise<TLSSocket> {
     const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()
     const fail = (why: string, hint?: string) => reject(new LinkFailed(where, why, { hint }))
     socket.on('error', (error) => reject(dialFailure(where, error)))
     socket.once('close', () => fail('has closed the connection'))
     socket.once('secureConnect', () => {
       if (socket.alpnProtocol !== linkProtocol) return fail(foreign, foreignHint)
-      const chain = chainOf(socket)
-      const why = this.#trust.whyNotAdmitted(socket, chain, this.#options.clock.now())
-      if (why) return fail(`is not trusted: ${why}`, certificateHint)
-      this.#open.add(socket, chain)
+      const other = trust.admit(socket, this.#options.clock.now())
+      if (typeof other === 'string') return fail(`is not trusted: ${other}`, certificateHint)
+      this.#open.add(socket, other)
       readGreeting(socket, (refusal) =>
         refusal ? fail(`refuses this node: ${refusal}`, certificateHint) : resolve(socket),
       )

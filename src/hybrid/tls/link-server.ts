@@ -12,7 +12,7 @@ import { addressOf, PendingHandshakes } from '../../cluster/transport/pending-ha
 import type { LinkListener } from '../carrier.ts'
 import { greetingOf, linkProtocol } from './greeting.ts'
 import { OpenSockets } from './open-sockets.ts'
-import { chainOf, type Trust } from './trust.ts'
+import type { Trust } from './trust.ts'
 
 export interface LinkServerOptions {
   readonly listen: Address
@@ -73,7 +73,11 @@ export class LinkServer implements LinkListener {
   /** Applies `trust` to new links and to the open ones. Call it regularly, since certificates expire. */
   enforce(trust: Trust): void {
     const { clock, logger } = this.#options
-    if (trust !== this.#trust) this.#handshakes.setSecureContext(trust.context)
+    if (trust !== this.#trust) {
+      this.#handshakes.setSecureContext(trust.context)
+      // A handshake that has begun would still be verified by the former authorities.
+      this.#pending.close()
+    }
     this.#trust = trust
     this.#open.closeRefused(trust, clock.now(), (socket, reason) =>
       logger.warn('link of a data plane ended', { from: addressOf(socket), reason }),
@@ -101,14 +105,13 @@ export class LinkServer implements LinkListener {
       this.#logRefusal('protocol', from, 'it is no data plane of Troop; those of Kong cannot link to Troop')
       return void socket.resume().end(httpRefusal)
     }
-    const chain = chainOf(socket)
-    const refusal = this.#trust.whyNotAdmitted(socket, chain, this.#options.clock.now())
-    if (refusal !== undefined) {
-      this.#logRefusal('certificate', from, refusal)
-      return void socket.resume().end(greetingOf(refusal))
+    const other = this.#trust.admit(socket, this.#options.clock.now())
+    if (typeof other === 'string') {
+      this.#logRefusal('certificate', from, other)
+      return void socket.resume().end(greetingOf(other))
     }
     socket.write(greetingOf(undefined))
-    this.#open.add(socket, chain)
+    this.#open.add(socket, other)
     this.#onStream?.(socket, from)
   }
 

@@ -2,9 +2,10 @@
 //
 // The rule is applied before the first frame, and again for as long as the link is open. So a link ends when
 // its certificate expires, or when a name, a shared certificate or an authority is removed.
-import { constants, X509Certificate } from 'node:crypto'
-import type { DetailedPeerCertificate, SecureContextOptions, TLSSocket } from 'node:tls'
+import { constants, type X509Certificate } from 'node:crypto'
+import type { SecureContextOptions, TLSSocket } from 'node:tls'
 import { codeOf } from '../../base/errors.ts'
+import { certificateOfDer } from '../../base/net/certificate.ts'
 
 export interface TrustOptions {
   /** In PEM. The certificate may be followed by intermediate ones. */
@@ -16,11 +17,12 @@ export interface TrustOptions {
   readonly names?: readonly string[] | undefined
 }
 
-/** The certificates that the other end has shown, its own first. */
-export type Chain = readonly X509Certificate[]
-
-/** Longer chains are cut off, and then reach no authority. */
-const chainMax = 8
+/** The other end of an open link. */
+export interface Admitted {
+  readonly certificate: X509Certificate
+  /** The rule of its handshake. */
+  readonly by: Trust
+}
 
 const unsigned = 'is not signed by an authority of cluster_ca_cert'
 
@@ -28,6 +30,7 @@ const unsigned = 'is not signed by an authority of cluster_ca_cert'
 const verifyFailures: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'is for another name than cluster_server_name, or else the dialled host',
   INVALID_PURPOSE: 'has an extended key usage that does not allow this end of a link',
+  UNABLE_TO_GET_ISSUER_CERT: 'is of an intermediate authority whose root is missing in cluster_ca_cert',
   CERT_HAS_EXPIRED: 'has an issuer that has expired',
   CERT_NOT_YET_VALID: 'has an issuer that is not valid yet',
 }
@@ -36,7 +39,7 @@ export class Trust {
   readonly context: SecureContextOptions
   readonly #options: TrustOptions
   /** Signatures are dear, and open links are checked often. */
-  readonly #strangeness = new WeakMap<Chain, string | undefined>()
+  readonly #strangeness = new WeakMap<Admitted, string | undefined>()
 
   constructor(options: TrustOptions) {
     const { pair, mode, accepted } = options
@@ -46,64 +49,49 @@ export class Trust {
       key: pair.key,
       // Of two shared certificates with the same subject, OpenSSL would accept only the first.
       ca: mode === 'pki' ? accepted.map(String) : [],
-      allowPartialTrustChain: true,
       minVersion: 'TLSv1.3',
       secureOptions: constants.SSL_OP_NO_TICKET,
     }
   }
 
-  /** Like `whyRefused`, with the result of the handshake. Both ends leave the decision to this method. */
-  whyNotAdmitted(socket: TLSSocket, chain: Chain, nowMs: number): string | undefined {
-    const why = this.whyRefused(chain, nowMs)
-    if (why || this.#options.mode === 'shared' || socket.authorized) return why
+  /**
+   * Judges a handshake with this `context`. Returns the other end, or a clause that says why it is refused.
+   */
+  admit(socket: TLSSocket, nowMs: number): Admitted | string {
+    const { raw } = socket.getPeerCertificate()
+    if (!raw) return 'no certificate was shown'
+    const other: Admitted = { certificate: certificateOfDer(raw), by: this }
+    const why = this.whyRefused(other, nowMs)
+    if (why || this.#options.mode === 'shared' || socket.authorized) return why ?? other
     const code = codeOf(socket.authorizationError) ?? String(socket.authorizationError)
-    return `${nameOf(chain)} ${verifyFailures[code] ?? `${unsigned} (${code})`}`
+    return `${nameOf(other.certificate)} ${verifyFailures[code] ?? `${unsigned} (${code})`}`
   }
 
-  /** Returns a clause about the certificate of the other end, or undefined if that is accepted. */
-  whyRefused(chain: Chain, nowMs: number): string | undefined {
-    const [own] = chain
-    if (!own) return 'no certificate was shown'
-    if (!this.#strangeness.has(chain)) this.#strangeness.set(chain, this.#whyStrange(own, chain))
-    const why = this.#strangeness.get(chain) ?? whyInvalid(own, nowMs)
-    return why && `${nameOf(chain)} ${why}`
+  /** Returns undefined if the link may stay open. */
+  whyRefused(other: Admitted, nowMs: number): string | undefined {
+    if (!this.#strangeness.has(other)) this.#strangeness.set(other, this.#whyStrange(other))
+    const why = whyInvalid(other.certificate, nowMs) ?? this.#strangeness.get(other)
+    return why && `${nameOf(other.certificate)} ${why}`
   }
 
-  #whyStrange(own: X509Certificate, chain: Chain): string | undefined {
+  #whyStrange({ certificate, by }: Admitted): string | undefined {
     const { mode, accepted, names } = this.#options
-    if (mode === 'shared')
-      return accepted.some(({ raw }) => raw.equals(own.raw))
-        ? undefined
-        : 'is not among those in cluster_cert'
-    if (!reachesAuthority(chain, accepted)) return unsigned
-    const name = commonNameOf(own)?.toLowerCase()
+    const isAccepted = (one: X509Certificate) => accepted.some(({ raw }) => raw.equals(one.raw))
+    if (mode === 'shared') return isAccepted(certificate) ? undefined : 'is not among those in cluster_cert'
+    // Node 24 drops the intermediate certificates of a client. So once an authority is removed, a link stays
+    // only if a remaining one has signed its certificate directly. Any other needs a new handshake.
+    const hasLostAuthority = by !== this && !by.#options.accepted.every(isAccepted)
+    if (hasLostAuthority && !accepted.some((authority) => isSignedBy(certificate, authority)))
+      return 'may be of an authority that was removed from cluster_ca_cert'
+    const name = commonNameOf(certificate)?.toLowerCase()
     if (!names || names.some((allowed) => allowed.toLowerCase() === name)) return undefined
     return 'has a common name that is not in cluster_allowed_common_names'
   }
 }
 
-export function chainOf(socket: TLSSocket): Chain {
-  const chain: X509Certificate[] = []
-  let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true)
-  for (; next?.raw && chain.length < chainMax; next = next.issuerCertificate) {
-    chain.push(new X509Certificate(next.raw))
-    if (next.issuerCertificate === next) break
-  }
-  return chain
-}
-
-/** Node links a chain by names alone, and a new authority may have the name of the old one. */
-function reachesAuthority(chain: Chain, authorities: readonly X509Certificate[]): boolean {
-  for (const [i, certificate] of chain.entries()) {
-    if (authorities.some((authority) => isSignedBy(certificate, authority))) return true
-    const issuer = chain[i + 1]
-    if (!issuer?.ca || !isSignedBy(certificate, issuer)) break
-  }
-  return false
-}
-
+/** A new authority may have the name of the old one. */
 function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey)
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
 }
 
 function whyInvalid(
@@ -121,7 +109,7 @@ function commonNameOf(certificate: X509Certificate): string | undefined {
 }
 
 /** Shared certificates all have the same subject, so the name includes the beginning of the digest. */
-function nameOf([own]: Chain): string {
-  const name = own && commonNameOf(own)
-  return `the certificate ${JSON.stringify(name?.slice(0, 64) ?? '')} (SHA-256 ${own?.fingerprint256.slice(0, 11)}…)`
+function nameOf(certificate: X509Certificate): string {
+  const name = commonNameOf(certificate)
+  return `the certificate ${JSON.stringify(name?.slice(0, 64) ?? '')} (SHA-256 ${certificate.fingerprint256.slice(0, 11)}…)`
 }

@@ -1,7 +1,7 @@
 // Reads the certificates of links from the settings and their files.
-import { X509Certificate } from 'node:crypto'
-import { trustedAuthorities } from '../../base/net/authorities.ts'
-import { describeEnd } from '../../base/net/certificate.ts'
+import type { X509Certificate } from 'node:crypto'
+import { trustedAuthorities, withoutCircles } from '../../base/net/authorities.ts'
+import { certificateOfDer, describeEnd } from '../../base/net/certificate.ts'
 import { Trust } from '../../hybrid/tls/trust.ts'
 import type { Config } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
@@ -67,7 +67,7 @@ export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust>
   const text = isShared ? String(own) : listed.join('')
   const pair = await loadConfiguredPair({ certificate: { ...file, text }, key })
   if (isShared) return { trust: new Trust({ pair, mode: 'shared', accepted: listed }), own, authorities: [] }
-  const authorities = ca ? parseCertificates(ca) : []
+  const authorities = ca ? withoutCircles(parseCertificates(ca).map(String)).flatMap(certificatesIn) : []
   const accepted = ca ? authorities : trustedAuthorities(upstreamAuthorities).flatMap(certificatesIn)
   return { trust: new Trust({ pair, mode: 'pki', accepted, names }), own, authorities }
 }
@@ -102,5 +102,5 @@ function parseCertificates(
 /** A certificate without its last line counts as damaged, since its file may be half written. */
 function certificatesIn(text: string): X509Certificate[] {
   const blocks = text.matchAll(/-----BEGIN CERTIFICATE-----([^-]*)(-----END CERTIFICATE-----)?/g)
-  return [...blocks].map(([, body = '', end]) => new X509Certificate(Buffer.from(end ? body : '', 'base64')))
+  return [...blocks].map(([, body = '', end]) => certificateOfDer(Buffer.from(end ? body : '', 'base64')))
 }

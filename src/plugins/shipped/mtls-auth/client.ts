@@ -4,6 +4,7 @@ import type { TLSSocket } from 'node:tls'
 import { describeError } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { certificateOfDer } from '../../../base/net/certificate.ts'
 import { partsOf } from '../../../base/net/der.ts'
 import { type Chain, type Trust, verifyChain } from './chain.ts'
 import { extensionOf, textTags } from './x509.ts'
@@ -37,19 +38,11 @@ export const presentedOn = memoize((connection: object): readonly X509Certificat
   // Node.js can crash if it is asked about a connection whose TLS state it has freed.
   let next = socket.destroyed ? undefined : socket.getPeerCertificate?.(true)
   while (next?.raw && presented.length < presentedMax) {
-    presented.push(new X509Certificate(pemOf(next.raw)))
+    presented.push(certificateOfDer(next.raw))
     next = next.issuerCertificate === next ? undefined : next.issuerCertificate
   }
   return presented
 })
-
-/**
- * node:crypto searches any bytes for PEM first. In DER, it would find another client's certificate that an
- * extension quotes.
- */
-function pemOf(der: Buffer): string {
-  return `-----BEGIN CERTIFICATE-----\n${der.toString('base64')}\n-----END CERTIFICATE-----\n`
-}
 
 const certificateOf = memoize((row: Row) => new X509Certificate(String(row.cert)))
 
