@@ -3,16 +3,18 @@
 //
 // Invariant: a claim only says where to send a call. So a wrong or late one can make a write name a data
 // plane as lagging, but can never make it count one that lacks the change.
-import { z } from 'zod'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { Throttle } from '../../base/throttle.ts'
+import { memoize } from '../../base/memoize.ts'
+import { RpcClosed } from '../../base/rpc/errors.ts'
+import type { Position } from '../../base/stamp.ts'
 import type { PushTarget } from '../delivery/change-pusher.ts'
 import type { Member, MemberStatus } from '../membership/member.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Registration } from '../membership/roster.ts'
 import type { Peer } from '../transport/transport.ts'
 import type { CarriedLinks } from './carried-links.ts'
+import { type Claims, ClaimTeller, claimMethods, toldClaims } from './claim-teller.ts'
 import { callAny, forwardCalls, type Receiver, RelayedCalls, relayMethods } from './relayed-calls.ts'
 
 export interface RelayDeps {
@@ -26,17 +28,12 @@ export interface RelayDeps {
   readonly logger: Logger
 }
 
-/** Wire format: fields may only be added. Each notice has the whole list, so a lost one needs no repair. */
-const claimsMethod = 'relay.claims'
-const claims = z.array(z.object({ name: z.string().max(255), life: z.int() }))
-
-/** Bounds the notices while many links change. A write within this time may name a new link as lagging. */
-const claimGapMs = 50
-
+/**
+ * The last claims of another node. They outlast the connection, so that writes wait while the two reconnect.
+ */
 interface Carrier {
-  /** The last connection to it. The claims outlast that, so that writes wait while the two reconnect. */
-  readonly peer: Peer
-  readonly calls: RelayedCalls
+  readonly life: Position
+  readonly digest: string
   readonly claims: ReadonlyMap<string, readonly Receiver[]>
 }
 
@@ -45,18 +42,15 @@ interface Route extends Receiver, PushTarget {}
 export class Relay {
   readonly #deps: RelayDeps
   readonly #carriers = new Map<string, Carrier>()
-  /** The nodes of the mesh that lack the newest claims of this one. */
-  readonly #untold = new Set<string>()
-  readonly #telling: Throttle
+  readonly #callsOn = memoize((peer: Peer) => new RelayedCalls(peer, this.#deps.clock))
+  /** Undefined unless this node is a control plane. */
+  readonly #teller: ClaimTeller | undefined
   #members: ReadonlyMap<string, Member> = new Map()
 
   constructor(deps: RelayDeps) {
+    const { mesh, links, clock } = deps
     this.#deps = deps
-    this.#telling = new Throttle(deps.clock, claimGapMs, () => this.#tell())
-    deps.links?.watch(() => {
-      for (const name of deps.mesh.connectedNames()) this.#untold.add(name)
-      this.#telling.call()
-    })
+    this.#teller = links && new ClaimTeller({ mesh, links, onTold: () => this.update(), clock })
   }
 
   /** Returns the data planes. Those without a carrier have failed. */
@@ -79,9 +73,10 @@ export class Relay {
 
   /** Ignores notices of other methods. An invalid message throws, which closes the connection. */
   receive(peer: Peer, method: string, params: unknown): void {
-    if (method === claimsMethod) this.#onClaims(peer, claims.parse(params))
+    if (method === claimMethods.tell) this.#onClaims(peer, toldClaims.parse(params))
+    else if (method === claimMethods.ask) this.#teller?.tell(peer.name)
     else if (method === relayMethods.request) forwardCalls(peer, params, (to) => this.#linksOf(to))
-    else if (method === relayMethods.reply) this.#carrierOn(peer)?.calls.onReply(params)
+    else if (method === relayMethods.reply) this.#callsOn(peer).onReply(params)
   }
 
   /** The connection to a node of the mesh has opened or closed. */
@@ -89,10 +84,8 @@ export class Relay {
     const life = this.#deps.mesh.peer(name)?.life
     if (life === undefined) return
     // A new generation may be no control plane, and would then never take the claims back.
-    if (life !== this.#carriers.get(name)?.peer.life && this.#carriers.delete(name)) this.update()
-    if (!this.#deps.links) return
-    this.#untold.add(name)
-    this.#telling.call()
+    if (life !== this.#carriers.get(name)?.life && this.#carriers.delete(name)) this.update()
+    this.#teller?.tell(name)
   }
 
   /** Reports the data planes whose status has changed, after a change of rows, claims or carriers. */
@@ -121,7 +114,7 @@ export class Relay {
   }
 
   stop(): void {
-    this.#telling.cancel()
+    this.#teller?.stop()
   }
 
   #claims(): Receiver[] {
@@ -131,9 +124,10 @@ export class Relay {
 
   #routesTo(name: string): Route[] {
     const routes: Route[] = [...(this.#deps.links?.named(name) ?? [])]
-    for (const [carrier, { claims, calls }] of this.#carriers) {
+    for (const [carrier, { claims }] of this.#carriers) {
       for (const claim of claims.get(name) ?? [])
-        if (this.#isPresent(carrier)) routes.push({ ...claim, call: (...call) => calls.call(claim, ...call) })
+        if (this.#isPresent(carrier))
+          routes.push({ ...claim, call: (...call) => this.#call(carrier, claim, ...call) })
     }
     return routes
   }
@@ -147,23 +141,19 @@ export class Relay {
     return status === 'alive' || status === 'leaving'
   }
 
-  #carrierOn(peer: Peer): Carrier | undefined {
-    const carrier = this.#carriers.get(peer.name)
-    return carrier?.peer === peer ? carrier : undefined
+  #call(carrier: string, ...call: Parameters<RelayedCalls['call']>): Promise<unknown> {
+    const peer = this.#deps.mesh.peer(carrier)
+    return peer ? this.#callsOn(peer).call(...call) : Promise.reject(new RpcClosed())
   }
 
-  #onClaims(peer: Peer, claimed: readonly Receiver[]): void {
-    const calls = this.#carrierOn(peer)?.calls ?? new RelayedCalls(peer, this.#deps.clock)
-    this.#carriers.set(peer.name, { peer, calls, claims: Map.groupBy(claimed, ({ name }) => name) })
-    this.update()
-  }
-
-  #tell(): void {
-    const { mesh, links } = this.#deps
-    const own = links?.all().map(({ name, life }) => ({ name, life }))
-    for (const name of this.#untold)
-      if (mesh.peer(name)?.notify(claimsMethod, own) !== false) this.#untold.delete(name)
-    if (this.#untold.size > 0) this.#telling.call()
-    this.update()
+  #onClaims(peer: Peer, { digest, claims }: Claims): void {
+    if (claims) {
+      this.#carriers.set(peer.name, {
+        life: peer.life,
+        digest,
+        claims: Map.groupBy(claims, ({ name }) => name),
+      })
+      this.update()
+    } else if (digest !== this.#carriers.get(peer.name)?.digest) peer.notify(claimMethods.ask, null)
   }
 }

@@ -1,0 +1,64 @@
+// The relays of a carrier and of a writer. Either side can see a new connection that the other does not see.
+import { expect } from 'chai'
+import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
+import { CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import { Relay } from '../../../src/cluster/relay/relay.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+
+const edge = 'edge_data-plane_1'
+
+function pair() {
+  const clock = new ManualClock()
+  const links = new CarriedLinks()
+  const wire = { losesNotices: false }
+  const relayOf = (other: 'carrier' | 'writer', own?: CarriedLinks) => {
+    const mesh = { peer: () => peers[other], connectedNames: () => [other], statusOf: () => 'alive' } as never
+    return new Relay({ mesh, links: own, registered: () => [], onStatus() {}, clock, logger })
+  }
+  const relays = { carrier: relayOf('writer', links), writer: relayOf('carrier') }
+  const peerOf = (name: 'carrier' | 'writer'): object => {
+    const peer = {
+      name,
+      life: 1,
+      closed: new Promise(() => {}),
+      notify(method: string, params: unknown) {
+        const sender = peers[name === 'carrier' ? 'writer' : 'carrier']
+        if (!wire.losesNotices && peers[name] === peer) relays[name].receive(sender as never, method, params)
+        return true
+      },
+    }
+    return peer
+  }
+  const peers = { carrier: peerOf('carrier'), writer: peerOf('writer') }
+  const reconnect = () => {
+    peers.carrier = peerOf('carrier')
+    relays.writer.onPeer('carrier')
+  }
+  const carry = () => links.add({ name: edge, life: 7, call: async (method) => `${method} answered` })
+  return { clock, wire, writer: relays.writer, reconnect, carry }
+}
+
+describe('the relay', () => {
+  it('learns of a link, and of its end, although the notice was lost', () => {
+    const { clock, wire, writer, carry } = pair()
+    const unheard = <T>(change: () => T) => {
+      wire.losesNotices = true
+      const result = change()
+      clock.advance(100)
+      wire.losesNotices = false
+      clock.advance(1100)
+      return result
+    }
+    const release = unheard(carry)
+    expect(writer.statusOf(edge)).to.equal('alive')
+    unheard(release)
+    expect(writer.statusOf(edge)).to.equal(undefined)
+  })
+
+  it('calls a data plane over the present connection to its carrier', async () => {
+    const { writer, reconnect, carry } = pair()
+    carry()
+    reconnect()
+    expect(await writer.peer(edge)?.call('push', {}, 1000)).to.equal('push answered')
+  })
+})
