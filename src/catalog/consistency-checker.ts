@@ -5,7 +5,7 @@ import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
 import type { TakeRows } from '../datastore/rows/store.ts'
-import type { Lookup, Table } from '../model/tables/define.ts'
+import { type Lookup, lookupById, type Table } from '../model/tables/define.ts'
 import type { ConsistencyReport, Mismatch } from '../reports/node-reports.ts'
 import { byCreation, type CachedValue, idOf } from './apply.ts'
 import { type InspectedThread, type TableName, valueHash } from './cache-inspector.ts'
@@ -255,10 +255,9 @@ class ConsistencyCheck {
   *#batches(): Generator<Batch> {
     for (const [table, entity] of this.#catalog.projected) {
       const tracker = this.#trackers.get(table) as ComparisonTracker
-      const byId = { prefix: table, by: ['id'] }
       for (const { family, keys } of batchesOf(tracker.takePending(), () => table)) {
         const queries = new Map(keys.map((id) => [id, [id]]))
-        yield { table, tracker, family, entity, lookup: byId, queries }
+        yield { table, tracker, family, entity, lookup: lookupById(entity), queries }
       }
     }
     const tracker = this.#entries

@@ -99,6 +99,11 @@ export interface Lookup {
   readonly everywhere?: boolean
 }
 
+/** Returns the lookup of single rows, which each table has even if it does not declare it. */
+export function lookupById({ name }: { readonly name: string }): Lookup {
+  return { prefix: `${name}_id`, by: ['id'] }
+}
+
 /** Route of entities that belong to a consumer: `/consumers/{consumer}/<path>/`. */
 export interface Owner {
   readonly column: string
