@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core'
 import { askAdmin } from '../src/cli/admin-client.ts'
-import { laggingExitCode, shortNodeName } from '../src/cli/config/applying-command.ts'
+import { shortNodeName } from '../src/cli/cluster/convergence.ts'
+import { laggingExitCode } from '../src/cli/config/applying-command.ts'
 import { Printer } from '../src/cli/printer.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'

@@ -2,6 +2,7 @@
 // does.
 import { Flags } from '@oclif/core'
 import { agreementOf } from '../src/cli/cluster/convergence.ts'
+import { describeLink, viewNode } from '../src/cli/node-report.ts'
 import { pairLines } from '../src/cli/table.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf, wrapped } from '../src/cli/wrap.ts'
@@ -89,11 +90,19 @@ export class Overview extends TroopCommand {
       ]
       return this.printLines(['No node runs on this machine.', '', ...hintLines([...hints, help])])
     }
-    const { members } = await node.ask((client) => client.positions())
-    const { sentence, others, hasWarnings } = agreementOf(members)
+    const explain: Hint = ['troop explain <url>', 'which route takes a request, and why']
+    const { status, cluster } = await viewNode(node)
+    const link = describeLink(status)
+    if (link) {
+      this.printer.line(status.link?.failure ? 'error' : 'ok', `A node runs. ${link}`)
+      return this.printLines([
+        '',
+        ...hintLines([['troop status', 'whether it has every change'], explain, help]),
+      ])
+    }
+    const { sentence, others, hasWarnings } = agreementOf(cluster.members)
     this.printer.line(others.length > 0 ? 'error' : hasWarnings ? 'warn' : 'ok', sentence)
     const remedy: Hint[] = others.length > 0 ? [['troop cluster members', 'what to do about it']] : []
-    const explain: Hint = ['troop explain <url>', 'which route takes a request, and why']
     this.printLines(['', ...hintLines([...remedy, explain, help])])
   }
 }

@@ -39,7 +39,7 @@ export class Status extends TroopCommand {
     process.exitCode = found.state === 'running' ? 0 : 1
     if (flags.json) this.printJson(reported(found))
     else if (found.state === 'waiting')
-      this.printer.line('error', `process ${found.pid} waits for Postgres: ${found.reason}`)
+      this.printer.line('error', `process ${found.pid} waits for ${awaitedBy(found.status)}: ${found.reason}`)
     else if (!isTerminal(process.stdout)) this.#print(found)
     else if (found.state === 'stopped') {
       this.printer.line('error', 'No node runs on this machine.', ['troop start'])
@@ -55,8 +55,9 @@ export class Status extends TroopCommand {
     if (!flags.json && found.state === 'running') this.#printProblems(found.status)
   }
 
-  #printProblems({ datastoreFault: fault, problems = [], accessDifferences = [] }: NodeStatus): void {
-    if (fault) this.printer.line('warn', fault.message, [fault.hint])
+  #printProblems({ datastoreFault, link, problems = [], accessDifferences = [] }: NodeStatus): void {
+    const fault = link?.failure ?? datastoreFault
+    if (fault) this.printer.line('warn', fault.message, fault.hint === undefined ? [] : [fault.hint])
     for (const problem of problems)
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
     for (const difference of accessDifferences) this.printer.line('warn', describeDifference(difference))
@@ -95,6 +96,10 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
   return { state: 'running', status }
 }
 
+function awaitedBy({ link }: NodeStatus): string {
+  return link ? 'a control plane' : 'Postgres'
+}
+
 const onCopyReason = 'it runs from its local copy'
 
 function isOnCopy(found: State): boolean {
@@ -119,6 +124,7 @@ function details(status: NodeStatus): [string, string][] {
     ['position', String(status.position ?? 'not loaded')],
     ['workers', workersInWords(status.workers)],
     ['datastore', describeDatastore(status)],
+    ...(status.link?.carrier ? [['linked to', status.link.carrier] as [string, string]] : []),
     ...certaintyDetails(status),
     ...Object.entries(status.listeners),
   ]

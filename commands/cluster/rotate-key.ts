@@ -3,7 +3,7 @@ import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.
 export class ClusterRotateKey extends TroopCommand {
   static override summary = 'Replace the cluster key that is kept in Postgres'
   static override description =
-    'Nodes keep serving. Each reads the new key from Postgres, and disconnects whoever has only the old one. The exit code is 0 only if all registered nodes have the new key.'
+    'Nodes keep serving. Each reads the new key from Postgres, and disconnects whoever has only the old one. The exit code is 0 only if all registered nodes have the new key. Data planes have none.'
   static override flags = { config: configFlag, json: jsonFlag }
 
   override async run(): Promise<void> {

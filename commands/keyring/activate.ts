@@ -54,7 +54,10 @@ export class KeyringActivate extends KeyringCommand {
     }
     const state = id === null ? 'Secrets are stored in clear' : `The key ${id} is active`
     this.printLines([`${state}, on ${delivery.applied} of ${delivery.nodes} nodes.`, ...remainder])
-    this.printLagging(delivery, 'The activation is saved, and a node follows it when it reaches Postgres.')
+    this.printLagging(
+      delivery,
+      'The activation is saved, and a node follows it when it reaches the datastore.',
+    )
   }
 
   async #activate(

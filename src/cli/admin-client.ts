@@ -3,6 +3,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { parseAdminToken } from '../base/admin-token.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { isObject } from '../base/json.ts'
+import { NeedsPostgres } from '../cluster/errors.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { allTokens } from '../settings/admin-tokens.ts'
 import type { Config } from '../settings/config.ts'
@@ -41,9 +42,11 @@ export function namedAdmin(given: string): AdminAccess {
   return { url: url.replace(/\/$/, ''), token }
 }
 
-/** @throws {AdminFailed} if the node has no such listener */
+/** @throws {AdminFailed} if the node has no such listener, {NeedsPostgres} on a data plane */
 export async function adminOf(node: NodeClient, config: Config): Promise<AdminAccess> {
-  const { admin_listen: address } = (await node.ask((client) => client.status())).listeners
+  const { listeners, link } = await node.ask((client) => client.status())
+  if (link) throw new NeedsPostgres()
+  const address = listeners.admin_listen
   if (!address) throw new AdminFailed('admin_listen', 'this node has not opened it')
   const [given] = allTokens(config)
   // A node that listens everywhere is reached on this machine as well.

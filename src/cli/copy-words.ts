@@ -15,7 +15,9 @@ export function describeFreshness(freshnessMs: number | null): string {
 }
 
 /** The fault of a server that answers has a line of its own. */
-export function describeDatastore({ datastore, datastoreAnswers, datastoreFault }: NodeStatus): string {
+export function describeDatastore({ datastore, datastoreAnswers, datastoreFault, link }: NodeStatus): string {
+  if (link?.failure) return `${datastore}, no link`
   if (datastoreFault) return `${datastore}, ${datastoreAnswers ? 'takes no changes' : 'cannot be used'}`
-  return datastoreAnswers ? datastore : `${datastore}, does not answer`
+  if (datastoreAnswers) return datastore
+  return `${datastore}, ${link ? 'which does not reach its Postgres' : 'does not answer'}`
 }

@@ -5,18 +5,21 @@ import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
-import { agreementOf, shortNames } from './cluster/convergence.ts'
+import { agreementOf, shortNames, shortNodeName } from './cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
 import { pairLines } from './table.ts'
 
 export async function viewNode(node: NodeClient): Promise<NodeView> {
-  return node.ask(async (client) => ({ status: await client.status(), cluster: await client.positions() }))
+  return node.ask(async (client) => {
+    const status = await client.status()
+    return { status, cluster: await (status.link ? client.ownPosition() : client.positions()) }
+  })
 }
 
 /** @param path  of the configuration file */
 export function startedLines(view: NodeView, path: string | undefined): string[] {
   const settings = ['settings', path ?? 'built-in defaults'] as const
-  const { sentence } = agreementOf(view.cluster.members)
+  const sentence = describeLink(view.status) ?? agreementOf(view.cluster.members).sentence
   return [`${nodeName(view)} serves. ${sentence}`, '', ...detailLines([...listenerDetails(view), settings])]
 }
 
@@ -26,7 +29,7 @@ export function statusReport(
   path: string | undefined,
   logFile: string | undefined,
 ): string[] {
-  const { version, pid, uptimeMs, workers, position, copy } = view.status
+  const { version, pid, uptimeMs, workers, position, copy, link } = view.status
   const source = copy?.resumedMs === undefined ? '' : ' from its local copy'
   return [
     `${nodeName(view)} serves${source}${describeLag(ownPosition(view))}.`,
@@ -37,6 +40,7 @@ export function statusReport(
         `${spanCell(uptimeMs)}, version ${version}, process ${pid}, ${workers.running} of ${workers.wanted} workers`,
       ],
       ['datastore', describeDatastore(view.status)],
+      ['linked to', link?.carrier && shortNodeName(link.carrier)],
       ['position', String(position ?? 'not loaded')],
       ['copy', copy && describeCopy(copy)],
       ['history', view.status.history && describeReach(view.status.history)],
@@ -44,6 +48,15 @@ export function statusReport(
       ['files', [path, logFile].filter((file) => file !== undefined).join('  ')],
     ]),
   ]
+}
+
+/** Returns undefined unless the node is a data plane. */
+export function describeLink({ link }: NodeStatus): string | undefined {
+  if (!link) return undefined
+  const state = link.carrier
+    ? `linked to ${shortNodeName(link.carrier)}`
+    : 'without a link to a control plane'
+  return `It is a data plane, ${state}.`
 }
 
 function describeLag(own: MemberPosition | undefined): string {

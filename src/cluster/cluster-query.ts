@@ -16,7 +16,7 @@ import {
 } from '../reports/node-reports.ts'
 import type { AnswerLimits } from './answer-limits.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
-import { isInMesh, type Member, type PeerAddress } from './membership/member.ts'
+import { isDataPlane, isInMesh, type Member, type PeerAddress } from './membership/member.ts'
 import type { Roster } from './membership/roster.ts'
 
 /** Wire format: fields may only be added. */
@@ -28,6 +28,7 @@ const nodeReport = z.object({
   /** Time from commit to application of the last change, by delivery path. */
   propagationMs: z.record(z.string(), z.number()),
   version: z.string().exactOptional(),
+  role: z.string().exactOptional(),
   uptimeMs: z.number().exactOptional(),
   load: nodeLoad.exactOptional(),
   copy: copyState.exactOptional(),
@@ -80,7 +81,7 @@ export class ClusterQuery {
     this.#deps = deps
     this.handlers = new Map<string, (params: unknown) => unknown>([
       ['report', () => deps.report()],
-      ['reach', () => this.#measureLinks()],
+      ['reach', () => this.#measureLinks(isInMesh)],
       ['verify', (params) => deps.verify(z.object({ limitMs: z.number() }).parse(params).limitMs)],
       ['ping', () => ({})],
       ...Object.entries(deps.answers ?? {}),
@@ -130,9 +131,12 @@ export class ClusterQuery {
       head,
     )
     const isNewestKnown = head !== noHead || this.#deps.assumesNoLag === true
+    const rowByName = new Map(rows.map((row) => [row.name, row]))
     const members = this.#deps.members().map(({ name, address, status }): MemberPosition => {
       const report = reportByName.get(name)
-      const row = rows.find((one) => one.name === name)
+      const row = rowByName.get(name)
+      // Nodes before 0.5.0 report no role.
+      const role = isDataPlane(name) ? 'data_plane' : report && (report.role ?? 'traditional')
       const known = [row?.applied, this.#deps.lastPosition(name)].filter((position) => position != null)
       const position = report?.position ?? Math.max(...known)
       // A node has the position -1 until its first load.
@@ -148,6 +152,7 @@ export class ClusterQuery {
         propagationMs: report?.propagationMs ?? {},
         version: report?.version ?? null,
         uptimeMs: report?.uptimeMs ?? null,
+        ...(role && { role }),
         ...(report?.load && { load: report.load }),
         ...(report?.copy && { copy: report.copy }),
       }
@@ -155,8 +160,26 @@ export class ClusterQuery {
     return { head: newest.position, digest: newest.digest, members }
   }
 
-  /** Returns both directions of every pair of nodes in the mesh that should be running. */
+  /** Returns the nodes that should be running: those of the mesh, and then the data planes. */
   async reachability(): Promise<readonly NodeReachability[]> {
+    return (await Promise.all([this.#reachMesh(), this.#reachDataPlanes()])).flat()
+  }
+
+  /** A data plane dials no member. So its one link is the round trip to this node, through its carrier. */
+  async #reachDataPlanes(): Promise<NodeReachability[]> {
+    const { roster, self } = this.#deps
+    const trips = await this.#measureLinks((node) => !isInMesh(node))
+    const addresses = new Map(roster.list().map(({ name, address }) => [name, address]))
+    return trips.map(({ to: name, ...trip }) => ({
+      name,
+      address: addresses.get(name) ?? '',
+      isDataPlane: true,
+      links: [{ to: self(), ...trip }],
+    }))
+  }
+
+  /** Returns both directions of every pair of nodes. */
+  async #reachMesh(): Promise<NodeReachability[]> {
     const { roster, limits } = this.#deps
     // Twice the time, since each node pings all others first.
     const answers = await this.ask('reach', undefined, { limitMs: 2 * limits().reportMs, only: isInMesh })
@@ -205,18 +228,19 @@ export class ClusterQuery {
       await clock.sleep(pollIntervalMs)
     const connected = peer(name)
     if (connected) return connected
+    if (isDataPlane(name)) throw new Error('it has no link to a control plane')
     throw new Error(members().some((member) => member.name === name) ? 'no connection to it' : unknownNode)
   }
 
   /**
-   * Pings all other nodes at the same time. Shortly after its own start, this node waits for registered nodes
-   * to become members (`Roster.mayAnswer`). Later it does not, so a starting node counts as unknown.
+   * Pings the selected nodes at the same time. Shortly after its own start, this node waits for registered
+   * nodes to become members (`Roster.mayAnswer`). Later it does not, so a starting node counts as unknown.
    */
-  async #measureLinks(): Promise<PeerRoundTrip[]> {
+  async #measureLinks(only: (node: PeerAddress) => boolean): Promise<PeerRoundTrip[]> {
     const { roster, members, self, limits, clock } = this.#deps
     const endMs = clock.monotonic() + limits().reportMs
     await roster.refresh(limits().reportMs / 2)
-    const others = roster.list().filter((node) => isInMesh(node) && node.name !== self())
+    const others = roster.list().filter((node) => only(node) && node.name !== self())
     const measured = await Promise.all(
       others.map(async ({ name: to }) => {
         try {
@@ -229,7 +253,8 @@ export class ClusterQuery {
         }
       }),
     )
-    return measured.filter(({ to }) => members().some(({ name }) => name === to))
+    const known = new Set(members().map(({ name }) => name))
+    return measured.filter(({ to }) => known.has(to))
   }
 }
 

@@ -98,6 +98,8 @@ export interface ClusterOptions {
   readonly answers?: Answers | undefined
   /** Part of this node's report; returns undefined before it serves. */
   readonly load?: (() => NodeLoad | undefined) | undefined
+  /** Part of this node's report; see the setting `role`. */
+  readonly role?: string
   /** Part of this node's report. */
   readonly copyState: () => CopyState
   readonly clock: Clock
@@ -452,7 +454,7 @@ export class Cluster {
   async forceLeave(name: string, prune = false): Promise<boolean> {
     const mesh = this.#mesh
     const registered = await this.#registry.forceLeave(name)
-    const known = mesh.forceLeave(name, prune)
+    const known = await mesh.forceLeave(name, prune)
     return registered || known
   }
 
@@ -659,7 +661,7 @@ export class Cluster {
   }
 
   #report(): NodeReport {
-    const { applier, clock } = this.#options
+    const { applier, role, clock } = this.#options
     const { position, digest } = applier.applied()
     const version = this.#heartbeat?.registration.identity.version
     const load = this.#options.load?.()
@@ -669,6 +671,7 @@ export class Cluster {
       freshnessMs: this.#freshness.ageMs ?? null,
       propagationMs: this.propagation.lastMs,
       ...(version !== undefined && { version }),
+      ...(role && { role }),
       ...(load && { load }),
       copy: this.#options.copyState(),
       uptimeMs: Math.round(clock.monotonic() - this.#startedAtMs),

@@ -23,7 +23,7 @@ export class KeyConfigured extends TroopError {
 
 export class NeedsPostgres extends TroopError {
   constructor() {
-    super('needs-postgres', 'a data plane knows neither Postgres nor the other nodes', {
+    super('needs-postgres', 'a data plane has no Postgres and no Admin API, and knows no other nodes', {
       hint: 'run the command on a control plane',
     })
   }

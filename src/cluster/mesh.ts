@@ -30,6 +30,7 @@ import { RegistrySync } from './membership/registry-sync.ts'
 import { ReturnRecorder } from './membership/return-recorder.ts'
 import type { Attachment, MeshDuties, MeshStats, PeerHost } from './peers.ts'
 import type { CarriedLinks } from './relay/carried-links.ts'
+import { PrunedDataPlanes } from './relay/pruned-data-planes.ts'
 import { Relay } from './relay/relay.ts'
 import { makeKey } from './transport/keys.ts'
 import type { Transport } from './transport/transport.ts'
@@ -64,6 +65,7 @@ export class Mesh implements Attachment, MeshDuties {
   readonly #transport: Transport
   readonly #membership: Membership
   readonly #relay: Relay
+  readonly #pruned = new PrunedDataPlanes(() => this.#relay.list())
   readonly #keys: KeyRotation
   readonly #registrySync: RegistrySync
   readonly #returns: ReturnRecorder
@@ -97,11 +99,11 @@ export class Mesh implements Attachment, MeshDuties {
   }
 
   get answers(): Answers {
-    return this.#keys.answers
+    return { ...this.#keys.answers, ...this.#pruned.answers }
   }
 
   list(): readonly Member[] {
-    const [members, dataPlanes] = [this.#membership.list(), this.#relay.list()]
+    const [members, dataPlanes] = [this.#membership.list(), this.#pruned.rest()]
     if (dataPlanes.length === 0) return members
     return [...members, ...dataPlanes].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
@@ -202,7 +204,8 @@ export class Mesh implements Attachment, MeshDuties {
     return this.#keys.rotate()
   }
 
-  forceLeave(name: string, prune: boolean): boolean {
+  async forceLeave(name: string, prune: boolean): Promise<boolean> {
+    if (prune && isDataPlane(name)) await this.#pruned.prune(name, this.#host.ask)
     return this.#membership.forceLeave(name, prune)
   }
 

@@ -71,7 +71,7 @@ export interface MeshDuties {
   joinAt(address: Address): Promise<void>
   rotateKey(): Promise<KeyHolders>
   /** Returns false if the member does not exist. */
-  forceLeave(name: string, prune: boolean): boolean
+  forceLeave(name: string, prune: boolean): Promise<boolean>
   counts(): MeshStats
   announceLeave(): void
   stop(departure: Departure): void

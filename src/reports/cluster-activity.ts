@@ -15,6 +15,8 @@ export type MemberState = {
 /** Null stands for unknown, as with a node that does not answer. */
 export type MemberDetails = MemberState & {
   readonly answers: boolean
+  /** See the setting `role`. */
+  readonly role: string | null
   readonly version: string | null
   readonly uptime_ms: number | null
   readonly applied: Position | null
@@ -287,7 +289,7 @@ export type ProblemList = Unanswered & {
 
 export type TargetList = Unanswered & {
   readonly data: readonly TargetState[]
-  /** The number of nodes that have answered. */
+  /** The number of nodes that take traffic and have answered. */
   readonly nodes: number
 }
 

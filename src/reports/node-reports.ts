@@ -32,6 +32,8 @@ const memberPosition = z.object({
   /** Troop's; null if the member did not report. */
   version: z.string().nullable().exactOptional(),
   uptimeMs: z.number().nullable().exactOptional(),
+  /** See the setting `role`. Missing if a member of the mesh did not report. */
+  role: z.string().exactOptional(),
   /** Missing if the member did not report it. */
   load: nodeLoad.exactOptional(),
   /** Missing if the member did not report it. */
@@ -77,7 +79,8 @@ export type PeerRoundTrip = z.infer<typeof peerRoundTrip>
 export const nodeReachability = z.object({
   name: z.string(),
   address: z.string(),
-  /** One for each other node. */
+  isDataPlane: z.literal(true).exactOptional(),
+  /** One for each other node of the mesh. A data plane has only one, to the node that was asked. */
   links: z.array(peerRoundTrip).readonly(),
 })
 export type NodeReachability = z.infer<typeof nodeReachability>

@@ -188,6 +188,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'cli/dev': ['base', 'reports', 'settings', 'node/control', 'node'],
   cli: [
     'base',
+    'cluster/errors.ts',
     'reports',
     'settings',
     'node/control',

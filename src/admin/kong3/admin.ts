@@ -33,6 +33,7 @@ import { EntityApi, type EntityApiOptions } from './entity-api.ts'
 import { entityRoutes } from './entity-routes.ts'
 import { entitySchemas } from './entity-schemas.ts'
 import { otherMethod, refuse } from './refusal.ts'
+import { clusteringRoutes, type DataPlaneSource } from './routes/clustering.ts'
 import { configurationRoutes } from './routes/configuration.ts'
 import { withMembershipRoutes } from './routes/consumer-groups.ts'
 import { type EndRequests, endRequestsRoute } from './routes/end-requests.ts'
@@ -62,6 +63,8 @@ export interface GatewayAdminOptions
   readonly changeLog?: ChangeLog
   readonly cache: NodeCache
   readonly cluster: ClusterView
+  /** Undefined unless this node is a control plane. */
+  readonly dataPlanes?: DataPlaneSource | undefined
   readonly explain: Explain
   /** Undefined without workers: the route is absent then. */
   readonly endRequests?: EndRequests
@@ -125,6 +128,7 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
     addUnlessTaken(routes, endRequestsRoute({ ...options, changeLog, endRequests }), options.logger)
   for (const route of options.keyring ? keyringRoutes(options.keyring, options) : [])
     addUnlessTaken(routes, route, options.logger)
+  for (const route of clusteringRoutes(options.dataPlanes)) addUnlessTaken(routes, route, options.logger)
   const schemas = () => entitySchemas(entities.values())
   const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))

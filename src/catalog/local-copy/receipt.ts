@@ -108,7 +108,8 @@ function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): str
   if (leaseEndsAt === null)
     return 'this node has left the cluster, was removed from it, or ran with cluster.on_stale: refuse'
   if (now < writtenAt) return 'the clock of this node was set back'
-  if (now >= leaseEndsAt) return 'this node has not reached Postgres for longer than cluster.ttl_on_failure'
+  if (now >= leaseEndsAt)
+    return 'this node has not reached the datastore for longer than cluster.ttl_on_failure'
   return undefined
 }
 

@@ -11,13 +11,17 @@ export interface Agreement {
   readonly hasWarnings: boolean
 }
 
+/** The loss of a control plane can make hundreds of nodes fail at once. */
+export const namedMax = 10
+
 export function agreementOf(members: readonly MemberPosition[]): Agreement {
   const present = members.filter(({ status }) => status !== 'left')
   const others = present.filter(
     (member) => member.status !== 'alive' || (member.lag !== 0 && !isUnconfirmed(member)),
   )
   const names = shortNames(members)
-  const states = others.map((member) => `${names.get(member.name)} ${stateOf(member)}`)
+  const states = others.slice(0, namedMax).map((member) => `${names.get(member.name)} ${stateOf(member)}`)
+  if (others.length > namedMax) states.push(`and ${others.length - namedMax} more`)
   const count = `${present.length - others.length} of ${present.length} nodes agree.`
   const warnings = warningsOf(present, names)
   const sentences = [count, ...(states.length > 0 ? [`${states.join(', ')}.`] : []), ...warnings]
@@ -50,14 +54,18 @@ function stateOf({ status, lag, silentMs }: MemberPosition): string {
 /** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
 export function shortNames(members: readonly Pick<MemberPosition, 'name'>[]): ReadonlyMap<string, string> {
   const names = members.map(({ name }) => name)
-  const cut = (name: string, parts: number) => name.split('_').slice(0, parts).join('_')
-  return new Map(
-    names.map((name) => {
-      const isUnique = (parts: number) =>
-        names.filter((other) => cut(other, parts) === cut(name, parts)).length === 1
-      return [name, cut(name, [1, 2].find(isUnique) ?? Number.POSITIVE_INFINITY)]
-    }),
-  )
+  const ways = [(name: string) => name.split('_')[0] as string, shortNodeName].map((cut) => ({
+    cut,
+    groups: Map.groupBy(names, cut),
+  }))
+  const shorten = (name: string) =>
+    ways.find(({ cut, groups }) => groups.get(cut(name))?.length === 1)?.cut(name)
+  return new Map(names.map((name) => [name, shorten(name) ?? name]))
+}
+
+/** Leaves out the id. A data plane has no address in its name, so the start of its id stays. */
+export function shortNodeName(name: string): string {
+  return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.split('_').slice(0, 2).join('_')
 }
 
 /** Returns the name that is `text` or alone begins with it. */

@@ -6,7 +6,7 @@ import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'
 import { wrapped } from '../wrap.ts'
-import { agreementOf, shortNames } from './convergence.ts'
+import { agreementOf, namedMax, shortNames } from './convergence.ts'
 
 const columns: readonly Column<MemberPosition>[] = [
   { title: 'name', cell: ({ name }) => name },
@@ -30,9 +30,15 @@ const copyColumn: Column<MemberPosition> = {
   importance: 3,
 }
 
+/** A cluster without roles does not get the column. */
+function roleColumns(members: readonly MemberPosition[]): Column<MemberPosition>[] {
+  const hasRoles = members.some(({ role = 'traditional' }) => role !== 'traditional')
+  return hasRoles ? [{ title: 'role', cell: ({ role }) => role ?? unknownCell }] : []
+}
+
 /** Scripts for Kong 0.8 read the first three columns. */
 export function memberLines(members: readonly MemberPosition[]): string[] {
-  return tableLines(members, columns, { heading: false })
+  return tableLines(members, [...columns, ...roleColumns(members)], { heading: false })
 }
 
 /** For a terminal: the table, the answer, and what to do about nodes that have failed. */
@@ -44,7 +50,7 @@ export function memberReport(
   const { sentence, others, hasWarnings } = agreementOf(members)
   const shown = members.map((member) => ({ ...member, name: names.get(member.name) ?? member.name }))
   const hasCopies = members.some(({ copy }) => copy && copy.state !== 'off')
-  const all = [...columns, ...furtherColumns, ...(hasCopies ? [copyColumn] : [])]
+  const all = [...columns, ...roleColumns(members), ...furtherColumns, ...(hasCopies ? [copyColumn] : [])]
   const [heading = '', ...lines] = fittingLines(shown, all, width - 2)
   const failed = others.filter(({ status }) => status === 'failed')
   const mark =
@@ -58,15 +64,18 @@ export function memberReport(
     }),
     '',
     ...wrapped(sentence, width, mark && `${mark} `),
-    ...failed.flatMap((member) => adviceFor(member, names.get(member.name) ?? member.name, width)),
+    ...failed
+      .slice(0, namedMax)
+      .flatMap((member) => adviceFor(member, names.get(member.name) ?? member.name, width)),
   ]
 }
 
-function adviceFor({ address, applied }: MemberPosition, name: string, width: number): string[] {
+function adviceFor({ address, applied, role }: MemberPosition, name: string, width: number): string[] {
   const state = applied === null ? 'an old configuration' : `the configuration of position ${applied}`
   return [
     ...wrapped(`Clients that still reach ${name} get ${state}.`, width, '  '),
     '',
+    ...(role === 'data_plane' ? [`  see why         ssh ${address} troop status`] : []),
     `  start it again  ssh ${parseAddress(address)?.host ?? address} troop start`,
     `  or remove it    troop cluster force-leave ${name}`,
   ]

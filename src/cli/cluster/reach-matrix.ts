@@ -1,5 +1,5 @@
 // Formats the reachability between nodes.
-import type { NodeReachability } from '../../reports/node-reports.ts'
+import type { NodeReachability, PeerRoundTrip } from '../../reports/node-reports.ts'
 import { tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, tableLines } from '../table.ts'
@@ -22,8 +22,24 @@ export function brokenLinks(reaches: readonly NodeReachability[]): BrokenLink[] 
   )
 }
 
-/** The numbered nodes, then a matrix of round trips, or a summary for many nodes. */
 export function reachLines(reaches: readonly NodeReachability[], paint: Paint): string[] {
+  const dataPlanes = reaches.filter(({ isDataPlane }) => isDataPlane)
+  const columns: readonly Column<NodeReachability>[] = [
+    { title: 'data plane', cell: ({ name }) => name },
+    { title: 'address', cell: ({ address }) => address },
+    { title: 'round trip', cell: ({ links }) => roundTripCell(links[0], paint), align: 'right' },
+  ]
+  return [
+    ...meshLines(
+      reaches.filter(({ isDataPlane }) => !isDataPlane),
+      paint,
+    ),
+    ...(dataPlanes.length > 0 ? ['', ...tableLines(dataPlanes, columns)] : []),
+  ]
+}
+
+/** The numbered nodes, then a matrix of round trips, or a summary for many nodes. */
+function meshLines(reaches: readonly NodeReachability[], paint: Paint): string[] {
   const named: readonly Column<NodeReachability>[] = [
     { title: 'name', cell: ({ name }) => name },
     { title: 'address', cell: ({ address }) => address },
@@ -44,7 +60,14 @@ export function reachLines(reaches: readonly NodeReachability[], paint: Paint): 
 
 function tripCell({ name, links }: NodeReachability, other: NodeReachability, paint: Paint): string {
   if (other.name === name) return '·'
-  const { roundTripMs = null } = links.find(({ to }) => to === other.name) ?? {}
+  return roundTripCell(
+    links.find(({ to }) => to === other.name),
+    paint,
+  )
+}
+
+function roundTripCell(trip: PeerRoundTrip | undefined, paint: Paint): string {
+  const { roundTripMs = null } = trip ?? {}
   return roundTripMs === null ? paint('red', 'fails') : tookCell(roundTripMs)
 }
 

@@ -1,4 +1,5 @@
 // The common part of commands that change the configuration: plan, question and outcome.
+
 import { Flags } from '@oclif/core'
 import type { ZodType } from 'zod'
 import { systemClock } from '../../base/clock.ts'
@@ -8,6 +9,7 @@ import {
   configurationReport,
 } from '../../reports/configuration-change.ts'
 import { type AdminAccess, askAdmin, failureOf } from '../admin-client.ts'
+import { shortNodeName } from '../cluster/convergence.ts'
 import { shellWord } from '../dev/shell.ts'
 import { isTerminal, Printer } from '../printer.ts'
 import { Progress } from '../progress.ts'
@@ -180,11 +182,6 @@ export abstract class ApplyingCommand extends TroopCommand {
       this.output.plain(`Nothing to change. ${asIn(report, subject)}, on ${place}.`)
     else this.output.plain([`On ${place} in ${tookMs} ms.`, ...back].join(' '))
   }
-}
-
-/** `<host>_<address>`: several nodes can run on one host. */
-export function shortNodeName(name: string): string {
-  return name.split('_').slice(0, 2).join('_')
 }
 
 /** @param act  shown on a terminal if it takes long */

@@ -9,13 +9,21 @@ import type { Table } from '../../model/tables/define.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import type { Asker, RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
+import type { TrafficNodes } from './traffic-nodes.ts'
 
-/** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
+/**
+ * @param others  given on a node without a proxy. If none of them answers, the explanation has no targets.
+ * @throws {DoesNotExist} for an unknown consumer, {WorkerFailed}
+ */
 export async function explain(
-  { consumer: name, ...question }: RequestQuestion & Asker,
+  asked: RequestQuestion & Asker,
   store: Store,
   workers: WorkerPool,
+  others?: TrafficNodes,
 ): Promise<RequestExplanation> {
+  const told = await others?.explain(asked)
+  if (told) return told
+  const { consumer: name, ...question } = asked
   if (name === undefined) return workers.explain({ ...question, consumers: undefined })
   const find = async (entity: Table): Promise<Row | null> => {
     const withId = isUuid(name) ? await store.read(entity, { id: name }) : null

@@ -36,6 +36,7 @@ export interface AgentOptions {
     | 'attach'
     | 'identify'
     | 'rename'
+    | 'role'
     | 'purgeOnJoin'
     | 'ackTimeoutMs'
     | 'assumesNoLag'

@@ -121,7 +121,7 @@ export class Resumption {
     const { receipts, copy, self, circumstances, mode, refusesStale, clock } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
-      return (await this.receipts.former()) ? 'Postgres failed while this node registered' : noReceipt
+      return (await this.receipts.former()) ? 'the datastore failed while this node registered' : noReceipt
     const receipt = await receipts.read()
     if (!receipt) return noReceipt
     const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }

@@ -175,7 +175,9 @@ export class Startup {
 
   #findObstacle(): string | undefined {
     if (this.#phase === 'catching-up') return this.#deps.resumption?.obstacle
-    return this.#phase === 'reloading' ? 'the node loads from Postgres, which has just returned' : undefined
+    return this.#phase === 'reloading'
+      ? 'the node loads from the datastore, which has just returned'
+      : undefined
   }
 
   /** Never rejects. */

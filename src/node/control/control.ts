@@ -47,6 +47,13 @@ const nodeStatus = z.object({
   /** Description without secrets. */
   datastore: z.string(),
   datastoreAnswers: z.boolean(),
+  /** Only a data plane has it: the name of its control plane, or why it has none. */
+  link: z
+    .object({
+      carrier: z.string().exactOptional(),
+      failure: z.object({ message: z.string(), hint: z.string().exactOptional() }).exactOptional(),
+    })
+    .exactOptional(),
   /** Why the node cannot use a server that answers, or can only read it. */
   datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
   /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
@@ -113,7 +120,10 @@ export interface ControlMethods {
   quit(): Promise<Stopping>
   /** Says what `stop` would decide now. */
   wouldPause(): Promise<boolean>
+  /** A data plane refuses it, as it does all commands about other nodes. */
   positions(): Promise<ClusterPositions>
+  /** Takes the place of `positions` on a data plane, and lists only that node. */
+  ownPosition(): Promise<ClusterPositions>
   /** Measures each pair of nodes in both directions. */
   reachability(): Promise<readonly NodeReachability[]>
   /** Says what would happen to a request. */
@@ -182,6 +192,7 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
     quit: async () => stopping.parse(await call('quit')),
     wouldPause: async () => z.boolean().parse(await call('wouldPause')),
     positions: async () => clusterPositions.parse(await call('positions', clusterTimeoutMs)),
+    ownPosition: async () => clusterPositions.parse(await call('ownPosition', clusterTimeoutMs)),
     reachability: async () => z.array(nodeReachability).parse(await call('reachability', clusterTimeoutMs)),
     explain: async (question) => requestExplanation.parse(await call('explain', clusterTimeoutMs, question)),
     verify: async (limitMs) => parseReports(await call('verify', limitMs + clusterTimeoutMs, { limitMs })),

@@ -76,6 +76,7 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
     ['quit', () => methods.quit()],
     ['wouldPause', () => methods.wouldPause()],
     ['positions', () => methods.positions()],
+    ['ownPosition', () => methods.ownPosition()],
     ['reachability', () => methods.reachability()],
     ['rotateKey', () => methods.rotateKey()],
     ['explain', (params) => methods.explain(requestQuestion.parse(params))],

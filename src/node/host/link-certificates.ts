@@ -60,6 +60,11 @@ export class LinkCertificates {
     return this.#current.trust
   }
 
+  /** The end of this node's own certificate, in ms since 1970. */
+  get endsAtMs(): number {
+    return this.#current.own.validToDate.getTime()
+  }
+
   get problems(): RowProblem[] {
     const ends = linkWarnings(this.#current, this.#deps.clock.now())
     const fault = this.#fault && {

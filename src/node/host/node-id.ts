@@ -1,4 +1,4 @@
-// Kong's tools expect the id of a node to be a UUID.
+// The forms in which Kong's tools expect the id of a node, a UUID, and the hash of its configuration.
 import { createHash } from 'node:crypto'
 
 export function nodeIdOf(name: string): string {
@@ -10,4 +10,9 @@ export function nodeIdOf(name: string): string {
     `8${hash.slice(17, 20)}`,
     hash.slice(20, 32),
   ].join('-')
+}
+
+/** Returns Kong's hash of a data plane's configuration, from the digest of its position. Zeros mean none. */
+export function configHashOf(digest: string | null): string {
+  return digest?.slice(0, 32) ?? '0'.repeat(32)
 }

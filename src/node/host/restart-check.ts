@@ -118,5 +118,6 @@ async function findRestartObstacle(
   }
   const obstacle = findObstacle(receipt, applicant, systemClock.now())
   if (obstacle || keepsLease || applicant.mode === 'always') return obstacle
-  return 'the running node reaches Postgres, so it would leave the cluster'
+  const reached = config.role === 'data_plane' ? 'a control plane' : 'Postgres'
+  return `the running node reaches ${reached}, so it would leave the cluster`
 }

@@ -36,6 +36,7 @@ import {
   type ActivityQuestion,
   type ActivityReply,
   activityReplies,
+  noProxy,
 } from './node-activity.ts'
 import { responsesOfNode } from './node-responses.ts'
 import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
@@ -66,12 +67,13 @@ export class ClusterActivity implements ActivityView {
     const { head, members: positions } = await cluster.positions({ isReport: true })
     const byName = new Map(positions.map((position) => [position.name, position]))
     const data = cluster.members().map((member) => {
-      const { version, uptimeMs, applied, lag, freshnessMs, load, copy } = byName.get(member.name) ?? {}
+      const { role, version, uptimeMs, applied, lag, freshnessMs, load, copy } = byName.get(member.name) ?? {}
       // Version 0.1.0 reports no uptime.
       const answers = (uptimeMs ?? freshnessMs) != null
       return {
         ...this.#stateOf(member),
         answers,
+        role: role ?? null,
         version: version ?? null,
         uptime_ms: uptimeMs ?? null,
         applied: applied ?? null,
@@ -183,11 +185,12 @@ export class ClusterActivity implements ActivityView {
 
   async targets(upstream: string): Promise<TargetList> {
     const { replies, unanswered } = await this.#ask('targets', { id: upstream })
-    const all = replies.flatMap(([node, addresses]) => addresses.map((address) => ({ ...address, node })))
+    const views = replies.flatMap(([node, addresses]) => (addresses === noProxy ? [] : { node, addresses }))
+    const all = views.flatMap(({ node, addresses }) => addresses.map((address) => ({ ...address, node })))
     const data = [...Map.groupBy(all, ({ target, address }) => `${target} ${address}`).values()].map(
       mergeViews,
     )
-    return { data, nodes: replies.length, unanswered }
+    return { data, nodes: views.length, unanswered }
   }
 
   async #ask<Method extends ActivityMethod>(
@@ -232,7 +235,7 @@ function timesOf({ position, event }: Transaction, replies: Replies<readonly Arr
   return { writer: written?.node ?? null, nodes }
 }
 
-type AddressView = ActivityReply<'targets'>[number] & { readonly node: string }
+type AddressView = Exclude<ActivityReply<'targets'>, typeof noProxy>[number] & { readonly node: string }
 
 /** @param views  of one address, by each node that has it */
 function mergeViews(views: readonly AddressView[]): TargetState {

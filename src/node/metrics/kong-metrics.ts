@@ -1,6 +1,7 @@
 // Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at
 // grafana.com.
 
+import type { ListedDataPlane } from '../../admin/kong3/routes/clustering.ts'
 import { kongVersion } from '../../base/os/version.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
@@ -97,7 +98,51 @@ export const kongMetrics: FamilyGroup = {
       { pid: String(process.pid), kong_subsystem: 'http' },
       ({ heaps }) => heaps.workers?.usedBytes,
     ),
+    ofDataPlanes(
+      'kong_data_plane_last_seen',
+      'On control planes: the last heartbeat of each data plane, in seconds since 1970.',
+      {},
+      ({ seenAt }) => seenAt,
+    ),
+    ofDataPlanes(
+      'kong_data_plane_config_hash',
+      'Its `config_hash` at that heartbeat, as a number.',
+      {},
+      ({ configHash }) => Number.parseInt(configHash, 16),
+    ),
+    ofDataPlanes(
+      'kong_data_plane_version_compatible',
+      'Always 1, since a data plane of an incompatible version cannot register.',
+      { kong_version: kongVersion },
+      () => 1,
+    ),
+    {
+      name: 'kong_data_plane_cluster_cert_expiry_timestamp',
+      type: 'gauge',
+      help: 'On data planes: the end of `cluster_cert`, in seconds since 1970.',
+      labels: [],
+      read: ({ linkCertificateEndsAtMs: ms }) => [{ labels: {}, value: ms && ms / 1000 }],
+    },
   ],
+}
+
+function ofDataPlanes(
+  name: string,
+  help: string,
+  others: Readonly<Record<string, string>>,
+  read: (dataPlane: ListedDataPlane) => number,
+): Family {
+  return {
+    name,
+    help,
+    type: 'gauge',
+    labels: ['node_id', 'hostname', 'ip', ...Object.keys(others)],
+    read: ({ dataPlanes }) =>
+      dataPlanes.map((one) => ({
+        labels: { node_id: one.id, hostname: one.hostname, ip: one.address, ...others },
+        value: read(one),
+      })),
+  }
 }
 
 /** A gauge of the node itself. */

@@ -1,5 +1,6 @@
 // The state of a node at the time of a scrape, from which its metrics are made.
 
+import type { ListedDataPlane } from '../../admin/kong3/routes/clustering.ts'
 import type { Histogram } from '../../base/histogram.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { CacheCounters } from '../../catalog/cache/cache.ts'
@@ -71,6 +72,10 @@ export interface MetricsSnapshot {
   readonly lostChanges: number
   readonly copy: CopyState
   readonly members: Readonly<Record<MemberStatus, number>>
+  /** Empty unless this node is a control plane. */
+  readonly dataPlanes: readonly ListedDataPlane[]
+  /** Undefined unless this node is a data plane. */
+  readonly linkCertificateEndsAtMs: number | undefined
   readonly cluster: ClusterStats
   readonly datastore: { readonly reachable: boolean; readonly pools: Readonly<Record<string, PoolUse>> }
   readonly residentBytes: number

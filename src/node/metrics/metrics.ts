@@ -16,6 +16,7 @@ import type { ProblemMonitor } from '../problems/problem-monitor.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../workers/loop-delay.ts'
 import { SeriesTable } from '../workers/series-table.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
+import type { DataPlaneList } from './data-plane-list.ts'
 import type { HistoryReach } from './history-reach.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
@@ -31,6 +32,10 @@ export interface MetricsDeps {
   readonly targetLookups: MetricsSnapshot['targetLookups']
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
   readonly history: HistoryReach
+  /** Undefined unless this node is a control plane. */
+  readonly dataPlanes: DataPlaneList | undefined
+  /** Undefined unless this node is a data plane. */
+  readonly linkCertificate: { readonly endsAtMs: number } | undefined
   readonly assumesNoLag: boolean
   /** Of the main thread. */
   readonly pluginCounters: PluginCounters
@@ -72,16 +77,17 @@ export class Metrics {
   /** In Prometheus' text format, version 0.0.4. */
   async text(): Promise<string> {
     // Awaited first, so that all other values are from the same moment.
-    const [workers, history] = await Promise.all([
+    const [workers, history, dataPlanes = []] = await Promise.all([
       this.#workerHeaps(),
       this.#deps.history.read(),
+      this.#deps.dataPlanes?.listForScrape(),
       this.#deps.workers.collectSeries(this.#series),
     ])
     const heaps = { agent: heapUse([getHeapStatistics()]), workers }
-    return exposition({ ...this.#read(), heaps, history }, pluginFamilies(this.#deps.plugins()))
+    return exposition({ ...this.#read(), heaps, history, dataPlanes }, pluginFamilies(this.#deps.plugins()))
   }
 
-  #read(): Omit<MetricsSnapshot, 'heaps' | 'history'> {
+  #read(): Omit<MetricsSnapshot, 'heaps' | 'history' | 'dataPlanes'> {
     const { agent, pools, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
       this.#deps
     const { cluster, catalog } = agent
@@ -96,6 +102,7 @@ export class Metrics {
       hasStreamListener: workers.streamListeners.length > 0,
       closedRows: problems.problems.filter(({ closes }) => closes).length,
       certificates: problems.certificates.slice(0, certificatesMax),
+      linkCertificateEndsAtMs: this.#deps.linkCertificate?.endsAtMs,
       jobFailures: this.#deps.jobFailures(),
       plugins: pluginCountsOf(workers.pluginCounters(), this.#deps.pluginCounters),
       series: this.#series,

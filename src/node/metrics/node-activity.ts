@@ -29,6 +29,9 @@ import {
   TrafficSamples,
 } from './traffic-samples.ts'
 
+/** The reply about targets of a node that takes no traffic, and so does not check them. */
+export const noProxy = 'no-proxy'
+
 const name = z.string().nullable()
 const reference = z.object({ id: z.string(), name }).nullable()
 
@@ -68,25 +71,27 @@ export const activityReplies = {
       failing: z.array(z.string()).default([]),
     }),
   ),
-  targets: z.array(
-    z.object({
-      id: z.string(),
-      target: z.string(),
-      address: name,
-      weight: z.number(),
-      standby: z.enum(standbyUses).exactOptional(),
-      open: z.int(),
-      since: z.number(),
-      isHealthy: z.boolean(),
-      outages: z
-        .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
-        .readonly(),
-      lastFailure: z
-        .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
-        .exactOptional(),
-      recent: recentCounts.default({ counts: [], perSecond: 0 }),
-    }),
-  ),
+  targets: z
+    .array(
+      z.object({
+        id: z.string(),
+        target: z.string(),
+        address: name,
+        weight: z.number(),
+        standby: z.enum(standbyUses).exactOptional(),
+        open: z.int(),
+        since: z.number(),
+        isHealthy: z.boolean(),
+        outages: z
+          .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
+          .readonly(),
+        lastFailure: z
+          .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
+          .exactOptional(),
+        recent: recentCounts.default({ counts: [], perSecond: 0 }),
+      }),
+    )
+    .or(z.literal(noProxy)),
 }
 export type ActivityMethod = keyof typeof activityReplies
 export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activityReplies)[Method]>
@@ -106,6 +111,7 @@ export type ActivityQuestion = z.infer<typeof question>
 export interface NodeActivityDeps {
   readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
   readonly upstreams: Pick<HealthMonitor, 'upstreams' | 'find'>
+  readonly takesTraffic: boolean
   readonly arrivals: () => readonly Arrival[]
   readonly problems: () => readonly RowProblem[]
   readonly addresses: () => Pick<NodeLoad, 'adminUrl' | 'proxyPort'>
@@ -163,7 +169,7 @@ export class NodeActivity {
         // All of 10,000 upstreams would exceed a frame.
         return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
       case 'targets':
-        return this.#targets(id ?? '')
+        return this.#deps.takesTraffic ? this.#targets(id ?? '') : noProxy
       case 'refusals':
         return this.#refusals.filter(({ reason }) => withServiceErrors || reason !== serviceError)
       case 'traffic':

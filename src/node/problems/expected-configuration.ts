@@ -24,8 +24,8 @@ const reasons = {
     remedy: 'let the controller send one, add an entity, or set TROOP_KONG_DBLESS=false',
   },
   unread: {
-    cause: 'Postgres has not yet said whether it should have one',
-    remedy: 'check the connection to Postgres',
+    cause: 'the datastore has not yet said whether it should have one',
+    remedy: 'check the connection to Postgres, or to the control plane',
   },
 } as const
 

@@ -4,7 +4,9 @@
 import { hostname } from 'node:os'
 import { ChangeLog } from '../../admin/history/change-log.ts'
 import { readTransactions } from '../../admin/history/transaction-search.ts'
+import type { NodeHealth } from '../../admin/kong3/routes/upstream-health.ts'
 import type { JsonObject } from '../../base/json.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { PostgresRowSearch } from '../../datastore/rows/row-search.ts'
 import type { CacheView } from '../../kong08/admin/cache-view.ts'
@@ -18,9 +20,12 @@ import { explain } from '../admin/explain.ts'
 import type { KeyringOperator } from '../admin/keyring-operator.ts'
 import { endRequests } from '../admin/request-ender.ts'
 import type { SignInIssuer } from '../admin/sign-in-issuer.ts'
+import type { TrafficNodes } from '../admin/traffic-nodes.ts'
 import { userSourceOf } from '../admin/user-source.ts'
 import { verifyUser } from '../control/local-user.ts'
+import { nodeIdOf } from '../host/node-id.ts'
 import { ClusterActivity } from '../metrics/cluster-activity.ts'
+import type { ActivityReply } from '../metrics/node-activity.ts'
 import { isStale, statusSourcesOf, type WithMetrics } from './metrics.ts'
 import { retentionOf } from './node-setup.ts'
 
@@ -33,7 +38,7 @@ export interface WithAdminParts extends WithMetrics {
 
 /** @param plugins  default: the loaded ones; a reload passes the new ones for a check */
 export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugins): AdminApisOptions {
-  const { agent, database, workers } = node
+  const { agent, database, workers, trafficNodes } = node
   const { config } = node.setup
   const { clock, random, logger } = node.services
   const signIn = signInOf(config)
@@ -50,10 +55,11 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     requireWritable: () => node.expected.requireWritable(),
     runApart: node.configurationProcesses.run,
     cluster: agent.cluster,
+    dataPlanes: node.dataPlanes,
     activity: new ClusterActivity({
       cluster: agent.cluster,
       transactions: (request) => readTransactions(database, request),
-      upstreams: () => node.activity.upstreams(),
+      upstreams: () => (trafficNodes ? storedUpstreams(agent.catalog) : node.activity.upstreams()),
       clock,
     }),
     copy: copyViewOf(agent),
@@ -64,10 +70,11 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     cache: node.cacheView,
     targetHealth: {
       health: (upstream) => node.upstreams.find(upstream),
+      healthElsewhere: trafficNodes && ((upstream) => healthElsewhere(trafficNodes, upstream)),
       mark: (mark) => node.targetMarks.set(agent.cluster, mark),
     },
     pluginRoutes: node.pluginHosts.routesOf(plugins),
-    explain: (question) => explain(question, agent.store, workers),
+    explain: (question) => explain(question, agent.store, workers, trafficNodes),
     endRequests: (owner, limitMs) => endRequests(agent, clock, owner, limitMs),
     countNodes: async () => (await agent.cluster.registered()).length,
     configuration: maskConfiguration(config) as JsonObject,
@@ -87,4 +94,21 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     clock,
     random,
   }
+}
+
+async function healthElsewhere(nodes: TrafficNodes, upstream: string): Promise<NodeHealth | undefined> {
+  const reply = await nodes.health(upstream)
+  return reply && { nodeId: nodeIdOf(reply.node), found: reply.value }
+}
+
+/** Returns the upstreams without any verdicts, which the other nodes add. */
+function storedUpstreams(catalog: AgentCatalog): ActivityReply<'upstreams'> {
+  const targets = Map.groupBy(catalog.rows(gatewayTables.targets), ({ upstream }) => upstream)
+  return catalog.rows(gatewayTables.upstreams).map(({ id, name }) => ({
+    id: String(id),
+    name: String(name),
+    targets: new Set(targets.get(id)?.map(({ target }) => target)).size,
+    unhealthy: [],
+    failing: [],
+  }))
 }

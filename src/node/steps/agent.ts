@@ -12,10 +12,12 @@ import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { accessAnswers } from '../admin/access-comparison.ts'
+import { explain } from '../admin/explain.ts'
 import { keyringAnswers } from '../admin/keyring-operator.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
 import { pluginAnswers } from '../admin/plugin-hosts.ts'
 import { endRequestsAnswers } from '../admin/request-ender.ts'
+import { TrafficNodes, trafficAnswers } from '../admin/traffic-nodes.ts'
 import { Agent, type AgentOptions } from '../agent/agent.ts'
 import { copyOptions } from '../agent/copy-options.ts'
 import { probeTls } from '../agent/probe-tls.ts'
@@ -38,6 +40,8 @@ export interface WithAgent extends WithDatastore {
   /** Resolves the names of targets. Each worker has a resolver of its own for services. */
   readonly resolver: HostResolver
   readonly targetMarks: TargetMarks
+  /** Undefined if this node takes traffic itself. */
+  readonly trafficNodes: TrafficNodes | undefined
   readonly permits: NodePermits
   readonly lostChanges: LostChangesFiles
   readonly staleness: ClusterOptions['staleness']
@@ -61,6 +65,10 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
     workers: () => later.workers,
   })
+  const viewAnswers = trafficAnswers({
+    explain: (question) => later.workers && explain(question, agent.store, later.workers),
+    health: (upstream) => upstreams.find(upstream),
+  })
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, datastore.description, () => setup.plugins),
     datastore,
@@ -74,6 +82,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       answers: {
         ...targetMarks.answers,
         ...endAnswers,
+        ...(takesTraffic(config) && viewAnswers),
         ...accessAnswers(() => setup.config),
         ...keyringAnswers(datastore.keyring, () => setup.plugins),
         [permitsMethod]: (params) => permits.receive(params),
@@ -109,6 +118,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     upstreams,
     resolver,
     targetMarks,
+    trafficNodes: takesTraffic(config) ? undefined : new TrafficNodes(agent.cluster),
     permits,
     lostChanges,
     staleness,
@@ -165,6 +175,7 @@ function clusterSettings({ options, setup, services }: WithDatastore) {
     ackTimeoutMs: () => setup.config['cluster.ack_timeout'],
     purgeOnJoin: config['cluster.purge_on_join'],
     assumesNoLag: assumesNoLag(config),
+    role: config.role,
   } satisfies Partial<AgentOptions['cluster']>
 }
 

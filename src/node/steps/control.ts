@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { waitAtMost } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
-import { KeyConfigured } from '../../cluster/errors.ts'
+import { KeyConfigured, NeedsPostgres } from '../../cluster/errors.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { compareAccess } from '../admin/access-comparison.ts'
 import { explain } from '../admin/explain.ts'
@@ -45,6 +45,11 @@ export async function openControl(node: Controlled): Promise<void> {
 
 function methodsOf(node: Controlled): ControlMethods {
   const { agent, workers, later } = node
+  /** A data plane would show a cluster of one. */
+  const wholeCluster = () => {
+    if (node.datastore.uplink) throw new NeedsPostgres()
+    return agent.cluster
+  }
   return {
     status: async (params) => {
       const compares = params?.comparesAccess && node.life.state === 'serving'
@@ -61,15 +66,17 @@ function methodsOf(node: Controlled): ControlMethods {
     stop: () => stopOnCommand(node, 'stop'),
     quit: () => stopOnCommand(node, 'quit'),
     wouldPause: () => agent.cluster.wouldPause(),
-    positions: () => agent.cluster.positions(),
-    reachability: () => agent.cluster.reachability(),
-    explain: (question) => explain(question, agent.store, workers),
-    verify: async (limitMs) => Object.fromEntries(await agent.cluster.verify(limitMs)),
+    positions: () => wholeCluster().positions(),
+    ownPosition: () => agent.cluster.positions({ isReport: true }),
+    reachability: () => wholeCluster().reachability(),
+    explain: (question) => explain(question, agent.store, workers, node.trafficNodes),
+    verify: async (limitMs) => Object.fromEntries(await wholeCluster().verify(limitMs)),
     forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
     rotateKey: async () => {
+      const cluster = wholeCluster()
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
       await later.expected?.requireWritable()
-      return agent.cluster.rotateKey()
+      return cluster.rotateKey()
     },
   }
 }
@@ -88,12 +95,21 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
     listeners: node.listeners.bound,
     datastore: node.datastore.description,
     ...agentStatus(node.agent),
+    ...linkOf(node),
     ...(waitsFor !== undefined && { waitsFor }),
     ...(history && { history }),
     problems: later.problems?.problems.slice(0, problemsMax) ?? [],
     ...(activeKey && { activeKey }),
     ...flagVariables(node.options.env ?? process.env),
   }
+}
+
+function linkOf({ datastore: { uplink } }: Controlled): Pick<NodeStatus, 'link'> {
+  if (!uplink) return {}
+  const { carrier = '', failure } = uplink
+  if (!failure) return { link: { carrier } }
+  const { message, hint } = failure
+  return { link: { failure: { message, ...(hint && { hint }) } } }
 }
 
 /** An idle node logs in rarely, and a person who has just changed the password wants to know now. */

@@ -5,6 +5,8 @@ import { Deadline } from '../../base/threads/deadline.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import { isDbless } from '../../settings/config.ts'
 import { agentHealth } from '../agent/agent-state.ts'
+import { configHashOf } from '../host/node-id.ts'
+import { DataPlaneList } from '../metrics/data-plane-list.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { readinessDetails } from '../problems/problem-sources.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
@@ -13,10 +15,14 @@ import type { WithProxy } from './proxy.ts'
 
 export interface WithMetrics extends WithProxy {
   readonly metrics: Metrics
+  /** Undefined unless this node is a control plane. */
+  readonly dataPlanes: DataPlaneList | undefined
 }
 
 export function startMetrics(earlier: WithProxy): WithMetrics {
-  const node = { ...earlier, metrics: earlier.life.resources.use('metrics', createMetrics(earlier)) }
+  const dataPlanes = listDataPlanes(earlier)
+  const metrics = earlier.life.resources.use('metrics', createMetrics(earlier, dataPlanes))
+  const node = { ...earlier, metrics, dataPlanes }
   node.metrics.start()
   node.statusListener.serve(statusSourcesOf(node))
   return node
@@ -41,7 +47,21 @@ export function statusSourcesOf(node: WithMetrics): StatusSources & { readonly p
   }
 }
 
-function createMetrics(node: WithProxy): Metrics {
+function listDataPlanes({
+  datastore: { database, links },
+  agent,
+  services,
+}: WithProxy): DataPlaneList | undefined {
+  if (!database || !links) return undefined
+  return new DataPlaneList({
+    database,
+    cluster: agent.cluster,
+    isAway: () => agent.isAway(),
+    clock: services.clock,
+  })
+}
+
+function createMetrics(node: WithProxy, dataPlanes: DataPlaneList | undefined): Metrics {
   const { agent, datastore, workers, version, upstreams, problems, logs, setup } = node
   return new Metrics({
     permits: node.permits,
@@ -54,6 +74,8 @@ function createMetrics(node: WithProxy): Metrics {
     problems,
     logs,
     history: node.historyReach,
+    dataPlanes,
+    linkCertificate: setup.config.role === 'data_plane' ? node.linkCertificates : undefined,
     assumesNoLag: assumesNoLag(setup.config),
     pluginCounters: node.pluginCounters,
     jobFailures: () => node.later.jobs?.failures ?? [],
@@ -77,8 +99,10 @@ function connectionCounts(workers: WorkerPool): ReturnType<StatusSources['status
 }
 
 /** At 32 zeros, Kong's Ingress Controller sends its configuration again although that has not changed. */
-function configurationHash({ expected, agent }: WithMetrics): string {
-  return expected.lack ? '0'.repeat(32) : hash('sha256', agent.events.applied().digest).slice(0, 32)
+function configurationHash({ expected, agent, setup }: WithMetrics): string {
+  if (expected.lack) return configHashOf(null)
+  const { digest } = agent.events.applied()
+  return configHashOf(setup.config.role === 'data_plane' ? digest : hash('sha256', digest))
 }
 
 /** With the reason if the node should get no traffic. */

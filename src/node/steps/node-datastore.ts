@@ -5,6 +5,7 @@ import type { Database } from '../../datastore/postgres/database.ts'
 import type { Notes } from '../../datastore/postgres/notes.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { SuspectRows } from '../../datastore/rows/suspect-rows.ts'
+import type { Uplink } from '../../hybrid/uplink.ts'
 import type { OnOutcome, PermitDecider } from '../../limits/concurrency/node-permits.ts'
 import type { CountAll } from '../../limits/counters/counter-queue.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
@@ -29,6 +30,8 @@ export interface NodeDatastore extends AgentDatastore {
   readonly database: Database | undefined
   /** Undefined unless this node is a control plane. */
   readonly links?: CarriedLinks | undefined
+  /** Undefined unless this node is a data plane. */
+  readonly uplink?: Pick<Uplink, 'carrier' | 'failure'>
   readonly notes: Notes
   readonly suspects: SuspectRows
   readonly countAll: CountAll

@@ -2,6 +2,7 @@
 import { nameListeners } from '../../base/net/listener.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { listenerSettings } from '../../settings/listeners.ts'
+import { takesTraffic } from '../../settings/roles.ts'
 import { pageUrl } from '../admin/admin-apis.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import { NodeActivity } from '../metrics/node-activity.ts'
@@ -31,12 +32,14 @@ function createActivity({
   upstreams,
   problems,
   listeners,
+  setup,
   services,
 }: WithProblems): NodeActivity {
   const { cluster } = agent
   return new NodeActivity({
     workers,
     upstreams,
+    takesTraffic: takesTraffic(setup.config),
     clock: services.clock,
     arrivals: () => cluster.arrivals.all,
     problems: () => problems.problems.slice(0, problemsMax),

@@ -42,6 +42,7 @@ export function openUplink(node: WithPlugins): NodeDatastore {
   return {
     description: describeControlPlanes(config),
     database: undefined,
+    uplink,
     log: remoteLog(calls),
     eventPages: remoteEventPages(calls),
     subscribe: uplink.subscribe,

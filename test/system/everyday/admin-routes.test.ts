@@ -165,6 +165,16 @@ describe('Admin routes of a cluster', () => {
     expect(JSON.stringify((await read('/cluster/problems')).data)).to.not.include(id)
   })
 
+  it('list data planes only on a control plane', async () => {
+    for (const path of ['/clustering/data-planes', '/clustering/status']) {
+      const { status, body } = await ask('GET', path)
+      expect([status, body.message], path).to.deep.equal([
+        400,
+        'this endpoint is only available when Kong is configured to run as Control Plane for the cluster',
+      ])
+    }
+  })
+
   it('show and purge the responses that proxy-cache keeps', async () => {
     await cluster.addRoute('cached')
     const { id } = await add('/routes/cached/plugins', {

@@ -59,6 +59,14 @@ describe('the node on a terminal', () => {
     expect(statusReport(late, undefined, 'x')[0]).to.equal('gw-ams-1 serves; it lacks 4 changes.')
   })
 
+  it('names the control plane of a data plane, and claims no cluster of one', () => {
+    const linked = { ...view, status: { ...view.status, link: { carrier: 'cp_192.0.2.1:7946_0c' } } }
+    expect(startedLines(linked, undefined)[0]).to.equal(
+      'gw-ams-1 serves. It is a data plane, linked to cp_192.0.2.1:7946.',
+    )
+    expect(statusReport(linked, undefined, 'x')).to.include('  linked to  cp_192.0.2.1:7946')
+  })
+
   it('says since when a node on its copy has not confirmed its state', () => {
     const status = { ...view.status, copy: { state: 'complete', resumedMs: 50_000 } as const }
     const members = [{ ...member, lag: null, freshnessMs: 45_000, copy: status.copy }]

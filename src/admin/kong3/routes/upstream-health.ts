@@ -16,6 +16,7 @@ import {
   text,
 } from '../../server/admin-operation.ts'
 import { nameNodes, type WriteDelivery } from '../../server/delivery.ts'
+import { AdminError } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { EntityReader } from '../entity-reader.ts'
 import { queryOf } from '../listing.ts'
@@ -35,7 +36,7 @@ export interface TargetHealth {
   readonly host: string
   readonly port: number
   /** Type of the DNS record; undefined without an address. */
-  readonly dns: string | undefined
+  readonly dns?: string | undefined
   readonly addresses: readonly AddressHealth[]
 }
 
@@ -46,9 +47,16 @@ export interface UpstreamHealth {
   readonly targets: readonly TargetHealth[]
 }
 
+export interface NodeHealth {
+  readonly nodeId: string
+  readonly found: UpstreamHealth
+}
+
 export interface TargetHealthSource {
   /** @param upstream  its id */
   health(upstream: string): UpstreamHealth | undefined
+  /** Given on a node without a proxy. Resolves to undefined if no node that has one answers. */
+  readonly healthElsewhere?: ((upstream: string) => Promise<NodeHealth | undefined>) | undefined
   /**
    * Returns the nodes that have set it.
    * @param mark.address  `ip:port`; without it, all addresses of the target
@@ -70,7 +78,7 @@ export interface UpstreamHealthOptions extends ModelContext {
 const verdicts = ['healthy', 'unhealthy'] as const
 
 export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly AdminOperation[] {
-  const { store, model, nodeId, targetHealth } = options
+  const { store, model, targetHealth } = options
   const reader = new EntityReader(store, options)
   const [upstreams, targets] = ['upstreams', 'targets'].map((name) => model.entities.get(name)) as [
     Entity,
@@ -91,10 +99,11 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
     responses: {
       200: jsonResponse('All targets', objectOf({ data: {}, node_id: text })),
       404: 'There is no such upstream',
+      503: 'This node has no proxy, and no node that has one answers',
     },
     async handle(ctx) {
       const { id } = await findUpstream(ctx.params.upstreams)
-      const found = targetHealth.health(id as string) ?? { isServing: false, isChecked: false, targets: [] }
+      const { nodeId, found } = await readHealth(options, id as string)
       if (queryOf(ctx).balancer_health === '1') {
         const balancer_health = found.isServing ? 'HEALTHY' : 'UNHEALTHY'
         const health = found.isChecked ? balancer_health : 'HEALTHCHECKS_OFF'
@@ -149,6 +158,14 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
     healthRoute,
     ...verdicts.flatMap((verdict) => [markRoute(verdict, ''), markRoute(verdict, '/:address')]),
   ]
+}
+
+async function readHealth({ nodeId, targetHealth }: UpstreamHealthOptions, id: string): Promise<NodeHealth> {
+  if (!targetHealth.healthElsewhere)
+    return { nodeId, found: targetHealth.health(id) ?? { isServing: false, isChecked: false, targets: [] } }
+  const view = await targetHealth.healthElsewhere(id)
+  if (view) return view
+  throw new AdminError(503, 'This control plane checks no targets, and no node that takes traffic answers')
 }
 
 /** Spells an IP address as DNS does. Returns undefined for the target itself: all its addresses are meant. */

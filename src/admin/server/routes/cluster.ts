@@ -36,6 +36,7 @@ const memberSchema = { name: text, address: text, status: { ...text, enum: state
 const detailsSchema = {
   since: { ...count, description: 'start of the status, in milliseconds since 1970' },
   answers: booleanSchema,
+  role: { ...nullable('string'), description: '`traditional`, `control_plane` or `data_plane`' },
   version: nullable('string'),
   uptime_ms: nullable('integer'),
   applied: nullable('integer'),

@@ -42,6 +42,7 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
     '3 get /(timers|debug/node/log-level|schemas/.+|tags|tags/\\*|tag-counts/\\*|history|config|config/diff|keyring)',
     'read-only',
   ],
+  ['3 get /clustering/(data-planes|status)', 'read-only'],
   ['3 get /upstreams/\\*/(health|targets/all)|3 post /(config/plan|explain)', 'read-only'],
   [`(3|0.8) get ${anyRows}`, 'read-only'],
   [`3 \\w+ ${rowsOf(ofConsumers)}`, 'consumer-admin'],

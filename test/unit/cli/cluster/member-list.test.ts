@@ -29,6 +29,26 @@ describe('the member list', () => {
     ])
   })
 
+  it('shows roles, and stays short when hundreds of data planes on one host fail', () => {
+    const edges = Array.from({ length: 300 }, (_, i) =>
+      member(`edge_data-plane_${String(i).padStart(6, '0')}abcdef`, {
+        role: 'data_plane',
+        address: '10.0.0.2',
+        status: 'failed',
+      }),
+    )
+    const lines = memberReport([member('cp_10.0.0.1:7946_0a', { role: 'control_plane' }), ...edges], {
+      paint,
+      width: 100,
+    })
+    expect(lines[1]).to.match(/^ {2}cp .* control_plane/)
+    expect(lines[2]).to.match(/^× edge_data-plane_000000 .* data_plane/)
+    expect(lines.join(' ')).to.match(/and +290 +more\./)
+    expect(lines.filter((line) => line === '  see why         ssh 10.0.0.2 troop status')).to.have.lengthOf(
+      10,
+    )
+  })
+
   it('tells a terminal who has failed, and what to do', () => {
     const name = (host: string, last: number) => `${host}_192.0.2.${last}:7946_0a1b`
     const own = (last: number, more: Partial<MemberPosition> = {}) => ({

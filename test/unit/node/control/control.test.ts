@@ -93,6 +93,7 @@ describe('the control port', () => {
       quit: async () => ({ pauses: asked.push('quit') === 1 }),
       wouldPause: async () => true,
       positions: async () => positions,
+      ownPosition: async () => positions,
       reachability: async () => reaches,
       explain: () => Promise.reject(new Error('there is no worker')),
       verify: async (limitMs) => ({

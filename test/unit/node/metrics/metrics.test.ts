@@ -63,6 +63,8 @@ const snapshot: MetricsSnapshot = {
   followed: { events: 6, transactions: 5, pulls: 4, loads: { start: 1 } },
   eventsPruned: 8,
   lostChanges: 0,
+  dataPlanes: [],
+  linkCertificateEndsAtMs: undefined,
   copy: { state: 'complete' },
   members: { alive: 2, leaving: 0, left: 0, failed: 1 },
   cluster: {

@@ -13,7 +13,7 @@ describe('replies of a node of 0.2.0', () => {
     const [read] = activityReplies.targets.parse([
       { ...target, open: 0, since: 0, isHealthy: true, outages: [] },
     ])
-    expect(read?.recent).to.deep.equal({ counts: [], perSecond: 0 })
+    expect(read).to.have.deep.property('recent', { counts: [], perSecond: 0 })
     const [upstream] = activityReplies.upstreams.parse([{ id: 'a', name: 'a', targets: 1, unhealthy: [] }])
     expect(upstream?.failing).to.deep.equal([])
   })
