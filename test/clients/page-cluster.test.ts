@@ -59,6 +59,42 @@ describe('page of a cluster', () => {
     for (const path of ['/routes/web', '/services/web']) await cluster.ask(`DELETE ${path}`)
   })
 
+  it('stays short with hundreds of data planes, and sends requests to one of them', async () => {
+    await cluster.ask('PUT /consumers/fleet', {})
+    const page = await cluster.open('/cluster')
+    let failed = 0
+    await page.route('**/cluster', async (route) => {
+      const list = (await cluster.ask('GET /cluster')).body
+      const dataPlanes = Array.from({ length: 400 }, (_, i) => ({
+        ...list.data[0],
+        name: `edge-${i >> 1}_data-plane_${String(i).padStart(4, '0')}abcdef`,
+        address: `192.0.2.${i >> 1}`,
+        role: 'data_plane',
+        proxy_port: 8080,
+        ...(i < failed && { status: 'failed', answers: false, proxy_port: null }),
+      }))
+      const controlPlanes = list.data.map((node: object) => ({
+        ...node,
+        role: 'control_plane',
+        proxy_port: null,
+      }))
+      await route.fulfill({ json: { ...list, data: [...controlPlanes, ...dataPlanes] } })
+    })
+    await page.getByText('The cluster has 3 control planes and 400 data planes.').waitFor()
+    await inspect(page, 'data-planes')
+    failed = 200
+    await reads(page, /203 of 403 nodes agree. edge-0\/0000, edge-0\/0001 and 198 more have failed/)
+    await page.getByText('And 379 more nodes, 176 of them failed or late.').waitFor()
+    await inspect(page, 'data-planes-failed')
+
+    await page.goto(page.url().replace(/#.*/, '#/explain'))
+    await field(page, 'URL').fill('/orders')
+    await page.keyboard.press('Enter')
+    await page.waitForURL(/192\.0\.2\.100%3A8080/)
+    await page.unrouteAll({ behavior: 'wait' })
+    await cluster.ask('DELETE /consumers/fleet')
+  })
+
   it('shows a reader the rows without secrets, and nothing that would change them', async () => {
     const plugins = [{ name: 'http-log', config: { http_endpoint: 'http://127.0.0.1:1/hush' } }]
     const routes = [{ name: 'orders', paths: ['/orders'], plugins }]

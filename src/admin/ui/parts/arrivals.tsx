@@ -11,6 +11,8 @@ const hourMs = 3_600_000
 
 /** More lines are too many to read. */
 const linesMax = 12
+/** The loss of a control plane can make hundreds of nodes fail at once. */
+const troubledLinesMax = 24
 
 export function hasChange({ name, applied }: MemberDetails, change: Change): boolean {
   return name in change.nodes || (applied ?? -1) >= change.position
@@ -59,16 +61,17 @@ export function lagOf({ name, applied, lag }: MemberDetails, changes: readonly C
 /** Chooses the lines of a large cluster: those with trouble, then the slowest. `rest` sums up the others. */
 export function chooseLines(change: Change | undefined, troubled: readonly MemberDetails[]) {
   const all = nodes.value
+  const inTrouble = new Set(troubled)
   const msOf = (node: MemberDetails) =>
-    troubled.includes(node) ? Number.MAX_VALUE : (change?.nodes[node.name] ?? 0)
-  const others = all
-    .toSorted((one, other) => msOf(other) - msOf(one))
-    .slice(Math.max(linesMax, troubled.length))
-  const within = others[0] && duration(msOf(others[0]))
-  return {
-    lines: all.filter((node) => !others.includes(node)),
-    rest: within ? `And ${counted(others.length, 'more node')}, all within ${within}. ` : '',
-  }
+    inTrouble.has(node) ? Number.MAX_VALUE : (change?.nodes[node.name] ?? 0)
+  const others = all.toSorted((one, other) => msOf(other) - msOf(one))
+  const shown = others.splice(0, Math.max(linesMax, Math.min(troubled.length, troubledLinesMax)))
+  const lines = all.filter((node) => shown.includes(node))
+  if (!others[0]) return { lines, rest: '' }
+  const hidden = troubled.length - troubledLinesMax
+  const state =
+    hidden > 0 ? `${whole(hidden)} of them failed or late` : `all within ${duration(msOf(others[0]))}`
+  return { lines, rest: `And ${counted(others.length, 'more node')}, ${state}. ` }
 }
 
 interface MarkProps {

@@ -29,11 +29,17 @@ export const isDatastoreAway = signal(false)
 /** A node that lacks a change of the poll before is late. Newer ones may be on their way. */
 const previousHead = signal(0)
 
-/** Without those that have left, by name. */
+/**
+ * Without those that have left, by name. Data planes come last, so that a failed control plane is named
+ * first.
+ */
 export const nodes = computed(() =>
   (cluster.value?.data ?? [])
     .filter(({ status }) => status !== 'left')
-    .sort((a, b) => a.name.localeCompare(b.name)),
+    .sort(
+      (a, b) =>
+        Number(a.role === 'data_plane') - Number(b.role === 'data_plane') || a.name.localeCompare(b.name),
+    ),
 )
 export const failedNodes = computed(() => nodes.value.filter(({ status }) => status === 'failed'))
 export const lateNodes = computed(() => nodes.value.filter(isLate))
@@ -42,6 +48,21 @@ export const agreeing = computed(() => nodes.value.length - failedNodes.value.le
 
 /** The node that serves this page. */
 export const ownNode = computed(() => nodes.value.find(({ name }) => name === cluster.value?.node))
+
+/** `host:port` for plain HTTP. A control plane without a proxy names a node that has one. */
+export const proxyAddress = computed(() => {
+  const own = ownNode.value
+  const isIdle = own?.role === 'control_plane' && !own.proxy_port
+  const other = isIdle ? nodes.value.find(({ proxy_port }) => proxy_port) : undefined
+  if (!other) return `${location.hostname}:${own?.proxy_port ?? 8000}`
+  const host = hostOf(other)
+  return `${other.role === 'data_plane' && host.includes(':') ? `[${host}]` : host}:${other.proxy_port}`
+})
+
+/** The address of a data plane has no port. */
+export function hostOf({ role, address }: MemberDetails): string {
+  return role === 'data_plane' ? address : address.replace(/:\d+$/, '')
+}
 
 function isLate({ status, answers, applied }: MemberDetails): boolean {
   return status !== 'failed' && (!answers || (applied ?? 0) < previousHead.value)

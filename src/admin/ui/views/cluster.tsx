@@ -11,6 +11,7 @@ import {
   agreeing,
   cluster,
   failedNodes,
+  hostOf,
   isDatastoreAway,
   lateNodes,
   nodes,
@@ -78,9 +79,10 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
         title="Cluster"
         sentence={trouble('fail', `${namesOf(failed)} ${failed[1] ? 'have' : 'has'} failed`)}
       >
-        {failed[1] ? nodeName(failed[0].name) : 'It'} stopped answering at <Time at={failed[0].since} />,{' '}
-        <b>{ago(failed[0].since)}</b>. Changes do not wait for it. If clients still reach it, it may serve old
-        routes.
+        {failed[1] ? nodeName(failed[0].name) : 'It'}{' '}
+        {failed[0].role === 'data_plane' ? 'lost its link' : 'stopped answering'} at{' '}
+        <Time at={failed[0].since} />, <b>{ago(failed[0].since)}</b>. Changes do not wait for it. If clients
+        still reach it, it may serve old routes.
       </Reading>
     )
   if (late[0])
@@ -101,25 +103,30 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
         )}
       >
         {resumed[1] ? 'They serve' : 'It serves'} change <b>{cluster.value?.head}</b>, and will register again
-        when Postgres answers.
+        when {resumed[0].role === 'data_plane' ? 'a control plane' : 'Postgres'} answers.
       </Reading>
     )
   const summary = troubles && summarizeTroubles(troubles)
   return (
     <Reading title="Cluster" sentence={summary ? trouble(toneOf(troubles), summary) : count}>
-      {all === 1 ? 'It serves' : 'All serve'} change <b>{cluster.value?.head}</b>.
+      {all === 1 ? 'It serves' : 'All serve'} change <b>{cluster.value?.head}</b>.{' '}
+      {describeRoles(nodes.value)}
     </Reading>
   )
 }
 
-function Remedy({
-  node: { name, address },
-  lag,
-}: {
-  readonly node: MemberDetails
-  readonly lag: number | null
-}) {
-  const host = address.replace(/:\d+$/, '')
+/** Returns an empty text for a cluster without roles. */
+function describeRoles(all: readonly MemberDetails[]): string {
+  const counts = ['control_plane', 'data_plane'].flatMap((role) => {
+    const { length } = all.filter((node) => node.role === role)
+    return length > 0 ? counted(length, role.replace('_', ' ')) : []
+  })
+  return counts.length > 0 ? `The cluster has ${listed(counts)}.` : ''
+}
+
+function Remedy({ node, lag }: { readonly node: MemberDetails; readonly lag: number | null }) {
+  const { name, role } = node
+  const host = hostOf(node)
   const isLocal = host.startsWith('127.')
   const remove = async () => {
     await request('DELETE', `/cluster/nodes/${encodeURIComponent(name)}`)
@@ -137,8 +144,15 @@ function Remedy({
       <li>
         <b>2. Bring it back</b>
         <p>
-          If it runs, check its network. If not, start it the way it was started, such as by systemd or as a
-          container
+          If it runs,{' '}
+          {role === 'data_plane' ? (
+            <>
+              <code>troop status</code> on it says why it has no link
+            </>
+          ) : (
+            'check its network'
+          )}
+          . If not, start it the way it was started, such as by systemd or as a container
           {isLocal && (
             <>
               , or with <kbd>r</kbd> in <code>npm start</code>

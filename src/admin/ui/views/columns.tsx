@@ -6,7 +6,7 @@ import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
 import { certificates, fieldOf, keySets, pluginOwners, services } from '../kinds.ts'
 import { Time } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
-import { ownNode } from '../state/cluster.ts'
+import { proxyAddress } from '../state/cluster.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
 import { amount, listed, momentOf, percent } from '../words/numbers.ts'
@@ -200,8 +200,7 @@ export function explainLinkOf(route: Row): string {
     : route
   const first = (list: Json | undefined) => (list as string[] | null)?.[0]
   const scheme = joined(protocols).split(', ').includes('http') ? 'http' : 'https'
-  const host =
-    first(hosts)?.replace('*', 'any') ?? `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
+  const host = first(hosts)?.replace('*', 'any') ?? proxyAddress.value
   const path = first(paths)?.replace(/^~([^[(\\.*+?$]*).*/, '$1') ?? '/'
   return href('/explain', { method: first(methods) ?? 'GET', url: `${scheme}://${host}${path}` })
 }

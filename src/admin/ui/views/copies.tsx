@@ -16,7 +16,7 @@ export function CopyNotes() {
         <p key={node.name} class="note">
           <b class="warn">! {nodeName(node.name)}</b> {isUncertain(node) && <Uncertainty node={node} />}{' '}
           {node.copy === 'failed' &&
-            `cannot start without Postgres. Its copy has failed: ${node.copy_error}.`}
+            `cannot start without ${node.role === 'data_plane' ? 'a control plane' : 'Postgres'}. Its copy has failed: ${node.copy_error}.`}
         </p>
       ))}
       {concerned.length > shownMax && <p class="note soft">And {concerned.length - shownMax} more.</p>}

@@ -4,7 +4,7 @@ import type { RequestExplanation } from '../../../reports/request-explanation.ts
 import { Failure, Reading } from '../parts/reading.tsx'
 import { Refusals } from '../parts/refusals.tsx'
 import { RequestFailed, request } from '../state/admin-client.ts'
-import { ownNode, revision } from '../state/cluster.ts'
+import { proxyAddress, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { go, href, place } from '../state/page-location.ts'
 import { recallRequest, rememberRequest } from '../state/typed-request.ts'
@@ -83,7 +83,7 @@ function Question({ given }: { readonly given: Fields }) {
   const submit = (event: Event) => {
     event.preventDefault()
     const typed = fields.url.trim()
-    const own = `${location.hostname}:${ownNode.value?.proxy_port ?? 8000}`
+    const own = proxyAddress.value
     const pasted = /^https?:/i.test(typed) ? undefined : parseRequest(typed)
     const asked = { ...fields, url: withScheme(/^(\/|$)/.test(typed) ? own + typed : typed), ...pasted }
     const { method, consumer, from } = asked

@@ -15,7 +15,7 @@ import { OwnedRow } from '../parts/owned-row.tsx'
 import { Failure, Section } from '../parts/reading.tsx'
 import { TableHead } from '../parts/table-head.tsx'
 import { type RowList, read } from '../state/admin-client.ts'
-import { ownNode, revision } from '../state/cluster.ts'
+import { proxyAddress, revision } from '../state/cluster.ts'
 import { live, useLoad } from '../state/loading.ts'
 import { nameOf } from '../state/names.ts'
 import { href } from '../state/page-location.ts'
@@ -71,7 +71,7 @@ function VariantTraffic({ variants }: { readonly variants: Variants<TrafficFigur
 
 /** @param text  of a key that was just saved */
 export function KeyToTry({ text }: { readonly text: string }) {
-  const proxy = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
+  const proxy = `http://${proxyAddress.value}/`
   return (
     <Section title="The key" note="and a request with it; add the path of a route that has key-auth">
       <Code text={text} />

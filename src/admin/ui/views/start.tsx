@@ -7,7 +7,7 @@ import { Code, useAction, WriteFailure } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'
 import { Bones, Reading, Section } from '../parts/reading.tsx'
 import { adminUrl, RequestFailed, type RowList, read, request, token } from '../state/admin-client.ts'
-import { agreeing, cluster, isDatastoreAway, nodes, ownNode, revision } from '../state/cluster.ts'
+import { agreeing, cluster, isDatastoreAway, nodes, proxyAddress, revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { canWrite } from '../state/rights.ts'
@@ -120,7 +120,7 @@ function FirstRequest({ route }: { readonly route: Row | undefined }) {
     [route?.id],
     () => 500,
   )
-  const url = `http://${location.hostname}:${ownNode.value?.proxy_port ?? 8000}/`
+  const url = `http://${proxyAddress.value}/`
   // The policy of this page forbids requests to other ports, and the browser would hide their responses from
   // it.
   const send = route && (

@@ -4,7 +4,7 @@ import type { Change, MemberDetails } from '../../../reports/cluster-activity.ts
 import { chooseLines, hasChange, lagOf, Mark } from '../parts/arrivals.tsx'
 import { Section, Time } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
-import { failedNodes, lateNodes } from '../state/cluster.ts'
+import { failedNodes, hostOf, lateNodes } from '../state/cluster.ts'
 import { href, hrefWith, place } from '../state/page-location.ts'
 import { authorOf, summarizeBriefly } from '../words/change-summary.ts'
 import { nodeName } from '../words/node-name.ts'
@@ -170,21 +170,23 @@ function NodeLine({ node, shown, changes }: NodeLineProps) {
 
 function NodeFacts({ node }: { readonly node: MemberDetails }) {
   const { status, since, answers, address, version, uptime_ms: uptime, open_requests: open } = node
+  const failed = node.role === 'data_plane' ? '× no link since' : '× failed'
   if (status !== 'alive')
     return (
       <small>
-        {status === 'failed' ? '× failed' : 'leaves since'} <Time at={since} />
+        {status === 'failed' ? failed : 'leaves since'} <Time at={since} />
       </small>
     )
   if (!answers) return <small>! does not answer</small>
-  const facts = [address.replace(/:\d+$/, ''), version, uptime && `up ${duration(Math.max(2000, uptime))}`]
+  const role = node.role !== 'traditional' && node.role?.replace('_', ' ')
+  const facts = [role, hostOf(node), version, uptime && `up ${duration(Math.max(2000, uptime))}`]
   return (
     <>
-      <small class="soft wide" title={address}>
+      <small class="soft wide" title={[role, address, version].filter((fact) => fact).join(' · ')}>
         {facts.filter((fact) => fact).join(' · ')}
       </small>
       <small class="soft phone">
-        {open ?? 0} open
+        {role || `${open ?? 0} open`}
         <br />
         {node.requests ? `${percent(node.errors, node.requests)} errors` : 'no requests'}
       </small>

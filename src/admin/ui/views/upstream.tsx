@@ -75,6 +75,12 @@ interface HealthProps {
 
 function Health({ upstream, targets, nodes }: HealthProps) {
   const name = String(upstream.name)
+  if (nodes === 0)
+    return (
+      <Reading sentence={`The targets of ${name} are not checked`}>
+        This control plane has no proxy, and no node that takes traffic answers.
+      </Reading>
+    )
   if (targets.length === 0)
     return <Reading sentence={`${name} has no target`}>Requests for it get 503 until it has one.</Reading>
   const [out, failing] = [targets.filter(isOut), targets.filter(isFailing)]
