@@ -2,6 +2,7 @@ import { extname } from 'node:path'
 import { Flags } from '@oclif/core'
 import { devScreen } from '../src/cli/dev-screen.ts'
 import { readKeys } from '../src/cli/keyboard.ts'
+import { writeSharedPair } from '../src/cli/shared-pair.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 
 /** Each node is a process with its own Postgres connections. */
@@ -10,7 +11,7 @@ const nodesMax = 20
 export class Dev extends TroopCommand {
   static override summary = 'Run three nodes to try things on'
   static override description =
-    'Uses the usual ports, or free ones where they are taken, and keeps its data in ~/.troop. Ctrl-C stops everything.'
+    'Uses the usual ports, or free ones where they are taken, and keeps its data in ~/.troop. The key d adds a data plane, and Ctrl-C stops everything.'
   static override flags = {
     nodes: Flags.integer({ description: 'how many nodes', default: 3, min: 1, max: nodesMax }),
   }
@@ -27,6 +28,7 @@ export class Dev extends TroopCommand {
       screen: devScreen(stdout),
       keys: stdin.isTTY && stdout.isTTY ? (onKey) => readKeys(stdin, onKey) : undefined,
       env: process.env,
+      writeSharedPair,
       troop: isCheckout ? 'npm run -s troop --' : 'troop',
       directory: isCheckout ? this.config.root : undefined,
     })

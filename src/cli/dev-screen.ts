@@ -32,7 +32,7 @@ export class TerminalScreen implements DevScreen {
 
 /** Fits into 80 columns. All ports are on the loopback interface. */
 function columns(paint: Paint): Column<NodeView>[] {
-  const portOf = (url: string) => `:${new URL(url).port}`
+  const portOf = (url: string) => (url ? `:${new URL(url).port}` : unknownCell)
   return [
     { title: 'node', cell: ({ number }) => String(number) },
     { title: 'proxy', cell: ({ proxy }) => portOf(proxy) },

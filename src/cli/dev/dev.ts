@@ -1,7 +1,7 @@
 // The local cluster of `npm start`: node processes on the embedded Postgres, with an upstream that echoes
 // requests.
 import { once } from 'node:events'
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -12,8 +12,8 @@ import { NodeClient } from '../../node/host/node-client.ts'
 import { foldersOfPlugins, pluginVersions } from '../../node/host/plugins.ts'
 import { loadConfig } from '../../settings/config.ts'
 import { type Echo, startEcho } from './echo.ts'
-import { gettingStartedPages, type Page, restartCommand } from './getting-started.ts'
-import { LocalNode, stopNode } from './local-node.ts'
+import { dataPlanePage, gettingStartedPages, type Page, restartCommand } from './getting-started.ts'
+import { LocalNode, type Role, stopNode } from './local-node.ts'
 import { type NodeView, Overview } from './overview.ts'
 import { type PluginCode, PluginWatch } from './plugin-watch.ts'
 import { shellPath } from './shell.ts'
@@ -29,6 +29,8 @@ export interface DevOptions {
   /** Command that runs Troop, and the directory in which it works, if it does not work everywhere. */
   readonly troop: string
   readonly directory: string | undefined
+  /** Writes a new certificate for control planes and data planes. */
+  readonly writeSharedPair: (certPath: string, keyPath: string) => Promise<unknown>
 }
 
 export interface DevScreen {
@@ -45,6 +47,14 @@ const listeners = {
   TROOP_ADMIN_LISTEN: 8002,
   TROOP_CLUSTER_LISTEN: 7946,
   TROOP_CLUSTER_LISTEN_RPC: 7373,
+}
+
+/** A control plane has no proxy, and a data plane has no port for people or other nodes. */
+const { TROOP_PROXY_LISTEN, ...ofControlPlane } = listeners
+const listenersByRole: Readonly<Record<Role, Readonly<Record<string, number>>>> = {
+  traditional: listeners,
+  control_plane: { ...ofControlPlane, TROOP_CLUSTER_DATA_PLANE_LISTEN: 8005 },
+  data_plane: { TROOP_PROXY_LISTEN, TROOP_CLUSTER_LISTEN_RPC: listeners.TROOP_CLUSTER_LISTEN_RPC },
 }
 
 const watchIntervalMs = 500
@@ -86,6 +96,8 @@ class Dev {
   })
   /** Resolves when all nodes have started, or the cluster stops. */
   readonly #started = Promise.withResolvers<void>()
+  /** Settles when the last data plane that was asked for has started. */
+  #adding: Promise<void> = this.#started.promise
 
   constructor(options: DevOptions) {
     this.#options = options
@@ -138,6 +150,7 @@ class Dev {
       await this.#plugins.stop()
       screen.show([])
       screen.print('stopping …')
+      await this.#removeAdded()
       await Promise.all(this.#nodes.map((node) => node.stop()))
       await echo.stop()
       screen.print('stopped; what you configured is kept')
@@ -153,6 +166,60 @@ class Dev {
     if (this.#stopping.signal.aborted) return
     if (key === 'm') this.#printNextPage()
     if (key === 'r') this.#restartEnded()
+    if (key === 'd') this.#adding = this.#adding.then(() => this.#addDataPlane())
+  }
+
+  /** The first data plane brings a control plane, so that a cluster without any opens no port for them. */
+  async #addDataPlane(): Promise<void> {
+    const { screen } = this.#options
+    if (this.#stopping.signal.aborted) return
+    const count = () => this.#nodes.length
+    try {
+      if (!this.#controlPlane) {
+        screen.print(`starting node ${count() + 1}, a control plane for data planes …`)
+        const files = this.#certificateFiles
+        await Promise.all(files.map((file) => rm(file, { force: true })))
+        await this.#options.writeSharedPair(...files)
+        await this.#startNode(count() + 1, 'control_plane')
+      }
+      screen.print(`starting node ${count() + 1}, a data plane …`)
+      await this.#startNode(count() + 1, 'data_plane')
+      if (this.#stopping.signal.aborted) return
+      const cluster = { nodes: this.#nodes, home: this.#home }
+      for (const line of dataPlanePage(this.#nodes.at(-1) as LocalNode, cluster)) screen.print(line)
+    } catch (error) {
+      if (!this.#stopping.signal.aborted) screen.print(describeError(error))
+    }
+  }
+
+  get #controlPlane(): LocalNode | undefined {
+    return this.#nodes.find(({ role }) => role === 'control_plane')
+  }
+
+  get #certificateFiles(): [cert: string, key: string] {
+    return [join(this.#dir, 'cluster.crt'), join(this.#dir, 'cluster.key')]
+  }
+
+  #variablesOf(role: Role): Record<string, string | undefined> {
+    if (role === 'traditional') return {}
+    const [cert, key] = this.#certificateFiles
+    const common = { TROOP_ROLE: role, TROOP_CLUSTER_CERT: cert, TROOP_CLUSTER_CERT_KEY: key }
+    if (role === 'control_plane')
+      return { ...common, TROOP_PROXY_LISTEN: 'off', TROOP_PROXY_LISTEN_SSL: 'off' }
+    const address = this.#controlPlane?.linkAddress
+    // The page sends people to the advertised host, and the proxy listens only on loopback.
+    return { ...common, TROOP_CLUSTER_CONTROL_PLANE: address, TROOP_CLUSTER_ADVERTISE: address }
+  }
+
+  /** The next start has no planes, so its writes must not count one that was killed. */
+  async #removeAdded(): Promise<void> {
+    for (const role of ['data_plane', 'control_plane'])
+      await Promise.all(this.#nodes.filter((node) => node.role === role).map((node) => node.stop()))
+    await this.#adding
+    for (const added of this.#nodes.slice(this.#options.nodes)) {
+      const name = await added.name()
+      if (name) for (const node of this.#nodes) if (await node.prune(name)) break
+    }
   }
 
   #restartEnded(): void {
@@ -165,25 +232,30 @@ class Dev {
     for (let number = 1; number <= this.#options.nodes; number++) await this.#startNode(number)
   }
 
-  async #startNode(number: number): Promise<void> {
-    const workingDir = join(this.#dir, `node-${number}`)
-    const listeners = await this.#chooseListeners(number)
+  async #startNode(number: number, role: Role = 'traditional'): Promise<void> {
+    const isAdded = role !== 'traditional'
+    const workingDir = join(this.#dir, `node-${number}${isAdded ? `-${role.replace('_', '-')}` : ''}`)
+    // The copy of an earlier run may be of a database that was reset since.
+    if (isAdded) await rm(workingDir, { recursive: true, force: true })
+    const listeners = await this.#chooseListeners(number, role)
     if (this.#stopping.signal.aborted) return
-    const node = new LocalNode({ number, workingDir, listeners, env: this.#options.env })
+    const env = { ...this.#options.env, ...this.#variablesOf(role) }
+    const node = new LocalNode({ number, role, workingDir, listeners, env })
     this.#nodes[number - 1] = node
     try {
       await this.#start(node)
     } catch (error) {
       // Another program can take a port between the choice and the start.
       if (this.#stopping.signal.aborted || (await areFree(Object.values(listeners)))) throw error
-      await this.#startNode(number)
+      await this.#startNode(number, role)
     }
   }
 
   async #start(node: LocalNode): Promise<void> {
     await node.start()
     const { number, proxy, admin } = node
-    this.#options.screen.print(`  node ${number} serves: proxy ${proxy}, admin ${admin}`)
+    const urls = [proxy && `proxy ${proxy}`, admin && `admin ${admin}`].filter((text) => text !== '')
+    this.#options.screen.print(`  node ${number} serves: ${urls.join(', ')}`)
   }
 
   async #printGettingStarted(echo: Echo): Promise<void> {
@@ -295,11 +367,12 @@ class Dev {
   }
 
   /** Returns the usual ports, with free ones in place of those in use. */
-  async #chooseListeners(number: number): Promise<Record<string, string>> {
+  async #chooseListeners(number: number, role: Role): Promise<Record<string, string>> {
     const { env, screen } = this.#options
     const sparePort = async () => (await this.#sparePorts.next()).value
-    const chosen: Record<string, string> = { TROOP_PROXY_LISTEN_SSL: `127.0.0.1:${await sparePort()}` }
-    for (const [variable, usual] of Object.entries(listeners)) {
+    const chosen: Record<string, string> = {}
+    if (role !== 'control_plane') chosen.TROOP_PROXY_LISTEN_SSL = `127.0.0.1:${await sparePort()}`
+    for (const [variable, usual] of Object.entries(listenersByRole[role])) {
       const port = usual + 10 * (number - 1)
       const free = env[variable] === undefined && (await isPortFree(port)) ? port : await sparePort()
       if (free !== port && env[variable] === undefined) screen.print(`  port ${port} is taken: using ${free}`)

@@ -53,7 +53,9 @@ function allExamples(cluster: DevCluster): Example[] {
 }
 
 function firstPage(examples: readonly Example[], { nodes, home, hasKeys, moreFile }: DevCluster): Page {
-  const more = hasKeys ? 'Press m for more to try.' : `More to try is in ${shellPath(moreFile, home)}.`
+  const more = hasKeys
+    ? 'Press m for more to try, d for a data plane.'
+    : `More to try is in ${shellPath(moreFile, home)}.`
   return [
     '',
     `Troop is running. Its page is at ${nodes[0]?.admin}/`,
@@ -87,6 +89,28 @@ function notesPage(cluster: DevCluster): Page {
     'What you configured is kept. To start over, stop everything and run:',
     `  ${nodeCommand(first, 'migrations reset', cluster)}`,
     ...(hasKeys ? ['', 'Press m for the first examples again, r to restart nodes that have ended.'] : []),
+  ]
+}
+
+/** Returns what to try with a data plane that has just started. */
+export function dataPlanePage(node: ShownNode, cluster: Pick<DevCluster, 'nodes' | 'home'>): Page {
+  const [first] = cluster.nodes as [ShownNode]
+  const pid = `$(cat ${shellPath(node.dir.pidFile, cluster.home)})`
+  const examples = [
+    { what: 'call a route through it, if you have added one', commands: [curl('', node.proxy, '/echo')] },
+    {
+      what: 'pause it and make a change: the answer names it. Then let it go on',
+      commands: [
+        `kill -STOP ${pid}`,
+        curl('-i -d custom_id=visitor-$RANDOM', first.admin, '/consumers'),
+        `kill -CONT ${pid}`,
+      ],
+    },
+  ]
+  return [
+    '',
+    `Node ${node.number} has no Postgres, and yet each change waits for it. Try:`,
+    ...examples.flatMap(exampleLines),
   ]
 }
 

@@ -8,12 +8,17 @@ import { launch, startTimeoutMs } from '../../node/host/background-launch.ts'
 import { NodeClient } from '../../node/host/node-client.ts'
 import { readName, type WorkingDir, workingDirAt } from '../../node/host/working-dir.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
+import type { Config } from '../../settings/config.ts'
 import { shellWord } from './shell.ts'
+
+export type Role = Config['role']
 
 export interface LocalNodeOptions {
   /** Starts at 1. */
   readonly number: number
   readonly workingDir: string
+  /** Default: `traditional`. */
+  readonly role?: Role
   /** Addresses by environment variable. */
   readonly listeners: Readonly<Record<string, string>>
   readonly env: Readonly<Record<string, string | undefined>>
@@ -26,8 +31,13 @@ const stopLimitMs = 15_000
 
 export class LocalNode {
   readonly number: number
+  readonly role: Role
+  /** Empty on a control plane. */
   readonly proxy: string
+  /** Empty on a data plane. */
   readonly admin: string
+  /** The port for data planes, as `host:port`. Only a control plane has one. */
+  readonly linkAddress: string | undefined
   readonly dir: WorkingDir
   /** A shell that sources this file runs Troop commands for this node. */
   readonly settingsFile: string
@@ -36,10 +46,12 @@ export class LocalNode {
   /** Settles when the node serves, or could not start. */
   #starting: Promise<void> | undefined
 
-  constructor({ number, workingDir, listeners, env }: LocalNodeOptions) {
+  constructor({ number, role = 'traditional', workingDir, listeners, env }: LocalNodeOptions) {
     this.number = number
-    this.proxy = `http://${listeners.TROOP_PROXY_LISTEN}`
-    this.admin = `http://${listeners.TROOP_ADMIN_LISTEN}`
+    this.role = role
+    this.proxy = role === 'control_plane' ? '' : `http://${listeners.TROOP_PROXY_LISTEN}`
+    this.admin = role === 'data_plane' ? '' : `http://${listeners.TROOP_ADMIN_LISTEN}`
+    this.linkAddress = listeners.TROOP_CLUSTER_DATA_PLANE_LISTEN
     this.dir = workingDirAt(workingDir)
     this.settingsFile = join(workingDir, 'settings.sh')
     this.#env = { ...env, ...listeners, TROOP_WORKING_DIR: workingDir }
@@ -97,6 +109,13 @@ export class LocalNode {
     if (!client) return []
     const answer = client.ask((control) => control.positions())
     return (await withTimeout(systemClock, answerLimitMs, answer, () => new Error('no answer'))).members
+  }
+
+  /** Takes a node off the list of members. Resolves to false if this node does not run or answer. */
+  async prune(name: string): Promise<boolean> {
+    const client = await NodeClient.find(this.dir.path)
+    const pruning = client?.ask((control) => control.forceLeave(name, true))
+    return (await pruning?.catch(() => undefined)) !== undefined
   }
 
   /** Resolves when the process has ended, also one from another terminal. The node can't be started again. */

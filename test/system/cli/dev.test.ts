@@ -32,11 +32,12 @@ describe('troop dev', () => {
   })
   afterEach(() => place.remove())
 
-  const pidOf = (number: number) =>
+  const pidOf = (number: number | string) =>
     lockHolderPid(workingDirAt(join(home, '.troop', 'dev', `node-${number}`)).pidFile)
 
   async function expectNothingRuns(): Promise<void> {
-    for (const number of [1, 2, 3]) expect(await pidOf(number)).to.equal(undefined)
+    for (const number of [1, 2, 3, '2-control-plane', '3-data-plane'])
+      expect(await pidOf(number)).to.equal(undefined)
     // Its server has taken it away, as the last thing that it did.
     expect(await access(join(home, 'server', 'data', 'postmaster.pid')).catch(codeOf)).to.equal('ENOENT')
   }
@@ -102,7 +103,7 @@ describe('troop dev', () => {
     }
   })
 
-  it('shows a status table, more examples on m, restarts ended nodes on r, and ends on Ctrl-C', async () => {
+  it('shows a status table, more examples on m, restarts on r, adds a data plane on d, and ends on Ctrl-C', async () => {
     const command = `'${process.execPath}' '${troopProgram}' dev --nodes 1`
     const onTerminal = process.platform === 'linux' ? ['-qefc', command, '/dev/null'] : onMac(command)
     const dev = new Running('script', onTerminal, { ...env, NO_COLOR: '1' })
@@ -121,6 +122,13 @@ describe('troop dev', () => {
       dev.child.stdin?.write('r')
       await dev.printed(/starting node 1 …\r\n[\s\S]* node 1 serves: /)
       await dev.printed(row(await pidOf(1)))
+      dev.child.stdin?.write('d')
+      await dev.printed(/node 2 serves: admin \S+\r\n[\s\S]*node 3 serves: proxy \S+\r\n[\s\S]*kill -CONT/)
+      await dev.printed(/\n3 +:\d+ +- +\d+ +alive /)
+      process.kill((await pidOf('3-data-plane')) as number, 'SIGKILL')
+      await dev.printed(/node 3 has ended[\s\S]*\n3 +:\d+ +- +- +failed /)
+      dev.child.stdin?.write('r')
+      await dev.printed(/starting node 3 …\r\n[\s\S]*\n3 +:\d+ +- +\d+ +alive /)
       dev.child.stdin?.write('\u0003')
       expect(await dev.ended()).to.equal(0)
       expect(dev.output).to.match(/stopped; what you configured is kept\r\n$/)
