@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
+import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { curlSettings, expectShownOutput } from '../../support/manual/shown-output.ts'
 import { freePort } from '../../support/network/free-port.ts'
@@ -61,7 +62,7 @@ describe('guides of the manual', function () {
     const upstream = resources.use('upstream', await new Upstream().start())
     const issuer = resources.use('OpenID issuer', await new ScriptedIssuer().start())
     Object.assign(ports, { 5432: postgres.port, 8009: upstream.port, 8180: issuer.port })
-    for (const shown of [8000, 8002, 8099, 8100, 8443]) ports[shown] = await freePort()
+    for (const shown of [7390, 8000, 8002, 8005, 8090, 8099, 8100, 8443]) ports[shown] = await freePort()
     node = await NodeProcess.start(database(), {
       proxy_listen: `${host}:${ports[8000]}`,
       proxy_listen_ssl: `${host}:${ports[8443]}`,
@@ -93,7 +94,7 @@ describe('guides of the manual', function () {
     return (
       page
         .replace(/\b\d{4}\b/g, (port) => String(ports[port] ?? port))
-        .replace(/db\.example\.com|0\.0\.0\.0/g, host)
+        .replace(/(db|cp)\.example\.com|0\.0\.0\.0/g, host)
         // Nothing listens there. test/clients/acme.test.ts orders certificates from a real issuer.
         .replace(/api_uri: .*/g, `api_uri: https://${host}:${ports[8099]}/directory`)
         .replaceAll('/etc/troop', join(node.dir, 'etc'))
@@ -135,6 +136,8 @@ describe('guides of the manual', function () {
     // The default issuer is on the internet.
     if (content.includes('name: acme')) expect(content).to.include('api_uri: ')
     const document = name.endsWith('.yml') && parse(content)
+    // The writes of that guide must count a data plane, also on a busy machine.
+    if (document.role) document.cluster = { ...patientCluster, ...document.cluster }
     if (name.endsWith('troop.yml')) await node.configure(document)
     else await writeFile(resolve(dir, name), content)
   }
@@ -157,7 +160,24 @@ describe('guides of the manual', function () {
 
   describe('on one node', () => {
     // No undo reaches back across an activation of the keyring, so that guide comes last.
-    const others = guides.filter((name) => ![...forThreeNodes, withOwnTest, 'keyring.md'].includes(name))
+    const others = guides.filter(
+      (name) => ![...forThreeNodes, withOwnTest, 'hybrid.md', 'keyring.md'].includes(name),
+    )
+
+    it('gives the output of hybrid.md', async () => {
+      try {
+        await follow('hybrid.md')
+        await run(
+          `troop cluster force-leave --prune "$(cat ${workingDirAt(join(node.dir, 'work-edge')).nameFile})"`,
+        )
+      } finally {
+        await run('troop stop -c edge.yml || true; troop stop || true')
+        await node.configure({})
+        await node.revive()
+        await resetEntities()
+      }
+    })
+
     for (const guide of [...others, 'keyring.md']) {
       it(`gives the output of ${guide}`, async () => {
         const needsUsers = read(guide).includes('You need a gateway with [users]')
