@@ -211,6 +211,18 @@ describe('the Helm chart in a cluster', () => {
       .and.include('configmap/trial-extra created')
   })
 
+  it('gives valid manifests for a control plane, and for data planes with volumes', async () => {
+    const linkService = { type: 'NodePort', nodePort: 30805, annotations: { a: 'b' } }
+    const control = { ...production, role: 'control_plane', linkSecret: 'link', linkService }
+    expect(await validate(control)).to.include('service/trial-troop-link created')
+    const settings = { cluster_control_plane: 'trial-troop-link:8005' }
+    expect(
+      await validate({ role: 'data_plane', linkSecret: 'link', settings, persistence: { enabled: true } }),
+    )
+      .to.include('statefulset.apps/trial-troop created')
+      .and.not.include('trial-troop-node')
+  })
+
   it('is refused by this namespace with a weaker security context', async () => {
     const weak = { ...production, securityContext: { allowPrivilegeEscalation: true } }
     expect(await validate(weak).catch(String)).to.include('would violate PodSecurity "restricted')

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
+import { writeSharedPair } from '../../src/cli/shared-pair.ts'
 import { testDatabase } from '../support/datastore/postgres.ts'
 import {
   certificate,
@@ -15,7 +16,7 @@ import {
 import { testKey } from '../support/node/keyring.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
-import { chart, RenderedPod, render } from './support/chart.ts'
+import { chart, type Manifest, RenderedPod, render } from './support/chart.ts'
 import { ContainerNode } from './support/container-node.ts'
 import { openPostgresSocket } from './support/postgres-socket.ts'
 import { outerAddress, Sandbox } from './support/sandbox.ts'
@@ -33,6 +34,13 @@ services:
 
 /** A busy machine can take longer for a statement than the defaults allow. */
 const patientPostgres = { connect_timeout: '60s', query_timeout: '60s' }
+
+const controlPlane = { role: 'control_plane', linkSecret: 'link' }
+const dataPlane = {
+  role: 'data_plane',
+  linkSecret: 'link',
+  settings: { cluster_control_plane: 'troop-link:8005' },
+}
 
 async function startSandbox(context: Mocha.Context): Promise<Sandbox> {
   requireProgram(context, 'helm')
@@ -84,6 +92,20 @@ describe('the values of the Helm chart', () => {
       { secrets: { adminReadTokens: { name: 'a', key: 'b' } } },
       /needs secrets.adminTokens/,
     ],
+    ['a role without a certificate', { role: 'control_plane' }, /name its Secret in linkSecret/],
+    ['a certificate without a role', { linkSecret: 'link' }, /linkSecret needs the role/],
+    ['streams on a control plane', { ...controlPlane, streams: [{ containerPort: 9000 }] }, /no traffic/],
+    [
+      'a data plane without a control plane',
+      { ...dataPlane, settings: {} },
+      /settings.cluster_control_plane/,
+    ],
+    ['a kong.yml on a data plane', { ...dataPlane, declarative: { text: 'a' } }, /from a control plane/],
+    [
+      'the password of Postgres on a data plane',
+      { ...dataPlane, secrets: { postgresPassword: { name: 'a', key: 'b' } } },
+      /remove secrets.postgresPassword/,
+    ],
   ]
   for (const [claim, values, message] of refusals) {
     it(`refuse ${claim}`, async () => {
@@ -129,6 +151,31 @@ describe('the values of the Helm chart', () => {
         .filter(({ spec }) => spec?.publishNotReadyAddresses)
         .map(({ metadata }) => metadata.name)
     expect([await reaching({}), await reaching({ readyOnly: true })]).to.deep.equal([['troop-admin'], []])
+  })
+
+  it('give each role only its Services and ports', async () => {
+    const openIn = async (values: JsonObject) => {
+      const objects = await render(sandbox.dir, values)
+      const { ports } = objects.find(({ kind }) => kind === 'Deployment').spec.template.spec.containers[0]
+      const services = objects.filter(({ kind }) => kind === 'Service').map(({ metadata }) => metadata.name)
+      return [...services, ...ports.map(({ name }: Manifest) => name)].join(' ')
+    }
+    expect(await openIn({ ...controlPlane, replicaCount: 1 })).to.equal(
+      'troop-link troop-status link admin status cluster',
+    )
+    expect(await openIn(dataPlane)).to.equal('troop-proxy troop-status http https status')
+  })
+
+  it('take the authority of links from their Secret', async () => {
+    const objects = await render(sandbox.dir, {
+      ...controlPlane,
+      replicaCount: 1,
+      settings: { cluster_mtls: 'pki' },
+    })
+    const { env, files } = new RenderedPod(objects, outerAddress).container({
+      link: { 'ca.crt': 'authority' },
+    })
+    expect(files[env.TROOP_CLUSTER_CA_CERT as string]).to.equal('authority')
   })
 
   it('reach the image, the node ports, the sidecars and the disruption budget', async () => {
@@ -426,5 +473,59 @@ describe('a node in a pod with persistence', () => {
     expect((await node.ask(`http://${next.behind('troop-proxy', 80)}/hello`)).body).to.equal('hello')
     const { configuration } = JSON.parse((await node.ask('http://127.0.0.1:8001/')).body)
     expect(configuration.cluster).to.include({ advertise: `${serviceAddress}:7946`, ttl_on_failure: 3600 })
+  })
+})
+
+describe('a control plane and a data plane in pods', () => {
+  let sandbox: Sandbox
+  let socket: Server
+
+  before(async function () {
+    sandbox = await startSandbox(this)
+  })
+  after(async () => {
+    socket?.close()
+    await sandbox?.stop()
+  })
+
+  it("serve the control plane's kong.yml behind the data plane's Service, with a keyring", async () => {
+    const server = await testDatabase()
+    const { user, database, password } = server
+    socket = await openPostgresSocket(sandbox.dir, server)
+    const [cert, key] = [join(sandbox.dir, 'crt'), join(sandbox.dir, 'key')]
+    await writeSharedPair(cert, key)
+    const secrets = {
+      troop: { password, keyring: testKey('chart').text },
+      link: { 'tls.crt': await readFile(cert, 'utf8'), 'tls.key': await readFile(key, 'utf8') },
+    }
+    const keyringKeys = { name: 'troop', key: 'keyring' }
+    const control = new RenderedPod(
+      await render(sandbox.dir, {
+        ...controlPlane,
+        settings: { postgres: { host: sandbox.dir, user, database, ...patientPostgres } },
+        secrets: { keyringKeys, postgresPassword: { name: 'troop', key: 'password' } },
+        declarative: { text: kongFile },
+      }),
+      outerAddress,
+    )
+    const data = new RenderedPod(
+      await render(sandbox.dir, {
+        ...dataPlane,
+        settings: { workers: 1, cluster_control_plane: [control.behind('troop-link', 8005)] },
+        secrets: { keyringKeys },
+        // Both pods run in one network here.
+        env: [
+          { name: 'TROOP_STATUS_LISTEN', value: '0.0.0.0:8101' },
+          { name: 'TROOP_CLUSTER_LISTEN_RPC', value: '127.0.0.1:0' },
+        ],
+      }),
+      outerAddress,
+    )
+    const carrier = await ContainerNode.launch(sandbox, control.container(secrets))
+    await carrier.answers(control.probeUrl('readinessProbe'), 200)
+    const node = await ContainerNode.launch(sandbox, data.container(secrets))
+    await node.answers(data.probeUrl('readinessProbe').replace('8100', '8101'), 200)
+    expect((await node.ask(`http://${data.behind('troop-proxy', 80)}/hello`)).body).to.equal('hello')
+    expect(await node.printed(/Started/)).not.to.include('has no effect')
   })
 })

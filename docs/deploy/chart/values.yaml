@@ -13,12 +13,29 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# More than one pod needs a Postgres server: settings.postgres.host or secrets.postgresUrl.
+# traditional, control_plane or data_plane. Each role is a release of its own.
+role: traditional
+
+# For control planes and data planes: the name of a Secret with tls.crt and tls.key, and with ca.crt unless
+# settings.cluster_mtls is shared. Pods follow a change of the Secret without a restart.
+linkSecret: ""
+
+# The Service at which control planes accept data planes. A load balancer must pass TCP on.
+linkService:
+  type: ClusterIP
+  annotations: {}
+  port: 8005
+  # nodePort: 30805
+  loadBalancerIP: ""
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+
+# Except for data planes, more than one pod needs a Postgres server: settings.postgres.host or secrets.postgresUrl.
 replicaCount: 3
 
 # The settings of docs/reference/configuration.md, nested as in troop.yml. A change replaces the pods one by one.
 settings:
-  # Each worker uses up to one core. Raise resources.requests with this number.
+  # Each worker uses up to one core. Raise resources.requests with this number. A control plane always has one.
   workers: 2
   proxy:
     access_log: /dev/stdout

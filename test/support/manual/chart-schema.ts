@@ -1,10 +1,11 @@
 // The schema of the Helm chart's values. It takes the names of settings from their table, so Helm refuses a
 // misspelt one.
 import type { Json, JsonObject } from '../../../src/base/json.ts'
-import { settingsList } from '../../../src/settings/settings.ts'
+import { settings, settingsList } from '../../../src/settings/settings.ts'
 
 /** The templates set these, or keep them unset, so that they agree with the ports and volumes of the pod. */
-const ownedByChart = /_listen(_|$)|^(working_dir|apply|ssl_(cert|key)_path|cluster\.advertise)$/
+const ownedByChart =
+  /_listen(_|$)|^(working_dir|apply|ssl_(cert|key)_path|cluster\.advertise|role|cluster_cert.*)$/
 
 const text = { type: 'string' }
 const flag = { type: 'boolean' }
@@ -38,6 +39,7 @@ export function chartSchema(): string {
 function gatewayValues(): JsonObject {
   const key = { ...table({ name: text, key: text }), required: ['name', 'key'] }
   return {
+    role: { enum: [...settings.role.choices] },
     settings: tableOfNames(openSettings()),
     secrets: table({
       postgresPassword: key,
@@ -56,28 +58,33 @@ function gatewayValues(): JsonObject {
     }),
     persistence: table({ enabled: flag, size: text, storageClass: text }),
     tlsSecret: text,
+    linkSecret: text,
   }
 }
 
 function networkValues(): JsonObject {
   const stream = table({ containerPort: port, servicePort: port, nodePort: port, tls: flag })
+  const service = {
+    type: { enum: ['ClusterIP', 'NodePort', 'LoadBalancer'] },
+    annotations: textsByName,
+    loadBalancerIP: text,
+    loadBalancerClass: text,
+    loadBalancerSourceRanges: texts,
+  }
   return {
     streams: { type: 'array', items: { ...stream, required: ['containerPort'] } },
     ipFamily: { enum: ['IPv4', 'IPv6'] },
     proxyProtocol: flag,
     service: table({
-      type: { enum: ['ClusterIP', 'NodePort', 'LoadBalancer'] },
-      annotations: textsByName,
+      ...service,
       httpPort: port,
       httpsPort: port,
       httpNodePort: port,
       httpsNodePort: port,
       ipFamilyPolicy: { enum: ['', 'SingleStack', 'PreferDualStack', 'RequireDualStack'] },
-      loadBalancerIP: text,
       externalTrafficPolicy: { enum: ['', 'Cluster', 'Local'] },
-      loadBalancerClass: text,
-      loadBalancerSourceRanges: texts,
     }),
+    linkService: table({ ...service, port, nodePort: port }),
     adminService: table({ readyOnly: flag }),
     serviceMonitor: table({ enabled: flag, interval: text, labels: textsByName }),
   }

@@ -34,7 +34,7 @@ image: "{{ $image.repository }}:{{ $tag }}{{ with $image.digest }}@{{ . }}{{ end
 imagePullPolicy: {{ $image.pullPolicy }}
 {{- end -}}
 
-{{/* All volumes except the working directory and kong.yml. */}}
+{{/* All volumes except the working directory, kong.yml and the certificate of links. */}}
 {{- define "troop.volumes" -}}
 - {name: tmp, emptyDir: {}}
 {{- with .Values.secrets }}

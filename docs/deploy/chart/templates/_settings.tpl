@@ -45,17 +45,27 @@ settings that it had.
 {{- $flags := .Values.proxyProtocol | ternary " proxy_protocol" "" -}}
 {{- $secrets := .Values.secrets -}}
 working_dir: /var/lib/troop
+{{- if .Values.linkSecret }}
+role: {{ .Values.role }}
+cluster_cert: /etc/troop/link/tls.crt
+cluster_cert_key: /etc/troop/link/tls.key
+{{- if and (hasPrefix "pki" (toString .Values.settings.cluster_mtls)) (not (or .Values.settings.cluster_ca_cert .Values.settings.cluster_ca_cert_text)) }}
+cluster_ca_cert: /etc/troop/link/ca.crt
+{{- end }}
+{{- end }}
+{{- if include "troop.isControlPlane" . }}
+workers: 1
+{{- else }}
 proxy_listen: "{{ $public }}:8000{{ $flags }}"
 proxy_listen_ssl: "{{ $public }}:8443{{ $flags }}"
+{{- end }}
 {{- with .Values.streams }}
 stream_listen:
   {{- range . }}
   - "{{ $public }}:{{ int .containerPort }}{{ if .tls }} ssl{{ end }}{{ $flags }}"
   {{- end }}
 {{- end }}
-admin_listen: "{{ $secrets.adminTokens | empty | ternary "127.0.0.1" $any }}:8001"
 status_listen: "{{ $any }}:8100"
-cluster_listen: "{{ $any }}:7946"
 {{- if include "troop.declarativeVolume" . }}
 apply: /etc/troop/gateway/kong.yml
 {{- end }}
@@ -72,11 +82,18 @@ admin_api_read_tokens_file: /etc/troop/secrets/adminReadTokens
 {{- if $secrets.keyringKeys }}
 keyring_keys_file: /etc/troop/secrets/keyringKeys
 {{- end }}
+{{- if not (include "troop.isDataPlane" .) }}
+admin_listen: "{{ $secrets.adminTokens | empty | ternary "127.0.0.1" $any }}:8001"
+cluster_listen: "{{ $any }}:7946"
 cluster:
   advertise: "{{ $isIpv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:7946"
   {{- if $secrets.clusterKeys }}
   encrypt_file: /etc/troop/secrets/clusterKeys
   {{- end }}
+  {{- if include "troop.isControlPlane" . }}
+  data_plane_listen: "{{ $any }}:8005"
+  {{- end }}
+{{- end }}
 {{- if or $secrets.postgresPassword $secrets.postgresUrl $secrets.postgresReadUrl }}
 postgres:
   {{- if $secrets.postgresPassword }}
@@ -96,7 +113,7 @@ postgres:
 {{- if has (toString . | lower) (list "true" "on" "yes" "1") }}true{{ end -}}
 {{- end -}}
 
-{{/* Is empty if each pod runs the embedded Postgres. */}}
+{{/* Is empty if each pod runs the embedded Postgres, or is a data plane. */}}
 {{- define "troop.hasServer" -}}
 {{- if or .Values.secrets.postgresUrl (dig "postgres" "host" "" .Values.settings) }}true{{ end -}}
 {{- end -}}

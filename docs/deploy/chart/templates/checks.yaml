@@ -1,6 +1,6 @@
 {{- /* Refuses values that are valid alone but not together. */ -}}
 {{- $podsMax := include "troop.podsMax" . | int }}
-{{- if and (gt $podsMax 1) (not (include "troop.hasServer" .)) }}
+{{- if and (gt $podsMax 1) (not (or (include "troop.hasServer" .) (include "troop.isDataPlane" .))) }}
 {{- fail "several pods need one Postgres server, or each would be a gateway of its own: set settings.postgres.host or secrets.postgresUrl, or set replicaCount to 1 without autoscaling" }}
 {{- end }}
 {{- if gt (omit .Values.declarative "check" | values | compact | len) 1 }}
@@ -14,6 +14,31 @@
 {{- end }}
 {{- if and (eq (toString .Values.declarative.check) "true") (include "troop.isOn" .Values.settings.apply_skip_unknown) }}
 {{- fail "declarative.check would refuse the plugins that settings.apply_skip_unknown leaves out: set only one of them" }}
+{{- end }}
+
+{{- $isHybrid := or (include "troop.isControlPlane" .) (include "troop.isDataPlane" .) }}
+{{- if and $isHybrid (not .Values.linkSecret) }}
+{{- fail (printf "the role %s needs a certificate: name its Secret in linkSecret" .Values.role) }}
+{{- end }}
+{{- if and .Values.linkSecret (not $isHybrid) }}
+{{- fail "linkSecret needs the role control_plane or data_plane" }}
+{{- end }}
+{{- if and (include "troop.isControlPlane" .) .Values.streams }}
+{{- fail "a control plane takes no traffic: move streams to the release of the data planes" }}
+{{- end }}
+{{- if and (.Values.linkService).nodePort (eq ((.Values.linkService).type | default "ClusterIP") "ClusterIP") }}
+{{- fail "linkService.nodePort needs the linkService.type NodePort or LoadBalancer" }}
+{{- end }}
+{{- if include "troop.isDataPlane" . }}
+{{- if not .Values.settings.cluster_control_plane }}
+{{- fail "a data plane needs the host:port of its control planes in settings.cluster_control_plane" }}
+{{- end }}
+{{- range $key, $_ := omit (.Values.secrets | default dict) "keyringKeys" }}
+{{- fail (printf "a data plane needs no secret but keyringKeys, and should hold none: remove secrets.%s" $key) }}
+{{- end }}
+{{- if or (include "troop.hasServer" .) (include "troop.declarativeVolume" .) }}
+{{- fail "a data plane gets its configuration from a control plane: remove settings.postgres and declarative" }}
+{{- end }}
 {{- end }}
 
 {{- $service := .Values.service }}

@@ -1,4 +1,5 @@
 {{- $service := .Values.service -}}
+{{- if not (include "troop.isControlPlane" .) -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,6 +27,7 @@ spec:
       {{- end }}
     {{- end }}
 ---
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:

@@ -74,11 +74,19 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
+            {{- if include "troop.isControlPlane" . }}
+            - {name: link, containerPort: 8005}
+            {{- else }}
             - {name: http, containerPort: 8000}
             - {name: https, containerPort: 8443}
+            {{- end }}
+            {{- if include "troop.isDataPlane" . }}
+            - {name: status, containerPort: 8100}
+            {{- else }}
             - {name: admin, containerPort: 8001}
             - {name: status, containerPort: 8100}
             - {name: cluster, containerPort: 7946}
+            {{- end }}
             {{- range .Values.streams }}
             - {name: stream-{{ int .containerPort }}, containerPort: {{ int .containerPort }}}
             {{- end }}
@@ -106,6 +114,9 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /etc/troop/tls, readOnly: true}
             {{- end }}
+            {{- if .Values.linkSecret }}
+            - {name: link, mountPath: /etc/troop/link, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -116,5 +127,9 @@ spec:
         {{- with $declarativeVolume }}
         - name: gateway
           {{ . }}
+        {{- end }}
+        {{- with .Values.linkSecret }}
+        - name: link
+          secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- include "troop.volumes" . | nindent 8 }}
