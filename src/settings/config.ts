@@ -21,7 +21,7 @@ import {
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
-import { roleFaults, roleWarnings } from './roles.ts'
+import { roleFaults, roleWarnings, takesTraffic } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
@@ -239,7 +239,9 @@ const derivedNames = [
 /** Adds the defaults that depend on the machine or on other settings. */
 function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Config {
   const { values } = loaded
-  const workers = values.workers ?? defaultWorkers(values.workers_without_cpu_limit)
+  const listening = withDefaultListeners(loaded)
+  const workers =
+    values.workers ?? (takesTraffic(listening) ? defaultWorkers(values.workers_without_cpu_limit) : 1)
   const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
     workers,
@@ -250,7 +252,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Conf
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)
   const derived = derivedNames.filter((name) => values[name] === undefined)
   return freeze({
-    ...withDefaultListeners(loaded),
+    ...listening,
     ...Object.fromEntries(missing),
     derived,
     fromKong: loaded.fromKong,

@@ -20,7 +20,7 @@ import {
   shown,
   withoutLogin,
 } from './parse.ts'
-import { forRole } from './roles.ts'
+import { defaultsOf, forRole } from './roles.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
@@ -74,10 +74,11 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
     if (folder !== undefined)
       ofKong = translateVariables(variables, { ...around, vaultFiles: await readVaultFolder(folder) })
   }
-  const used = forRole(merge([ofKong, ...own], { home, cwd }).values.role, ofKong, own)
-  const merged = await withSecretFiles(merge([used.defaults, used.kong, ...used.own], { home, cwd }))
-  const hidden = used.kong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
-  const fromKong = used.kong.given.map(({ name }) => name)
+  const { role } = merge([ofKong, ...own], { home, cwd }).values
+  const sources = [defaultsOf(role), ofKong, ...own.map((source) => forRole(role, source))]
+  const merged = await withSecretFiles(merge(sources, { home, cwd }))
+  const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
+  const fromKong = ofKong.given.map(({ name }) => name)
   const templates = await checkTemplates(merged, fromKong)
   return {
     ...merged,

@@ -2,8 +2,7 @@
 // role does not use gets a notice, and is no fault.
 import type { ConfigIssue } from './errors.ts'
 import { type LinkFile, linkFiles } from './key-pairs.ts'
-import { kongDefaultOrigin } from './kong-env/kong-env.ts'
-import type { ParsedSource, RawSetting } from './parse.ts'
+import type { ParsedSource } from './parse.ts'
 import type { SettingName, Values } from './settings.ts'
 import { hybridSettings } from './topics/hybrid.ts'
 
@@ -14,29 +13,42 @@ const ofAdminApi = /^(admin_(api_)?(ssl_)?listen$|admin_api_(read_)?token|admin_
 const ofMesh = /^(cluster_listen$|cluster\.encrypt)/
 const ofCarrier = /^(cluster\.data_plane_listen|cluster_allowed_common_names)$/
 const ofUplink = /^cluster_(control_plane|server_name|use_proxy)$/
-const proxyListeners: readonly SettingName[] = ['proxy_listen', 'proxy_listen_ssl', 'stream_listen']
+const ofProxy = /^(proxy_listen(_ssl)?|stream_listen)$/
 
-/** Returns the sources without the settings that the role does not use, and with the role's defaults. */
-export function forRole<Kong extends ParsedSource>(
-  role: Role,
-  kong: Kong,
-  own: readonly ParsedSource[],
-): { defaults: ParsedSource; kong: Kong; own: ParsedSource[] } {
-  const ownNames = own.flatMap(({ given }) => given.map(({ name }) => name))
-  const whyKongUnused = (name: SettingName) =>
-    role === 'control_plane' && proxyListeners.includes(name)
-      ? "a control plane proxies only with Troop's own proxy_listen"
-      : whyUnused(role, name)
-  return {
-    defaults: { given: defaultsOf(role, ownNames), faults: [], notices: [] },
-    kong: without(kong, whyKongUnused),
-    own: own.map((source) => without(source, (name) => whyUnused(role, name))),
-  }
+/** A later source can give a control plane a proxy, but no source gives a data plane an Admin API. */
+const closedListeners: Readonly<Record<Role, readonly SettingName[]>> = {
+  traditional: [],
+  control_plane: ['proxy_listen'],
+  data_plane: ['admin_listen', 'admin_api_listen'],
+}
+
+/** Returns the source that all others override. */
+export function defaultsOf(role: Role): ParsedSource {
+  const given = closedListeners[role].map((name) => ({ name, raw: 'off', origin: 'the role' }))
+  return { given, faults: [], notices: [] }
+}
+
+/** Replaces each setting that the role does not use by a notice. The value `off` needs none. */
+export function forRole(role: Role, source: ParsedSource): ParsedSource {
+  const notices = source.given.flatMap(({ name: property, raw, origin: place }) => {
+    const reason = whyUnused(role, property)
+    return reason === undefined || raw === 'off' ? [] : [{ property, place, reason }]
+  })
+  const given = source.given.filter(({ name }) => whyUnused(role, name) === undefined)
+  return { ...source, given, notices: [...source.notices, ...notices] }
+}
+
+/** Kong's control planes ignore their listeners for traffic, and its chart sets some. */
+export function whyUnusedFromKong(role: Role, name: SettingName): string | undefined {
+  return role === 'control_plane' && ofProxy.test(name)
+    ? "a control plane proxies only with Troop's own proxy_listen"
+    : whyUnused(role, name)
 }
 
 /** False for a control plane that only manages. It does not check the health of targets either. */
 export function takesTraffic(values: Values): boolean {
-  return values.role !== 'control_plane' || proxyListeners.some((name) => (values[name] as [])?.length > 0)
+  const listeners = [values.proxy_listen, values.proxy_listen_ssl, values.stream_listen]
+  return values.role !== 'control_plane' || listeners.some((list) => list?.length)
 }
 
 /** @param reported  faults of single settings, which are not repeated */
@@ -66,16 +78,20 @@ export function roleFaults(values: Values, reported: readonly ConfigIssue[]): Co
 export function roleWarnings(values: Values): ConfigIssue[] {
   const { role, cluster_mtls: mtls, cluster_allowed_common_names: names } = values
   const property = 'cluster_allowed_common_names'
-  if (role !== 'control_plane' || (mtls === 'pki_check_cn') === names.length > 0) return []
-  return names.length > 0
-    ? [{ property, reason: `is not checked with cluster_mtls: ${mtls}`, remedy: 'write pki_check_cn' }]
-    : [{ property, reason: 'is empty, so no data plane is accepted', remedy: 'list their common names' }]
+  if (role !== 'control_plane') return []
+  if (mtls === 'pki_check_cn' && names.length === 0)
+    return [{ property, reason: 'is empty, so no data plane is accepted', remedy: 'list their common names' }]
+  if (mtls !== 'pki_check_cn' && names.length > 0)
+    return [{ property, reason: `is not checked with cluster_mtls: ${mtls}`, remedy: 'write pki_check_cn' }]
+  return []
 }
 
 function whyUnused(role: Role, name: SettingName): string | undefined {
   switch (role) {
     case 'traditional':
-      return name !== 'role' && name in hybridSettings ? 'the role is traditional' : undefined
+      return name !== 'role' && name in hybridSettings
+        ? 'it concerns control planes and data planes'
+        : undefined
     case 'control_plane':
       return ofUplink.test(name) ? 'only a data plane dials' : undefined
     case 'data_plane':
@@ -85,25 +101,4 @@ function whyUnused(role: Role, name: SettingName): string | undefined {
         ? 'a data plane has no port for other nodes'
         : undefined
   }
-}
-
-function defaultsOf(role: Role, ownNames: readonly SettingName[]): RawSetting[] {
-  const given = (name: SettingName, raw: string) => ({ name, raw, origin: 'the role' })
-  if (role === 'data_plane') return [given('admin_listen', 'off'), given('admin_api_listen', 'off')]
-  if (role === 'traditional' || ownNames.includes('proxy_listen')) return []
-  const isIdle = !proxyListeners.some((name) => ownNames.includes(name))
-  return [given('proxy_listen', 'off'), ...(isIdle ? [given('workers', '1')] : [])]
-}
-
-function without<Source extends ParsedSource>(
-  source: Source,
-  whyUnused: (name: SettingName) => string | undefined,
-): Source {
-  const notices = source.given.flatMap(({ name: property, raw, origin: place }) => {
-    const reason = whyUnused(property)
-    const isAsMeant = place === kongDefaultOrigin || raw === 'off' || property === 'kong_dbless'
-    return reason === undefined || isAsMeant ? [] : [{ property, place, reason }]
-  })
-  const given = source.given.filter(({ name }) => whyUnused(name) === undefined)
-  return { ...source, given, notices: [...source.notices, ...notices] }
 }

@@ -1,8 +1,9 @@
-// Kong's variables for control planes and data planes. With the role `traditional`, none of them is read.
+// Kong's variables for control planes and data planes. roles.ts says which role reads which.
 import { splitList } from '../../base/list.ts'
 import { formatAddress, parseAddress } from '../../base/net/address.ts'
 import type { LinkFile } from '../key-pairs.ts'
 import {
+  type Context,
   each,
   flag,
   guard,
@@ -18,7 +19,14 @@ import {
 } from './row.ts'
 import { pem } from './tls-rows.ts'
 
-const linkRows: Record<string, Row> = {
+export const hybridRows: Record<string, Row> = {
+  ROLE: translated(
+    ['role', 'cluster.start_without_postgres'],
+    'As in Kong, a data plane starts from its local copy at any time (`always`). With `traditional`, no `KONG_CLUSTER_…` variable is read.',
+    (text, { role }) => ({
+      texts: { role: text, 'cluster.start_without_postgres': role === 'data_plane' ? 'always' : undefined },
+    }),
+  ),
   CLUSTER_LISTEN: translated(
     ['cluster.data_plane_listen'],
     'Of several addresses, `[::]` is used, which takes IPv4 too, or else the first.',
@@ -32,27 +40,17 @@ const linkRows: Record<string, Row> = {
   CLUSTER_SERVER_NAME: setting('cluster_server_name'),
   CLUSTER_ALLOWED_COMMON_NAMES: setting('cluster_allowed_common_names'),
   CLUSTER_USE_PROXY: flag('cluster_use_proxy'),
-  PROXY_SERVER: translated(['outgoing_proxy'], 'It needs `KONG_CLUSTER_USE_PROXY=on`.', (text, { textOf }) =>
-    isOn(textOf('CLUSTER_USE_PROXY'))
-      ? { texts: { outgoing_proxy: text }, warning: 'also applies to the requests of plugins' }
-      : { unused: 'KONG_CLUSTER_USE_PROXY is off' },
+  PROXY_SERVER: unlessOff(
+    translated(['outgoing_proxy'], 'It needs a data plane with `KONG_CLUSTER_USE_PROXY=on`.', proxyServer),
   ),
-  CLUSTER_OCSP: guard(
-    'Troop does not ask OCSP responders about links',
-    'use pki_check_cn to shut a data plane out, and remove the variable',
-    switchedOff,
-  ),
-}
-
-export const hybridRows: Record<string, Row> = {
-  ROLE: translated(
-    ['role', 'cluster.start_without_postgres'],
-    'As in Kong, a data plane starts from its local copy at any time (`always`).',
-    (text) => ({
-      texts: { role: text, 'cluster.start_without_postgres': text === 'data_plane' ? 'always' : undefined },
-    }),
-  ),
-  ...Object.fromEntries(Object.entries(linkRows).map(([name, row]) => [name, inHybridMode(row)])),
+  CLUSTER_OCSP: {
+    ...guard(
+      'Troop does not ask OCSP responders about links',
+      'use pki_check_cn to shut a data plane out, and remove the variable',
+      switchedOff,
+    ),
+    settings: ['cluster_ocsp'],
+  },
   CLUSTER_DATA_PLANE_PURGE_DELAY: unneeded('a silent data plane is listed for its cluster.ttl_on_failure'),
   ...each(
     `CLUSTER_MAX_PAYLOAD CLUSTER_DP_LABELS CLUSTER_RPC CLUSTER_INCREMENTAL_SYNC CLUSTER_CJSON
@@ -61,17 +59,21 @@ export const hybridRows: Record<string, Row> = {
   ),
 }
 
-function inHybridMode(row: Row): Row {
-  const unread = unlessOff(unneeded('it concerns control planes and data planes'))
-  return { ...row, translate: (text, context) => (context.isHybrid ? row : unread).translate(text, context) }
-}
-
 function linkFile(name: LinkFile): Row {
   return pem(name, `${name}_text`)
 }
 
+function proxyServer(text: string, { role, textOf }: Context): Outcome {
+  return role === 'data_plane' && isOn(textOf('CLUSTER_USE_PROXY'))
+    ? { texts: { outgoing_proxy: text }, warning: 'also applies to the requests of plugins' }
+    : { unused: 'it is read only by a data plane with KONG_CLUSTER_USE_PROXY=on' }
+}
+
 function listenAddress(text: string): Outcome {
-  if (text === 'off') return {}
+  if (text === 'off')
+    return {
+      refusal: { reason: 'is off, but a control plane needs this port', remedy: 'write 0.0.0.0:8005' },
+    }
   const entries = splitList(text).map((entry) => wordsOf(entry))
   if (entries.some((words) => words.includes('proxy_protocol')))
     return { refusal: { reason: 'has proxy_protocol, which this port lacks', remedy: 'remove that word' } }

@@ -3,6 +3,7 @@ import { joinWithAnd } from '../../base/list.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { ConfigIssue } from '../errors.ts'
 import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'
+import { whyUnusedFromKong } from '../roles.ts'
 import type { Setting } from '../setting.ts'
 import { environmentName, type SettingName, settings } from '../settings.ts'
 import { isDefaultWord } from '../value.ts'
@@ -84,7 +85,8 @@ export function translateVariables(variables: readonly KongVariable[], around: S
     if (unused && !one.row.isQuiet) notices.push({ ...about, reason: unused })
   }
   const latest = new Map(given.map((raw) => [raw.name, raw]))
-  return { given: [...latest.values()].filter(({ name }) => !context.isOwn(name)), faults, notices, warnings }
+  const isUsed = ({ name }: RawSetting) => !context.isOwn(name) && !whyUnusedFromKong(context.role, name)
+  return { given: [...latest.values()].filter(isUsed), faults, notices, warnings }
 }
 
 /** Without `kong_env`, says for each variable of Kong how to get its effect. */
@@ -131,13 +133,17 @@ function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroun
   const ownNames = new Set(own.map(({ name }) => heldBy(name)))
   const isOff = own.some(({ name, raw }) => name === 'database' && isDefaultWord(settings[name], raw))
   const database = isOff ? 'off' : textOf('DATABASE')
-  const role = own.findLast(({ name }) => name === 'role')?.raw ?? textOf('ROLE')
+  const named = String(own.findLast(({ name }) => name === 'role')?.raw ?? textOf('ROLE'))
+    .trim()
+    .toLowerCase()
+  const role = settings.role.choices.find((choice) => choice === named) ?? settings.role.default
+  const namesServer = database === undefined ? serverVariables.some(textOf) : database !== 'off'
   return {
     textOf,
     exists,
     isOwn: (name) => ownNames.has(name),
-    usesPostgres: database === undefined ? serverVariables.some(textOf) : database !== 'off',
-    isHybrid: /_plane\s*$/i.test(String(role)),
+    usesPostgres: namesServer && role !== 'data_plane',
+    role,
     hasKeyring: own.some(({ name, raw }) => heldBy(name) === 'keyring_keys' && /\w/.test(String(raw))),
     prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),
   }
@@ -152,6 +158,8 @@ function heldBy(name: SettingName): string {
 function outcomeOf({ row, text, refusal }: Known, context: Context): Outcome {
   const [first] = row.settings
   if (first && context.isOwn(first)) return { unused: `${first} is given too, and comes first` }
+  const unused = first && whyUnusedFromKong(context.role, first)
+  if (unused) return text === 'off' ? {} : { unused }
   const outcome = row.translate(text, context)
   return refusal && !outcome.unused ? { refusal } : outcome
 }

@@ -1,4 +1,5 @@
 // The kinds of rows in the table of Kong's variables, and how Kong reads a value.
+import type { Role } from '../roles.ts'
 import type { SettingName } from '../settings.ts'
 
 /** The values are written as in an environment variable of Troop. */
@@ -31,10 +32,9 @@ export interface Context {
   /** Returns true if Troop's own file or variables give the setting. */
   isOwn(name: SettingName): boolean
   exists(path: string): boolean
-  /** False if the node stands in for a Kong without a database. */
+  /** False if the node stands in for a Kong without a database, as a data plane does. */
   readonly usesPostgres: boolean
-  /** True on a control plane or a data plane. */
-  readonly isHybrid: boolean
+  readonly role: Role
   /** True if Troop's own file or variables give a key for the keyring, or a file of them. */
   readonly hasKeyring: boolean
   /** Relative paths of logs start here. */

@@ -31,7 +31,7 @@ export const fixedProtocols = guard(
 
 export const trustedAuthorities = translated(
   ['proxy.upstream_certificate_authority', 'postgres.ssl.certificate_authority'],
-  "It may name one file beside `system`. Upstreams are always checked against the system's authorities too. The bundle of a Linux distribution counts as `system` where it is missing.",
+  "It may name one file beside `system` and a shared `KONG_CLUSTER_CERT`, which is left out. Upstreams are always checked against the system's authorities too. The bundle of a Linux distribution counts as `system` where it is missing.",
   authorities,
 )
 
@@ -122,9 +122,12 @@ const systemBundles = [
   '/etc/pki/tls/certs/ca-bundle.crt',
 ]
 
-function authorities(text: string, { usesPostgres, textOf, exists }: Context): Outcome {
+function authorities(text: string, { usesPostgres, role, textOf, exists }: Context): Outcome {
   const isSystem = (item: string) => item === 'system' || (systemBundles.includes(item) && !exists(item))
-  const files = splitList(text).filter((item) => !isSystem(item))
+  // Kong's examples list the shared certificate here, which links know from `cluster_cert`.
+  const isShared = role !== 'traditional' && (textOf('CLUSTER_MTLS') ?? 'shared') === 'shared'
+  const isOfLinks = (item: string) => isShared && item === textOf('CLUSTER_CERT')
+  const files = splitList(text).filter((item) => !isSystem(item) && !isOfLinks(item))
   if (files.some(isContent)) return { refusal: notAPath }
   if (files.length > 1) {
     return {
