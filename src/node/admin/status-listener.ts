@@ -4,6 +4,7 @@
 import { createStatusApi, type StatusSources } from '../../admin/kong3/status-api.ts'
 import type { OpenServerOptions } from '../../admin/server/admin-server.ts'
 import { NodeStarts } from '../../admin/server/errors.ts'
+import type { ServerCounters } from '../../admin/server/routes/information.ts'
 import type { Address } from '../../base/net/address.ts'
 import { nameListeners } from '../../base/net/listener.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
@@ -15,6 +16,18 @@ export interface StatusListenerOptions extends OpenServerOptions {
   readonly config: Config
   /** Returns the reason why the start waits; undefined if it does not. */
   readonly delay: () => string | undefined
+  /** If true, `/status` answers during the start too. */
+  readonly hasEarlyStatus: boolean
+}
+
+const noTraffic: ServerCounters = {
+  connections_active: 0,
+  connections_reading: 0,
+  connections_writing: 0,
+  connections_waiting: 0,
+  connections_accepted: 0,
+  connections_handled: 0,
+  total_requests: 0,
 }
 
 export class StatusListener {
@@ -54,7 +67,7 @@ export class StatusListener {
   }
 
   #startingSources(): StatusSources {
-    const { config, delay } = this.#options
+    const { config, delay, hasEarlyStatus } = this.#options
     const reason = () => delay() ?? 'the node starts'
     const refuse = () => {
       throw new NodeStarts(reason())
@@ -64,6 +77,7 @@ export class StatusListener {
       datastore: { reachable: false },
       position: null,
     }
-    return { health: () => ({ ready: false, reason: reason(), ...state }), status: refuse, metrics: refuse }
+    const status = hasEarlyStatus ? () => noTraffic : refuse
+    return { health: () => ({ ready: false, reason: reason(), ...state }), status, metrics: refuse }
   }
 }

@@ -11,7 +11,10 @@ export interface WithStatus extends Host {
 export async function openStatusListener(host: Host, setup: ListenerSetup): Promise<WithStatus> {
   const { services, version, life, later, listeners } = host
   const delay = () => later.waitingRoom?.publicReason
-  const statusListener = new StatusListener({ ...services, config: setup.config, version, delay })
+  const { config } = setup
+  // Kong's chart kills a pod whose `/status` fails, and no init container waits for a control plane.
+  const hasEarlyStatus = config.role === 'data_plane'
+  const statusListener = new StatusListener({ ...services, config, version, delay, hasEarlyStatus })
   await life.resources.use('status listener', statusListener).start(setup.adminPair, listeners.add)
   return { ...host, setup, statusListener }
 }
