@@ -216,8 +216,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a push with a gap is acknowledged before the missing events are read',
     push,
-    "if (outcome === 'gap') await applier.waitForPosition(to, pullTimeoutMs, 'push')",
-    "if (outcome === 'gap') return { life: self().life, position: to, digest: events.at(-1)?.digest ?? '' }",
+    'if (last && applier.pledge?.()) return',
+    'if (last) return',
   ),
   one(
     'acknowledgements with a wrong digest count',
@@ -428,7 +428,7 @@ export const mutations: readonly Mutation[] = [
   one(
     'a clone starts from the copy of its original',
     receipt,
-    "'the advertised address': applicant.address,",
+    "'the advertised address': applicant.address ?? address,",
     '',
   ),
   one(
