@@ -1,12 +1,13 @@
 // Two nodes on a Postgres of their own, and a search of everything that these three keep on their disks.
 import { execFile } from 'node:child_process'
-import { readdir, readFile, truncate } from 'node:fs/promises'
-import { join, relative } from 'node:path'
+import { truncate } from 'node:fs/promises'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { asking, emergencyToken, tokenHeader, withUsers } from '../../support/admin/users.ts'
+import { readFiles, secretsIn } from '../../support/model/secret-search.ts'
 import { type Answer, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { untilWhole } from '../../support/node/recovery.ts'
 import { DebianPostgres, requirePostgres } from '../../support/programs/debian-postgres.ts'
@@ -141,36 +142,4 @@ export class SearchedCluster {
     }
     return promisify(execFile)(join(this.#bin, program), args, { env, maxBuffer: 2 ** 28 })
   }
-}
-
-async function readFiles(dir: string, isRead = (_path: string) => true): Promise<Buffer[]> {
-  const entries = await readdir(dir, { recursive: true, withFileTypes: true })
-  const paths = entries
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name))
-  const files: Buffer[] = []
-  for (const path of paths.filter((one) => isRead(relative(dir, one))))
-    files.push(await readFile(path).catch(emptyIfGone))
-  return files
-}
-
-/** Running programs replace files. */
-function emptyIfGone(error: NodeJS.ErrnoException): Buffer {
-  if (error.code !== 'ENOENT') throw error
-  return Buffer.alloc(0)
-}
-
-function secretsIn(files: readonly Buffer[], secrets: readonly string[]): string[] {
-  // Most bytes are zeros, and searching only the runs of text is much faster.
-  const texts = files.flatMap((file) => file.toString('latin1').match(/[ -~]{8,}/g) ?? [])
-  const text = [...new Set(texts)].join('\n')
-  return secrets.filter((secret) => spellings(secret).some((spelling) => text.includes(spelling)))
-}
-
-/** In base64, the characters of a secret depend on its offset, and those at its ends on its neighbours. */
-function spellings(secret: string): string[] {
-  const bytes = Buffer.from(secret)
-  const groups = [0, 1, 2].map((from) => bytes.subarray(from, bytes.length - ((bytes.length - from) % 3)))
-  const inBase64 = groups.flatMap((group) => [group.toString('base64'), group.toString('base64url')])
-  return [secret, bytes.toString('hex'), bytes.toString('hex').toUpperCase(), ...inBase64]
 }

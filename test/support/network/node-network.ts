@@ -2,9 +2,10 @@
 // dropped: real silence, as between machines. Everything vanishes with this process, however it ends: what
 // holds a namespace is a process that reads our end of a pipe.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { networkInterfaces } from 'node:os'
 import { promisify } from 'node:util'
 import { systemRandom } from '../../../src/base/random.ts'
-import { nextEvent } from '../../support/wait.ts'
+import { nextEvent } from '../wait.ts'
 
 const run = promisify(execFile)
 
@@ -22,9 +23,8 @@ export class NodeNetwork {
 
   /** Namespaces for so many nodes. */
   static async make(nodes: number): Promise<NodeNetwork> {
-    const net = `10.77.${Math.floor(systemRandom.fraction() * 256)}`
     const holders = await Promise.all(Array.from({ length: nodes + 1 }, holdNamespace))
-    const network = new NodeNetwork(net, holders)
+    const network = new NodeNetwork(unusedNet(), holders)
     try {
       await network.#connect()
       return network
@@ -49,6 +49,18 @@ export class NodeNetwork {
     const lines = rules.map((rule) => `${rule} drop;`).join(' ')
     const table = `add table bridge faults; delete table bridge faults; table bridge faults { chain forward { ${chain} ${lines} }; }`
     await this.#inHub('nft', table)
+  }
+
+  /** From now on the nodes reach only this process, and not each other. */
+  async separate(): Promise<void> {
+    for (let node = 0; node < this.#holders.length - 1; node++)
+      await this.#inHub('ip', 'link', 'set', `node${node}`, 'type', 'bridge_slave', 'isolated', 'on')
+  }
+
+  /** Limits the traffic to a node. A packet waits at most 100 ms, as in the queue of a router. */
+  async throttle(node: number, kilobitsPerSecond: number): Promise<void> {
+    const bucket = ['tbf', 'rate', `${kilobitsPerSecond}kbit`, 'burst', '4kb', 'latency', '100ms']
+    await this.#inHub('tc', 'qdisc', 'replace', 'dev', `node${node}`, 'root', ...bucket)
   }
 
   /** Packets from one node to another. */
@@ -109,6 +121,13 @@ export class NodeNetwork {
   async #inHub(program: string, ...words: string[]): Promise<void> {
     await run('nsenter', ['--net', '--target', `${this.#hub}`, program, ...words])
   }
+}
+
+/** Other tests may have networks at the same time. */
+function unusedNet(): string {
+  const net = `10.77.${Math.floor(systemRandom.fraction() * 256)}`
+  const used = Object.values(networkInterfaces()).flat()
+  return used.some((one) => one?.address.startsWith(`${net}.`)) ? unusedNet() : net
 }
 
 async function holdNamespace(): Promise<ChildProcess> {

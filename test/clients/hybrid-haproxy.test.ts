@@ -1,0 +1,179 @@
+// Two control planes behind HAProxy, and three data planes that reach only HAProxy.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { applyToAll, FarPlanes, nameOf, untilCurrent } from '../support/node/far-planes.ts'
+import type { Answer, NodeProcess } from '../support/node/node-process.ts'
+import { linkAddress } from '../support/node/planes.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { until } from '../support/wait.ts'
+
+const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`)
+const spareKey = 'spare'
+
+describe('data planes that reach their control planes through HAProxy', () => {
+  let far: FarPlanes
+  let haproxy: ServerProcess
+  const controlPlanes: NodeProcess[] = []
+  const dataPlanes = new Map<string, NodeProcess>()
+
+  before(async function () {
+    const program = requireProgram(this, 'haproxy')
+    far = await FarPlanes.make(this, 3)
+    for (let i = 0; i < 2; i++) controlPlanes.push(await far.planes.startControlPlane())
+    const config = join(far.planes.dir, 'haproxy.cfg')
+    haproxy = await ServerProcess.start(program, (port) => {
+      writeFileSync(config, haproxyConfig(port, controlPlanes.map(linkAddress)))
+      return ['-db', '-f', config]
+    })
+    for (let i = 0; i < 3; i++) {
+      const node = await far.startDataPlane(haproxy.port)
+      dataPlanes.set(await nameOf(node), node)
+    }
+    // A request of the test then reaches this data plane before a push that the write did not await.
+    far.wireOf(far.planes.dataPlanes[0] as NodeProcess).delayMs = 15
+    await untilAllCurrent()
+    await applyToAll(controlPlanes[0] as NodeProcess, {
+      services: [{ name: 'shop', url: far.upstreamUrl, routes: [{ paths: ['/'] }] }],
+      plugins: [{ name: 'key-auth' }],
+      consumers: [{ username: 'ada', keyauth_credentials: [...keys, spareKey].map((key) => ({ key })) }],
+    })
+  })
+  after(async () => {
+    await haproxy?.stop()
+    await far?.remove()
+  })
+
+  async function untilAllCurrent(): Promise<void> {
+    for (const node of controlPlanes) await untilCurrent(node, 5)
+  }
+
+  const namedBy = ({ headers }: Answer) => headers.get('x-troop-lagging')?.split(/, */) ?? []
+
+  /**
+   * Returns the names of the data planes that accept a key. The others must refuse it, or admit an outage.
+   */
+  async function accepting(key: string): Promise<string[]> {
+    const found = [...dataPlanes].map(async ([name, node]) => {
+      const { status } = await node.call(`/?apikey=${key}`)
+      expect(status).to.be.oneOf([200, 401, 503])
+      return status === 200 ? [name] : []
+    })
+    return (await Promise.all(found)).flat()
+  }
+
+  /** Returns the control plane that carries a data plane, and then the other one. */
+  async function carrierFirst({ output }: NodeProcess): Promise<[NodeProcess, NodeProcess]> {
+    const line = String(output.match(/linked to a control plane.*/g)?.at(-1))
+    const [one, two] = controlPlanes as [NodeProcess, NodeProcess]
+    return line.includes(await nameOf(one)) ? [one, two] : [two, one]
+  }
+
+  it('reach neither Postgres nor each other', () => far.expectSeparated())
+
+  it('refuse each of 300 revoked keys unless the answer names them, while a carrier is killed', async () => {
+    const [victim, survivor] = await carrierFirst(far.planes.dataPlanes[0] as NodeProcess)
+    const answers: Answer[] = []
+    const stale: string[] = []
+    let isDown = false
+    let unanswered = 0
+
+    async function revoke(key: string, through: NodeProcess): Promise<void> {
+      const path = `/consumers/ada/key-auth/${key}`
+      const answer = await through.askGateway('DELETE', path).catch((error) => {
+        if (!isDown) throw error
+      })
+      // The outcome of this write is unknown, so its caller has to repeat it.
+      if (!answer) {
+        unanswered++
+        return revoke(key, survivor)
+      }
+      expect(answer.status, answer.text).to.equal(204)
+      answers.push(answer)
+      for (const name of await accepting(key))
+        if (!namedBy(answer).includes(name)) stale.push(`${key} ${name}`)
+    }
+
+    // Three callers work at once, so that the kill meets open writes.
+    async function revokeAll(some: readonly string[]): Promise<void> {
+      const queue = some.entries()
+      const caller = async () => {
+        for (const [i, key] of queue) {
+          expect(await accepting(key), key).to.have.lengthOf(3)
+          await revoke(key, isDown || i % 2 === 0 ? survivor : victim)
+        }
+      }
+      await Promise.all([caller(), caller(), caller()])
+    }
+
+    async function killCarrier(): Promise<void> {
+      await until(() => answers.length >= 100)
+      isDown = true
+      victim.signal('SIGKILL')
+    }
+
+    await Promise.all([revokeAll(keys.slice(0, 200)), killCarrier()])
+    await victim.revive()
+    await untilAllCurrent()
+    isDown = false
+    await revokeAll(keys.slice(200))
+
+    expect(stale).to.deep.equal([])
+    const rows = await far.planes.group.database.query('select key from gateway_keyauth_credentials')
+    expect(rows).to.deep.equal([{ key: spareKey }])
+    for (const key of keys) expect(await accepting(key), key).to.deep.equal([])
+    const named = answers.map(namedBy).filter((names) => names.length > 0)
+    const ofDataPlanes = named.filter((names) => names.some((name) => dataPlanes.has(name)))
+    console.log(
+      `      ${named.length} of ${answers.length} answers named a node, ${ofDataPlanes.length} a data plane; ${unanswered} writes got no answer`,
+    )
+  })
+
+  it('are named by no write while each control plane in turn quits and returns', async () => {
+    for (let turn = 0; turn < 2; turn++) {
+      const [carrier, other] = await carrierFirst(far.planes.dataPlanes[0] as NodeProcess)
+      let hasEnded = false
+      carrier.signal('SIGQUIT')
+      const ended = carrier.ended().finally(() => {
+        hasEnded = true
+      })
+      for (let later = 0; later < 5; later += Number(hasEnded)) {
+        const answer = await other.askGateway('POST', '/consumers/ada/key-auth', {})
+        expect(answer.status, answer.text).to.equal(201)
+        expect(namedBy(answer).filter((name) => dataPlanes.has(name))).to.deep.equal([])
+        expect(await accepting(answer.body.key)).to.have.lengthOf(3)
+      }
+      expect(await ended).to.equal(0)
+      await carrier.launch()
+      await untilAllCurrent()
+    }
+    for (const { output } of dataPlanes.values())
+      expect(output.match(/link to the control plane lost/g) ?? [], output).to.have.lengthOf.at.most(1)
+  })
+
+  it('are named while they are cut off, and refuse the key once they are back', async () => {
+    const [[name, node]] = [...dataPlanes] as [[string, NodeProcess]]
+    await far.cutOff(node)
+    const [, other] = await carrierFirst(node)
+    const answer = await other.askGateway('DELETE', `/consumers/ada/key-auth/${spareKey}`)
+    expect([namedBy(answer), await accepting(spareKey)]).to.deep.equal([[name], [name]])
+    far.wireOf(node).mend()
+    await untilAllCurrent()
+    expect(await accepting(spareKey)).to.deep.equal([])
+  })
+})
+
+function haproxyConfig(port: number, servers: readonly string[]): string {
+  return `global
+ maxconn 1000
+listen links
+ mode tcp
+ bind 127.0.0.1:${port}
+ balance roundrobin
+ option redispatch 1
+ timeout connect 5s
+ timeout client 30s
+ timeout server 30s
+${servers.map((address, i) => ` server control-plane-${i} ${address}\n`).join('')}`
+}

@@ -1,0 +1,59 @@
+// Stands between data planes and a control plane with their shared certificate, and keeps in clear all that
+// the control plane sends.
+import { readFile } from 'node:fs/promises'
+import { connect, createServer, type Server } from 'node:tls'
+import { inflateRawSync } from 'node:zlib'
+import { linkProtocol } from '../../../src/hybrid/tls/greeting.ts'
+import { freePort } from '../../support/network/free-port.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { linkAddress, type Planes } from '../../support/node/planes.ts'
+import { nextEvent } from '../../support/wait.ts'
+
+export class LinkTap {
+  port = 0
+  /** The pieces of each link. */
+  readonly #links: Buffer[][] = []
+  #server: Server | undefined
+
+  async start({ certificate }: Planes, controlPlane: NodeProcess): Promise<this> {
+    const options = {
+      cert: await readFile(String(certificate.cluster_cert)),
+      key: await readFile(String(certificate.cluster_cert_key)),
+      ALPNProtocols: [linkProtocol],
+      rejectUnauthorized: false,
+    }
+    const [host, port] = linkAddress(controlPlane).split(':')
+    this.#server = createServer(options, (near) => {
+      const far = connect({ ...options, host, port: Number(port) })
+      const pieces: Buffer[] = []
+      this.#links.push(pieces)
+      far.on('data', (piece: Buffer) => pieces.push(piece))
+      for (const [from, to] of [
+        [near, far],
+        [far, near],
+      ] as const) {
+        from.setNoDelay().pipe(to)
+        from.on('error', () => {}).on('close', () => to.destroy())
+      }
+    })
+    this.port = await freePort()
+    await nextEvent(this.#server.listen(this.port, '127.0.0.1'), 'listening')
+    return this
+  }
+
+  /** The bytes of each link, and the contents of its parcels. */
+  get delivered(): Buffer[] {
+    return this.#links.flatMap((pieces) => {
+      const bytes = Buffer.concat(pieces)
+      const parts = [...bytes.toString('latin1').matchAll(/"part":"([^"]*)"/g)]
+      return [
+        bytes,
+        Buffer.concat(parts.map(([, part]) => inflateRawSync(Buffer.from(String(part), 'base64')))),
+      ]
+    })
+  }
+
+  stop(): void {
+    this.#server?.close()
+  }
+}

@@ -1,0 +1,91 @@
+// A data plane that loses its link, and then the database behind it. The tests build on each other.
+import { expect } from 'chai'
+import { CommandLine } from '../../support/cli/command-line.ts'
+import {
+  applyToAll,
+  FarPlanes,
+  untilCurrent,
+  untilResumable,
+  writeToAll,
+} from '../../support/node/far-planes.ts'
+import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { linkAddress } from '../../support/node/planes.ts'
+import { eventually } from '../../support/wait.ts'
+
+describe('a data plane with a local copy', () => {
+  let far: FarPlanes
+  let controlPlane: NodeProcess
+  let dataPlane: NodeProcess
+
+  before(async function () {
+    far = await FarPlanes.make(this, 1)
+    controlPlane = await far.planes.startControlPlane()
+    dataPlane = await far.startDataPlane(controlPlane)
+    await untilCurrent(controlPlane, 2)
+    const keyauth_credentials = ['unused', 'revoked', 'late', 'kept'].map((key) => ({ key }))
+    await applyToAll(controlPlane, {
+      services: [{ name: 'shop', url: far.upstreamUrl, routes: [{ paths: ['/'] }] }],
+      plugins: [{ name: 'key-auth' }],
+      consumers: [{ username: 'ada', keyauth_credentials }],
+    })
+  })
+  after(() => far?.remove())
+
+  const statuses = (...keys: readonly string[]) =>
+    Promise.all(keys.map(async (key) => (await dataPlane.call(`/?apikey=${key}`)).status))
+  const readiness = async () => (await controlPlane.askGateway('GET', '/ready')).status
+
+  async function killAndRestart(): Promise<void> {
+    dataPlane.signal('SIGKILL')
+    await dataPlane.revive()
+    expect(dataPlane.output).to.include('the node serves from its local copy')
+  }
+
+  it('accepts an unused key and refuses a revoked one after a cut, a kill and a restart', async () => {
+    expect(await statuses('revoked')).to.deep.equal([200])
+    await writeToAll(controlPlane, 'DELETE /consumers/ada/key-auth/revoked')
+    await untilResumable(dataPlane)
+    await far.cutOff(dataPlane)
+    await killAndRestart()
+    expect(await statuses('unused', 'revoked', 'unknown')).to.deep.equal([200, 401, 401])
+  })
+
+  it('is named by a write meanwhile, and has that write when its link is back', async () => {
+    const { headers } = await controlPlane.askGateway('DELETE', '/consumers/ada/key-auth/late')
+    expect(headers.get('x-troop-lagging')).to.include('data-plane')
+    far.wireOf(dataPlane).mend()
+    await dataPlane.logged(/the start from the local copy is completed/)
+    await untilCurrent(controlPlane, 2)
+    expect(await statuses('late', 'unused')).to.deep.equal([401, 200])
+    await writeToAll(controlPlane, 'DELETE /consumers/ada/key-auth/unused')
+    expect(await statuses('unused')).to.deep.equal([401])
+  })
+
+  it('keeps its copy beside a fresh control plane on an empty database, which takes no changes', async () => {
+    const data_plane_listen = linkAddress(controlPlane)
+    await untilResumable(dataPlane)
+    await controlPlane.remove()
+    await far.planes.group.database.query('drop schema public cascade; create schema public')
+    controlPlane = await far.planes.startControlPlane({ cluster: { ...patientCluster, data_plane_listen } })
+    await eventually(async () => expect(await readiness()).to.equal(503))
+    const { status, text } = await controlPlane.askGateway('POST', '/routes', { paths: ['/new'] })
+    expect(`${status} ${text}`).to.match(/^503 .*another cluster.*troop migrations up.*nothing was changed/)
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+    await killAndRestart()
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+    expect(await readiness()).to.equal(503)
+  })
+
+  it('follows the empty database once a person has run troop migrations up', async () => {
+    await using resources = new AsyncDisposableStack()
+    const line = resources.adopt(await CommandLine.on(far.planes.group.database), (made) => made.remove())
+    const { code, stderr } = await line.troop('migrations', 'up')
+    expect(code, stderr).to.equal(0)
+    await eventually(async () => expect(await readiness()).to.equal(200))
+    await untilCurrent(controlPlane, 2)
+    expect(await statuses('kept')).to.deep.equal([404])
+    const routes = [{ paths: ['/'] }]
+    await applyToAll(controlPlane, { services: [{ name: 'new', url: far.upstreamUrl, routes }] })
+    expect(await statuses('none')).to.deep.equal([200])
+  })
+})

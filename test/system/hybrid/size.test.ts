@@ -1,0 +1,72 @@
+// Many data planes, and many routes on a slow link. TEST_FULL_SIZE=1 takes some minutes.
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import { FarPlanes, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { eventually } from '../../support/wait.ts'
+
+const { dataPlanes, routes, kilobitsPerSecond } = process.env.TEST_FULL_SIZE
+  ? { dataPlanes: 30, routes: 100_000, kilobitsPerSecond: 2000 }
+  : { dataPlanes: 3, routes: 5000, kilobitsPerSecond: 1000 }
+
+describe('hybrid mode at size', function () {
+  if (process.env.TEST_FULL_SIZE) this.timeout(900_000)
+  let far: FarPlanes
+
+  afterEach(() => far?.remove())
+
+  const query = (text: string) => far.planes.group.database.query(text)
+  const sessions = `from pg_stat_activity where datname = current_database() and application_name like 'troop%'`
+
+  it(`holds no further connection to Postgres for ${dataPlanes} idle data planes`, async function () {
+    far = await FarPlanes.make(this, dataPlanes)
+    const controlPlane = await far.planes.startControlPlane()
+    const connections = async () => (await query(`select ${sessions}`)).length
+    // An idle node sends its statements over the connection on which it listens.
+    const idle = 1
+    for (let i = 0; i < dataPlanes; i++) await far.startDataPlane(controlPlane)
+    await untilCurrent(controlPlane, dataPlanes + 1)
+    await eventually(async () => expect(await connections()).to.equal(idle))
+    await writeToAll(controlPlane, 'POST /consumers', { username: 'ada' })
+  })
+
+  it(`loads ${routes} routes over a slow link, while writes go on and name no node`, async function () {
+    far = await FarPlanes.make(this, 1)
+    await query(`
+      set local troop.bulk = on;
+      insert into gateway_services (id, created_at, updated_at, name, host, port, protocol, enabled)
+      values (md5('')::uuid, 0, 0, 'shop', '${far.network.here}', ${new URL(far.upstreamUrl).port}, 'http', true);
+      insert into gateway_routes (id, created_at, updated_at, name, paths, protocols, service)
+      select md5(n::text)::uuid, 0, 0, 'r' || n, jsonb_build_array('/r' || n || '/'), '["http"]', md5('')::uuid
+      from generate_series(1, ${routes}) n`)
+    const controlPlane = await far.planes.startControlPlane()
+    await far.network.throttle(0, kilobitsPerSecond)
+    const dataPlane = await far.prepareDataPlane(controlPlane)
+    const wire = far.wireOf(dataPlane)
+
+    const startMs = systemClock.monotonic()
+    let isLoaded = false
+    const launched = dataPlane.launch().finally(() => {
+      isLoaded = true
+    })
+    await eventually(() => expect(wire.bytes).to.be.above(50_000))
+    const writes: { ms: number; bytes: number }[] = []
+    while (!isLoaded) writes.push({ ms: await timeWrite(controlPlane, writes.length), bytes: wire.bytes })
+    await launched
+
+    const times = writes.map(({ ms }) => Math.round(ms)).sort((a, b) => a - b)
+    const seconds = Math.round((systemClock.monotonic() - startMs) / 1000)
+    console.log(
+      `      ${wire.bytes} bytes in ${seconds} s; ${times.length} writes, median ${times[times.length >> 1]} ms, longest ${times.at(-1)} ms`,
+    )
+    expect(writes[0]?.bytes, 'the bytes of the link after the first write').to.be.below(wire.bytes * 0.8)
+    for (const path of [`/r${routes}/`, '/new0/', `/new${writes.length - 1}/`])
+      expect((await dataPlane.call(path)).status, path).to.equal(200)
+  })
+})
+
+async function timeWrite(controlPlane: NodeProcess, index: number): Promise<number> {
+  const startMs = systemClock.monotonic()
+  await writeToAll(controlPlane, 'POST /services/shop/routes', { paths: [`/new${index}/`] })
+  return systemClock.monotonic() - startMs
+}
