@@ -32,7 +32,7 @@ export function statusReport(
   const { version, pid, uptimeMs, workers, position, copy, link } = view.status
   const source = copy?.resumedMs === undefined ? '' : ' from its local copy'
   return [
-    `${nodeName(view)} serves${source}${describeLag(ownPosition(view))}.`,
+    `${nodeName(view)} serves${source}${describeLag(view)}.`,
     '',
     ...detailLines([
       [
@@ -59,10 +59,11 @@ export function describeLink({ link }: NodeStatus): string | undefined {
   return `It is a data plane, ${state}.`
 }
 
-function describeLag(own: MemberPosition | undefined): string {
-  const { lag = null, freshnessMs = null } = own ?? {}
-  if (lag === 0) return ' and has every change'
-  if (lag !== null) return `; it lacks ${lag} changes`
+function describeLag(view: NodeView): string {
+  const { lag = null, freshnessMs = null } = ownPosition(view) ?? {}
+  // A recent confirmation says nothing once the link is lost, since writes no longer wait for the node.
+  if (lag === 0 && !view.status.link?.failure) return ' and has every change'
+  if (lag) return `; it lacks ${lag} changes`
   return `; whether it has every change is not known (${describeFreshness(freshnessMs)})`
 }
 

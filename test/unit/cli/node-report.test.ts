@@ -67,6 +67,11 @@ describe('the node on a terminal', () => {
     expect(statusReport(linked, undefined, 'x')).to.include('  linked to  cp_192.0.2.1:7946')
   })
 
+  it('does not claim every change for a data plane that has just lost its link', () => {
+    const cutOff = { ...view, status: { ...view.status, link: { failure: { message: 'refused' } } } }
+    expect(statusReport(cutOff, undefined, 'x')[0]).to.include('whether it has every change is not known')
+  })
+
   it('says since when a node on its copy has not confirmed its state', () => {
     const status = { ...view.status, copy: { state: 'complete', resumedMs: 50_000 } as const }
     const members = [{ ...member, lag: null, freshnessMs: 45_000, copy: status.copy }]
