@@ -10,7 +10,6 @@ import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
-import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { curlSettings, expectShownOutput } from '../../support/manual/shown-output.ts'
 import { freePort } from '../../support/network/free-port.ts'
@@ -167,11 +166,10 @@ describe('guides of the manual', function () {
     it('gives the output of hybrid.md', async () => {
       try {
         await follow('hybrid.md')
-        await run(
-          `troop cluster force-leave --prune "$(cat ${workingDirAt(join(node.dir, 'work-edge')).nameFile})"`,
-        )
       } finally {
         await run('troop stop -c edge.yml || true; troop stop || true')
+        // Later guides count the members.
+        await run(`psql -d troop -c "delete from nodes where role = 'data_plane'"`)
         await node.configure({})
         await node.revive()
         await resetEntities()
