@@ -22,6 +22,12 @@ export interface WriteDelivery {
   readonly lagging: readonly string[]
 }
 
+/**
+ * Clients refuse a response with a header above 8,190 bytes (aiohttp), or a head above 16 KiB (Node), and a
+ * committed write would look as if it had failed. About a hundred names fit.
+ */
+const laggingCharactersMax = 8000
+
 export async function deliver(
   ctx: RouterContext,
   written: WriteResult,
@@ -46,5 +52,13 @@ export async function deliver(
 
 export function nameNodes(ctx: RouterContext, { applied, of, lagging }: WriteDelivery): void {
   ctx.set('X-Troop-Applied', `${applied}/${of}`)
-  if (lagging.length > 0) ctx.set('X-Troop-Lagging', lagging.join(', '))
+  if (lagging.length > 0) ctx.set('X-Troop-Lagging', listOf(lagging))
+}
+
+/** The names that do not fit are counted in a last item, e.g. `893 more`. */
+function listOf(names: readonly string[]): string {
+  const all = names.join(', ')
+  if (all.length <= laggingCharactersMax) return all
+  const listed = all.slice(0, all.lastIndexOf(', ', laggingCharactersMax))
+  return `${listed}, ${names.length - listed.split(', ').length} more`
 }

@@ -47,7 +47,8 @@ export function Delivered({
   const { position, applied, of, lagging, warnings, change } = delivery
   const ms = change && slowestMs(change)
   const reach = `On ${applied} of ${counted(of, 'node')}${ms === undefined ? '' : ` in ${duration(ms)}`}`
-  const names = listed(lagging.map(nodeName))
+  // The header lacks some names if very many nodes lag.
+  const names = listed(lagging.map(nodeName), 3, of - applied)
   const isOne = lagging.length === 1
   const lack = (
     <>

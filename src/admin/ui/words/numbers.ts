@@ -62,10 +62,12 @@ export function momentOf(at: number): string {
   return dayOf(at) === 'Today' ? minuteOf(at) : dayOf(at)
 }
 
-/** `a, b and c`; longer lists are cut. */
-export function listed(names: readonly string[], most = 3): string {
-  const parts =
-    names.length > most ? [...names.slice(0, most - 1), `${whole(names.length - most + 1)} more`] : names
+/**
+ * `a, b and c`; longer lists are cut.
+ * @param total  if `names` are only the first of more
+ */
+export function listed(names: readonly string[], most = 3, total = names.length): string {
+  const parts = names.length > most ? [...names.slice(0, most - 1), `${whole(total - most + 1)} more`] : names
   return [parts.slice(0, -1).join(', '), ...parts.slice(-1)].filter((part) => part).join(' and ')
 }
 

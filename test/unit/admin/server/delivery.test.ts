@@ -1,0 +1,24 @@
+import { expect } from 'chai'
+import { nameNodes } from '../../../../src/admin/server/delivery.ts'
+
+function laggingHeaderOf(count: number): { names: string[]; header: string } {
+  const names = Array.from({ length: count }, (_, i) => `gateway-${i}_data-plane_${'f'.repeat(32)}`)
+  const headers = new Map<string, string>()
+  nameNodes(headers as never, { applied: 1, of: count + 1, lagging: names })
+  return { names, header: headers.get('X-Troop-Lagging') ?? '' }
+}
+
+describe('X-Troop-Lagging', () => {
+  it('names each of a hundred nodes', () => {
+    const { names, header } = laggingHeaderOf(100)
+    expect(header.split(', ')).to.deep.equal(names)
+  })
+
+  it('stays readable for clients if a thousand nodes lag, and counts those that it leaves out', () => {
+    const { names, header } = laggingHeaderOf(1000)
+    expect(`X-Troop-Lagging: ${header}`.length).to.be.within(7900, 8190)
+    const listed = header.split(', ').slice(0, -1)
+    expect(listed).to.deep.equal(names.slice(0, listed.length))
+    expect(header).to.match(new RegExp(`, ${1000 - listed.length} more$`))
+  })
+})
