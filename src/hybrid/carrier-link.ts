@@ -21,8 +21,6 @@ const parcelPart = z.object({ part: z.string(), isLast: z.boolean() })
 
 export type Reply = Omit<z.infer<typeof reply>, 'parcel'>
 
-/** For the connection, its handshake and the hello. A round trip between continents takes 0.3 s. */
-const dialLimitMs = 3000
 const silenceHint = 'check the host and the port in cluster_control_plane, and the firewalls on the way'
 /** Pings find a dead link, and the carrier's pool bounds each statement. This only fits the longest scan. */
 const callLimitMs = 300_000
@@ -42,26 +40,30 @@ export class CarrierLink {
     this.#options = options
   }
 
-  /** @throws the errors of `StreamLayer.connect`, or the carrier's reason for a refusal */
+  /**
+   * @param limitMs  for the connection, its handshake and the hello
+   * @throws the errors of `StreamLayer.connect`, or the carrier's reason for a refusal
+   */
   static async dial(
     streams: Pick<StreamLayer, 'connect'>,
     address: Address,
+    limitMs: number,
     options: LinkOptions,
   ): Promise<CarrierLink> {
     const { promise, resolve, reject } = Promise.withResolvers<CarrierLink>()
     const onOpened = (stream: Duplex) => {
       const connection = openLink(stream, options)
       connection
-        .call(linkMethods.hello, { version: linkVersion }, dialLimitMs)
+        .call(linkMethods.hello, { version: linkVersion }, limitMs)
         .then((answer) => new CarrierLink(connection, welcome.parse(answer), options))
         .then(resolve, reject)
     }
     const attempt = streams.connect(address, { onOpened, onFailed: reject })
     const late = () =>
-      new LinkFailed(formatAddress(address), `does not answer within ${dialLimitMs} ms`, {
+      new LinkFailed(formatAddress(address), `does not answer within ${limitMs} ms`, {
         hint: silenceHint,
       })
-    return withTimeout(options.clock, dialLimitMs, promise, late).catch((error) => {
+    return withTimeout(options.clock, limitMs, promise, late).catch((error) => {
       attempt.abort()
       throw error
     })

@@ -34,6 +34,11 @@ export interface LinkFollower {
 }
 
 const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
+/**
+ * The limit of a dial begins with some round trips between continents, and doubles with each search that
+ * fails. Otherwise a control plane with a long queue of handshakes would only ever reach abandoned ones.
+ */
+const dialLimit = { initialMs: 3000, maxMs: 12_000 }
 
 export class Uplink {
   readonly #deps: UplinkDeps
@@ -134,7 +139,7 @@ export class Uplink {
     for (let attempt = 0; !this.#stopping.signal.aborted; attempt++) {
       this.#pause = new AbortController()
       const { signal } = this.#pause
-      if (!this.#isContent) await this.#search()
+      if (!this.#isContent) await this.#search(Math.min(dialLimit.initialMs * 2 ** attempt, dialLimit.maxMs))
       this.#firstSearch.resolve()
       if (this.#isContent) await whenAborted(signal)
       else await clock.sleep(backoffMs(attempt, retry, random), signal)
@@ -150,13 +155,13 @@ export class Uplink {
   }
 
   /** Tries each address once. It begins with a random one, which spreads the data planes. */
-  async #search(): Promise<void> {
+  async #search(dialLimitMs: number): Promise<void> {
     const { addresses, random } = this.#deps
     const first = Math.floor(random.fraction() * addresses.length)
     for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
       if (this.#isContent) return
       try {
-        await this.#tryCarrier(address)
+        await this.#tryCarrier(address, dialLimitMs)
       } catch (error) {
         this.#onFailed(address, error)
       }
@@ -171,11 +176,11 @@ export class Uplink {
     if (isNew) this.#deps.logger.warn('control plane not connected', { reason, hint })
   }
 
-  async #tryCarrier(address: Address): Promise<void> {
+  async #tryCarrier(address: Address, dialLimitMs: number): Promise<void> {
     const { streams, clock } = this.#deps
     let link: CarrierLink | undefined
     const isPresent = () => link !== undefined && link === this.#link
-    link = await CarrierLink.dial(streams, address, {
+    link = await CarrierLink.dial(streams, address, dialLimitMs, {
       clock,
       // A call can arrive on two links during a move, and must not run twice.
       handle: (method, params) => {
