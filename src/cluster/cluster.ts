@@ -335,9 +335,13 @@ export class Cluster {
       this.#setLease(undefined)
       this.#heartbeat?.writeSoon()
     }
-    this.#roster.onApplied(changes)
-    this.#peers.mesh?.onApplied(changes)
-    if (changes.length > 0) this.#options.receipts?.update()
+    const { mesh } = this.#peers
+    // A data plane calls no other node, so it need not remember them, or flush its receipt for each join.
+    if (mesh) {
+      this.#roster.onApplied(changes)
+      mesh.onApplied(changes)
+      if (changes.length > 0) this.#options.receipts?.update()
+    }
     const joined = changes.filter(isJoin).map((join) => ({ name: String(join.new?.name) }))
     if (joined.some(({ name }) => name === this.name)) this.#joins.onOwnJoin()
     else if (joined.some(isInMesh) && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()

@@ -58,6 +58,11 @@ export class Acknowledgements {
     return this.#change.promise
   }
 
+  /** Runs after each acknowledgement, so it must not sort a thousand names as `missing` does. */
+  isAnyMissing(counts: (name: string) => boolean): boolean {
+    return this.#missing.keys().some(counts)
+  }
+
   /** Sorted names. */
   get missing(): readonly string[] {
     return [...this.#missing.keys()].sort()

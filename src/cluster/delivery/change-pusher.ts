@@ -125,7 +125,7 @@ export class ChangePusher {
     }
     const start = clock.monotonic()
     const end = start + limitMs
-    while (clock.monotonic() < end && acknowledgements.missing.some((name) => isWorthAWait(name))) {
+    while (clock.monotonic() < end && acknowledgements.isAnyMissing(isWorthAWait)) {
       await waitAtMost(clock, pollIntervalMs, acknowledgements.changed())
       acknowledgements.removeLapsed(clock.monotonic() - start)
     }
