@@ -1,6 +1,7 @@
 // Carries out the calls of data planes on the carrier's own datastore.
 import { hash } from 'node:crypto'
 import { z } from 'zod'
+import type { Clock } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import type { Stamp } from '../base/stamp.ts'
@@ -47,6 +48,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   /** Returns why a datastore that answers cannot be used. */
   readonly fault: () => DatastoreAway | undefined
   readonly poolSize: number
+  readonly clock: Clock
 }
 
 export interface Schema {
@@ -57,6 +59,12 @@ export interface Schema {
 
 /** The result of each call. That of a scan is the last record of its parcel. */
 export type Results = { readonly [M in Method]: Awaited<ReturnType<ReturnType<typeof answersOf>[M]>> }
+
+/**
+ * Data planes poll at different moments, and a read of the head is so short that hardly any would share one.
+ * This gap bounds a carrier to 20 reads a second, and makes a proof of freshness at most this much older.
+ */
+const headGapMs = 50
 
 export class CarrierCalls {
   readonly #deps: CarrierCallsDeps
@@ -95,7 +103,7 @@ export class CarrierCalls {
 function answersOf(deps: CarrierCallsDeps) {
   const { log, eventPages, store, registry, cluster, notes, suspects } = deps
   const tables = new OfferedTables(deps)
-  const shared = new SharedReads()
+  const shared = new SharedReads(deps.clock)
   const { read, scan, ...lanes } = lanesOf(deps.poolSize)
   // A write cannot be withheld afterwards, so it must not begin if the datastore has changed during its wait.
   const write: Lane = (work) => {
@@ -128,7 +136,7 @@ function answersOf(deps: CarrierCallsDeps) {
     marks: () => shared.read('marks', deps.marks),
     'log.fetch': (applied) => cluster.log.answer(applied),
     // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
-    'log.head': () => shared.read('head', () => log.head()),
+    'log.head': () => shared.read('head', () => log.head(), headGapMs),
     'log.read': (applied, eventsMax) =>
       shared.read(`after ${applied.position} ${applied.digest} ${eventsMax}`, () =>
         read(() => log.read(applied, eventsMax ?? undefined)),

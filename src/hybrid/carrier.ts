@@ -9,9 +9,11 @@ import type { Address } from '../base/net/address.ts'
 import { RpcBusy, RpcClosed, RpcProtocol } from '../base/rpc/errors.ts'
 import type { RpcConnection } from '../base/rpc/rpc.ts'
 import type { Position } from '../base/stamp.ts'
+import { isJoin } from '../cluster/membership/joins.ts'
 import { isDataPlane } from '../cluster/membership/member.ts'
 import type { CarriedLinks } from '../cluster/relay/carried-links.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
+import type { LoggedChange } from '../event-log/event-pages.ts'
 import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
 import type { CarrierCalls } from './carrier-calls.ts'
@@ -67,6 +69,8 @@ export class Carrier {
   /** Data planes that have shared a read also share the parcel of its result. */
   readonly #packed = new WeakMap<object, Parcel>()
   #notice: Timer | undefined
+  /** The newest position that is worth a notice. */
+  #newsAt: Position = 0
   #isStopping = false
 
   constructor(deps: CarrierDeps) {
@@ -84,17 +88,16 @@ export class Carrier {
     this.#notifyAll(linkMethods.move, null)
   }
 
-  /** Tells the data planes of a change, or of a full reload. Not all changes are pushed. */
-  onApplied(): void {
-    const { clock, applied } = this.#deps
-    if (this.#sessions.size === 0 || this.#notice) return
-    // The newest position could be one whose push has only just begun.
-    const position = applied()
-    this.#notice = clock.after(noticeDelayMs, () => {
-      this.#notice = undefined
-      this.#notifyAll(linkMethods.position, position)
-      if (applied() !== position) this.onApplied()
-    })
+  /**
+   * Tells the data planes of a transaction, since not all are pushed. They find the joins of other data
+   * planes with their next poll: a notice would make all of them read the log ten times a second while a
+   * fleet starts.
+   * @param changes  undefined after a large transaction or a full reload
+   */
+  onApplied(changes?: readonly LoggedChange[]): void {
+    if (changes?.every(isJoinOfDataPlane)) return
+    this.#newsAt = this.#deps.applied()
+    this.#notifySoon()
   }
 
   /** Lets the data planes move first, so that no write names them. */
@@ -198,7 +201,22 @@ export class Carrier {
     return this.#packed.get(result)
   }
 
+  #notifySoon(): void {
+    if (this.#sessions.size === 0 || this.#notice) return
+    // A later position could be one whose push has only just begun.
+    const position = this.#newsAt
+    this.#notice = this.#deps.clock.after(noticeDelayMs, () => {
+      this.#notice = undefined
+      this.#notifyAll(linkMethods.position, position)
+      if (this.#newsAt !== position) this.#notifySoon()
+    })
+  }
+
   #notifyAll(method: string, params: unknown): void {
     for (const { link } of this.#sessions) link.notify(method, params)
   }
+}
+
+function isJoinOfDataPlane(change: LoggedChange): boolean {
+  return change.entity === 'nodes' && isJoin(change) && isDataPlane(String(change.new?.name))
 }

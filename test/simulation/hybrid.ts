@@ -93,6 +93,7 @@ export function carrierOf(
     isAway,
     fault: () => agent.datastoreFault,
     poolSize: 10,
+    clock,
     schema: unsimulated,
     countAll: unsimulated,
     marks: unsimulated,
@@ -110,7 +111,7 @@ export function carrierOf(
     clock,
     logger,
   })
-  agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
+  agent.events.watch({ apply: (changes) => carrier.onApplied(changes), onGap: () => carrier.onApplied() })
   return carrier
 }
 

@@ -531,7 +531,7 @@ export const mutations: readonly Mutation[] = [
   hybrid(
     'a carrier answers with a head that it has read before',
     'carrier-calls.ts',
-    "'log.head': () => shared.read('head', () => log.head()),",
+    "'log.head': () => shared.read('head', () => log.head(), headGapMs),",
     `'log.head': async () => {
       const known = shared.head
       log.head().then((head) => { shared.head = head }, () => {})

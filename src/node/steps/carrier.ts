@@ -33,7 +33,10 @@ export async function openCarrier(node: WithWorkers): Promise<void> {
     clock,
     logger,
   })
-  const watch = agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
+  const watch = agent.events.watch({
+    apply: (changes) => carrier.onApplied(changes),
+    onGap: () => carrier.onApplied(),
+  })
   life.resources.defer('positions for data planes', () => watch.end())
   life.resources
     .use('certificates of links', linkCertificates)
@@ -69,5 +72,6 @@ function createCalls(node: WithWorkers, database: Database): CarrierCalls {
     isAway: () => agent.isAway(),
     fault: () => agent.datastoreFault,
     poolSize: setup.config['postgres.pool_size'],
+    clock: node.services.clock,
   })
 }

@@ -61,6 +61,8 @@ async function link(parts: Record<string, unknown> = {}) {
     writer: () => ({ insert: async (table: string) => written.push(table) }),
     isAway: () => false,
     poolSize: 10,
+    // Reads of the head need no gap here.
+    clock: { sleep: async () => {} },
     ...parts,
   } as never)
   /** The carrier's ends, and all that it has sent. */
@@ -108,6 +110,7 @@ async function link(parts: Record<string, unknown> = {}) {
   uplink.start()
   return {
     clock,
+    carrier,
     gate,
     links,
     written,
@@ -276,6 +279,25 @@ describe('a carrier', () => {
     expect(await rejection(ask())).to.be.instanceOf(NoFreeConnection)
     await nextTurn()
     expect(running).to.equal(6)
+  })
+
+  it('tells its data planes of each change but the join of a data plane', async () => {
+    const { carrier, calls, uplink, clock } = await link()
+    const heard: unknown[] = []
+    uplink.subscribe((position) => heard.push(position))
+    const noticesOf = async (...changes: object[]) => {
+      await uplink.link()
+      carrier.onApplied(changes as never)
+      clock.advance(100)
+      // The answer follows a notice on the link.
+      await calls.call('log.head', [])
+      return heard.splice(0)
+    }
+    const join = { entity: 'nodes', old: null, new: { name, status: 'alive', life: null } }
+    expect(await noticesOf(join)).to.deep.equal([])
+    expect(await noticesOf(join, { ...join, entity: 'consumers' })).to.deep.equal([7])
+    expect(await noticesOf({ ...join, new: { ...join.new, name: 'hub_10.0.0.1:7946_1' } })).to.deep.equal([7])
+    expect(await noticesOf({ ...join, new: { name, status: 'left', life: 3 } })).to.deep.equal([7])
   })
 
   it('closes a silent link, and refuses another version of the protocol', async () => {
