@@ -19,6 +19,7 @@ const left = [
   'files',
   'fleet',
   'flood',
+  'followers',
   'footprint',
   'kong-import',
   'memory',

@@ -10,6 +10,7 @@ import type { Launch } from '../support/node/node-process.ts'
 import type { BenchOptions } from './bench.ts'
 import { type CostsPlan, type CostsTable, costsTables, measureCosts } from './fleet/costs.ts'
 import { type FaultsPlan, faultsHead, runFaults } from './fleet/faults.ts'
+import { compareWithMesh } from './fleet/hybrid.ts'
 import { withStage } from './fleet/stage.ts'
 
 interface Plan extends CostsPlan, FaultsPlan {
@@ -44,16 +45,17 @@ const toySize: Plan = {
   outageMs: 2000,
 }
 
-const parts = ['costs', 'faults']
+const usualParts = ['costs', 'faults']
+const parts = [...usualParts, 'hybrid']
 
-/** @throws if a gate of `faults` is not met; the message has all tables */
+/** @throws if a gate of `faults` or `hybrid` is not met; the message has all tables */
 export async function bench(options: BenchOptions): Promise<string> {
-  const { toy, quick, nodes, only = parts, against = [], report = () => {} } = options
+  const { toy, quick, nodes, only = usualParts, against = [], report = () => {} } = options
   const unknown = only.find((part) => !parts.includes(part))
-  if (unknown !== undefined) throw new Error(`--only: expected ${parts.join(' or ')}, got "${unknown}"`)
+  if (unknown !== undefined) throw new Error(`--only: expected ${parts.join(', ')}, got "${unknown}"`)
   const usual = toy ? toySize : quick ? quickly : full
   const plan = nodes === undefined ? usual : { ...usual, sizes: [nodes], faultsSize: nodes }
-  const fewest = only.includes('faults') ? 3 : 2
+  const fewest = only.every((part) => part === 'costs') ? 2 : 3
   if (plan.faultsSize < fewest) throw new Error(`--nodes: expected at least ${fewest}, got ${nodes}`)
 
   const sections = [`${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`]
@@ -66,8 +68,9 @@ export async function bench(options: BenchOptions): Promise<string> {
       how: { checkout: resolve(path) },
     }))
     if (only.includes('costs')) sections.push(...(await compareCosts([own, ...others], plan, report)))
-    if (only.includes('faults')) {
-      const { text, isPassed } = await checkFaults(own, plan, report)
+    for (const [part, check] of Object.entries({ faults: checkFaults, hybrid: checkHybrid })) {
+      if (!only.includes(part)) continue
+      const { text, isPassed } = await check(own, plan, report)
       sections.push(text)
       if (!isPassed) throw new Error(`a gate is not met\n\n${sections.join('\n\n')}`)
     }
@@ -119,6 +122,12 @@ async function checkFaults({ how }: Version, plan: Plan, report: Report) {
     text: `${plan.faultsSize} nodes under traffic and writes\n\n${table(rows)}\n\n${verdict}`,
     isPassed: breaches.length === 0,
   }
+}
+
+function checkHybrid({ how }: Version, plan: Plan, report: Report) {
+  return compareWithMesh({ size: plan.faultsSize, how }, plan, (name, head, row) =>
+    report(`${name}: ${labelled(head, row)}`),
+  )
 }
 
 /** Formats a row that is printed without its table. */

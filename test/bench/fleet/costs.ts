@@ -2,6 +2,7 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, mean, median, p50p99 } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { linkAddress } from '../../support/node/planes.ts'
 import { usageOf } from '../../support/usage.ts'
 import { readSentBytes, sentBetween } from './sent-bytes.ts'
 import type { Stage } from './stage.ts'
@@ -60,7 +61,7 @@ export async function measureCosts(
 
 async function measureStart(stage: Stage): Promise<string[]> {
   const beganMs = systemClock.monotonic()
-  const { cpuMs, failures } = await stage.add(stage.size)
+  const { cpuMs, failures } = await stage.fill()
   const readyMs = systemClock.monotonic() - beganMs
   if (failures.length > 0) {
     const held = `with up to ${mostConnections(stage)} connections`
@@ -73,7 +74,7 @@ async function measureStart(stage: Stage): Promise<string[]> {
 }
 
 async function measureIdle(stage: Stage, idleMs: number) {
-  const addresses = [...stage.serving].map((node) => node.clusterAddress)
+  const addresses = stage.writers.flatMap((node) => [node.clusterAddress, linkAddress(node)])
   const read = async () => ({
     sent: await readSentBytes(addresses),
     transactions: await stage.monitor.transactions(),
@@ -90,7 +91,8 @@ async function measureIdle(stage: Stage, idleMs: number) {
     String(median(connections)),
     String(Math.max(...connections)),
     ((after.transactions - before.transactions) / seconds).toFixed(1),
-    mean(cpuMsPerS).toFixed(1),
+    // The control planes come first, and are left out.
+    mean(cpuMsPerS.slice(stage.controlPlanes.length)).toFixed(1),
     (after.residentBytes / 1e6).toFixed(0),
     before.sent && after.sent
       ? (sentBetween(before.sent, after.sent) / seconds / stage.size).toFixed(0)

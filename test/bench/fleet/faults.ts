@@ -9,17 +9,21 @@ export interface FaultsPlan {
   readonly calmMs: number
   /** How long killed nodes and Postgres stay away. */
   readonly outageMs: number
+  /** Default: all. */
+  readonly faults?: readonly FaultName[]
 }
 
 /** Returns the reasons of the starts that gave up. */
 type Fault = (stage: Stage, plan: FaultsPlan) => Promise<readonly string[]>
 
-const faults: Readonly<Record<string, Fault>> = {
+const faults = {
   none: async () => [],
   'a third is killed': killThird,
   'all are replaced': replaceAll,
   'Postgres restarts': restartPostgres,
-}
+} satisfies Record<string, Fault>
+
+export type FaultName = keyof typeof faults
 
 export const faultsHead: readonly string[] = [
   'fault',
@@ -42,7 +46,7 @@ export async function runFaults(
   plan: FaultsPlan,
   add: (row: readonly string[]) => void,
 ): Promise<string[]> {
-  const { failures } = await stage.add(stage.size)
+  const { failures } = await stage.fill()
   if (failures.length > 0) return [`${failures.length} first starts gave up; the first: ${failures[0]}`]
   if (!(await stage.formed())) return ['The nodes started, but do not all list each other as alive.']
   const clients = new Clients(stage)
@@ -52,8 +56,8 @@ export async function runFaults(
   stage.verdicts.takeFalse()
   stage.monitor.takeConnections()
   try {
-    for (const [name, fault] of Object.entries(faults)) {
-      const outcome = await runFault(stage, clients, fault, plan)
+    for (const name of plan.faults ?? (Object.keys(faults) as FaultName[])) {
+      const outcome = await runFault(stage, clients, faults[name], plan)
       add([name, ...outcome.cells])
       breaches.push(...outcome.breaches.map((breach) => `Fault "${name}": ${breach}`))
     }
@@ -101,8 +105,9 @@ function tally(kinds: readonly string[]): string {
   return groups.map(([kind, { length }]) => `${length} × ${kind}`).join(', ') || '0'
 }
 
+/** The victims include the second control plane, if there is one. */
 async function killThird(stage: Stage, { outageMs }: FaultsPlan): Promise<readonly string[]> {
-  const victims = [...stage.serving].filter((_, i) => i % 3 === 2)
+  const victims = [...stage.serving].filter((_, i) => i % 3 === 1)
   await stage.end(victims, 'SIGKILL')
   await systemClock.sleep(outageMs)
   return (await stage.launch(victims)).failures

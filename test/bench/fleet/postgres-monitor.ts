@@ -1,8 +1,11 @@
 // Watches the connections and transactions of a database. The monitor keeps one connection, so it also sees a
 // full server. That connection is to another database, so its own work is not counted.
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { DatastoreAddress } from '../../support/node/node-process.ts'
+import { childrenCpuMs, threadsCpuMs } from '../../support/usage.ts'
 
 const sampleMs = 100
 const queryLimitMs = 30_000
@@ -35,6 +38,17 @@ export class PostgresMonitor {
   /** Counts the transactions so far, including those of one statement. */
   transactions(): Promise<number> {
     return this.#count('select xact_commit + xact_rollback as count from pg_stat_database where datname = $1')
+  }
+
+  /**
+   * Returns the CPU time of the server's processes so far, also of ended ones, but not of the monitor's own.
+   * @param dir  see `TestServer.dir`
+   */
+  async cpuMs(dir: string): Promise<number> {
+    const postmaster = Number.parseInt(await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8'), 10)
+    const { rows } = await this.#pool.query('select pid from pg_stat_activity where pid <> pg_backend_pid()')
+    const running = await Promise.all(rows.map(({ pid }) => threadsCpuMs(pid).catch(() => 0)))
+    return running.reduce((sum, ms) => sum + ms, await childrenCpuMs(postmaster))
   }
 
   async stop(): Promise<void> {

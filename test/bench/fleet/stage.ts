@@ -1,12 +1,14 @@
 // Many nodes with default settings on a Postgres of their own. Unlike in cluster/fleet.ts, nodes start all at
 // once, and a start that fails is a result.
+import { rm } from 'node:fs/promises'
 import { Agent } from 'node:http'
 import { systemClock, waitAtMost, withTimeout } from '../../../src/base/clock.ts'
 import { describeError } from '../../../src/base/errors.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { durable, type TestDatabase, type TestServer, testServer } from '../../support/datastore/postgres.ts'
-import { NodeGroup } from '../../support/node/node-group.ts'
+import { freeAddress } from '../../support/network/free-port.ts'
 import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
 import { ask, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
 import { usageOf } from '../../support/usage.ts'
 import { PostgresMonitor } from './postgres-monitor.ts'
@@ -15,6 +17,8 @@ import { Verdicts } from './verdicts.ts'
 export interface StageOptions {
   readonly size: number
   readonly how: Launch
+  /** With control planes, which count in `size`, all other nodes are data planes. Default: 0. */
+  readonly controlPlanes?: number
 }
 
 export interface Starts {
@@ -33,13 +37,16 @@ const pollMs = 250
 /** The kernel kills a node when the benchmark ends, even if the benchmark is killed. */
 const tiedToParent = ['setpriv', '--pdeathsig', 'KILL']
 
-/** Starts Postgres, hands a stage without nodes to `work`, and removes all processes afterwards. */
+/**
+ * Starts Postgres and the control planes, hands the stage to `work`, and removes all processes afterwards.
+ */
 export async function withStage<T>(options: StageOptions, work: (stage: Stage) => Promise<T>): Promise<T> {
   // Postgres allows 100 connections by default.
   const server = await testServer({ ...durable, max_connections: options.size < 100 ? '100' : '150' })
   try {
-    const stage = new Stage(server, await NodeGroup.make(await server.database()), options)
+    const stage = new Stage(server, await Planes.make(await server.database()), options)
     try {
+      await stage.startControlPlanes(options.controlPlanes ?? 0)
       return await work(stage)
     } finally {
       await stage.remove()
@@ -56,34 +63,68 @@ export class Stage {
   readonly verdicts = new Verdicts()
   /** The nodes that a load balancer would use: ready, and not told to end. */
   readonly serving = new Set<NodeProcess>()
+  /** Has the control planes, whether they run or not. */
+  readonly controlPlanes: NodeProcess[] = []
   /** The bound of a wait for the whole cluster. A crowd shares the cores, so the bound grows with it. */
   readonly limitMs: number
-  readonly #group: NodeGroup
+  readonly #planes: Planes
   readonly #how: Launch
   readonly #agent = new Agent({ keepAlive: true, timeout: requestLimitMs })
 
-  constructor(server: TestServer, group: NodeGroup, { size, how }: StageOptions) {
+  constructor(server: TestServer, planes: Planes, { size, how }: StageOptions) {
     this.size = size
     this.server = server
-    this.monitor = new PostgresMonitor(group.database)
+    this.monitor = new PostgresMonitor(planes.group.database)
     this.limitMs = 60_000 + size * 4000
-    this.#group = group
+    this.#planes = planes
     this.#how = { ...how, through: tiedToParent }
-    group.upstream.answer = (_, response) => response.writeHead(204).end()
+    planes.group.upstream.answer = (_, response) => response.writeHead(204).end()
   }
 
   get database(): TestDatabase {
-    return this.#group.database
+    return this.#planes.group.database
+  }
+
+  /** The settings that name the certificate of links. */
+  get certificate(): JsonObject {
+    return this.#planes.certificate
+  }
+
+  /** The serving nodes that have an Admin API. */
+  get writers(): NodeProcess[] {
+    return [...this.serving].filter((node) => !this.#planes.dataPlanes.includes(node))
+  }
+
+  /** The serving nodes that have a proxy. */
+  get proxies(): NodeProcess[] {
+    return [...this.serving].filter((node) => !this.controlPlanes.includes(node))
+  }
+
+  /** Each control plane keeps its port for data planes when it is launched again. */
+  async startControlPlanes(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const own = { role: 'control_plane', cluster: { data_plane_listen: await freeAddress() } }
+      const closed = { proxy_listen: 'off', proxy_listen_ssl: 'off' }
+      this.controlPlanes.push(await this.#prepare({ ...own, ...closed, ...this.certificate }))
+    }
+    const { failures } = await this.launch(this.controlPlanes)
+    if (failures.length > 0) throw new Error(`a control plane cannot start: ${failures[0]}`)
+  }
+
+  /** Adds the nodes that are missing from `size`. */
+  fill(): Promise<Starts> {
+    return this.add(this.size - this.serving.size)
   }
 
   /** Makes new nodes, and starts them all at once. */
   async add(count: number): Promise<Starts> {
-    const { host, port, user, password, database } = this.database
-    // Without the longer timeouts that tests have.
-    const settings = { postgres: { host, port, user, password, database }, admin_listen: '127.0.0.1:0' }
-    const { nodes } = this.#group
-    for (let i = 0; i < count; i++) nodes.push(await NodeProcess.prepare(this.database, settings, this.#how))
-    return this.launch(nodes.slice(-count))
+    const prepare = () =>
+      this.controlPlanes.length > 0
+        ? this.#planes.prepareDataPlane(this.controlPlanes, { cluster: {} }, this.#how)
+        : this.#prepare({})
+    const nodes: NodeProcess[] = []
+    for (let i = 0; i < count; i++) nodes.push(await prepare())
+    return this.launch(nodes)
   }
 
   /** Starts nodes that do not run, all at once. */
@@ -113,9 +154,9 @@ export class Stage {
     await Promise.all(endings)
   }
 
-  /** Waits until each serving node has listed all of them as alive. Returns false if that takes too long. */
+  /** Waits until each writer has listed all serving nodes as alive. Returns false if that takes too long. */
   formed(): Promise<boolean> {
-    const waiting = new Set(this.serving)
+    const waiting = new Set(this.writers)
     return this.eventually(async () => {
       for (const node of waiting) {
         const { body } = await this.ask(node.admin, '/cluster?status=alive')
@@ -129,9 +170,9 @@ export class Stage {
   /**
    * Returns false if `condition` has not held within `limitMs`. A condition that throws does not hold yet.
    */
-  async eventually(condition: () => Promise<boolean>): Promise<boolean> {
-    const endMs = systemClock.monotonic() + this.limitMs
-    const attempt = () => withTimeout(systemClock, this.limitMs, condition(), () => new Error('no result'))
+  async eventually(condition: () => Promise<boolean>, limitMs = this.limitMs): Promise<boolean> {
+    const endMs = systemClock.monotonic() + limitMs
+    const attempt = () => withTimeout(systemClock, limitMs, condition(), () => new Error('no result'))
     while (!(await attempt().catch(() => false))) {
       if (systemClock.monotonic() > endMs) return false
       await systemClock.sleep(pollMs)
@@ -141,12 +182,12 @@ export class Stage {
 
   /** Creates the service `shop`, to which the routes of a benchmark lead. */
   createService(): Promise<void> {
-    return this.put('/services/shop', { url: this.#group.upstream.url })
+    return this.put('/services/shop', { url: this.#planes.group.upstream.url })
   }
 
   /** Stores an entity that a benchmark needs, with as many attempts as that takes. */
   async put(path: string, body: JsonObject): Promise<void> {
-    const [node] = this.serving
+    const [node] = this.writers
     let status = 0
     const isStored = await this.eventually(async () => {
       status = (await this.write(node as NodeProcess, 'PUT', path, body)).status
@@ -171,9 +212,19 @@ export class Stage {
 
   /** Does not drop the database, since its server may be stopped, and is removed next. */
   async remove(): Promise<void> {
-    await Promise.all(this.#group.nodes.map((node) => node.remove()))
+    const { group, dataPlanes, dir } = this.#planes
+    await Promise.all([...group.nodes, ...dataPlanes].map((node) => node.remove()))
     this.#agent.destroy()
-    await Promise.all([this.monitor.stop(), this.#group.upstream.stop()])
+    await Promise.all([this.monitor.stop(), group.upstream.stop(), rm(dir, { recursive: true })])
+  }
+
+  /** Makes a node with Postgres, and without the longer timeouts that tests have. */
+  async #prepare(own: JsonObject): Promise<NodeProcess> {
+    const { host, port, user, password, database } = this.database
+    const settings = { postgres: { host, port, user, password, database }, admin_listen: '127.0.0.1:0' }
+    const node = await NodeProcess.prepare(this.database, { ...settings, ...own }, this.#how)
+    this.#planes.group.nodes.push(node)
+    return node
   }
 
   /** Returns the CPU time of the start. */
