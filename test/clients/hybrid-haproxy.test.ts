@@ -65,9 +65,11 @@ describe('data planes that reach their control planes through HAProxy', () => {
 
   /** Returns the control plane that carries a data plane, and then the other one. */
   async function carrierFirst({ output }: NodeProcess): Promise<[NodeProcess, NodeProcess]> {
-    const line = String(output.match(/linked to a control plane.*/g)?.at(-1))
+    const { carrier } = JSON.parse(String(output.match(/^.*linked to a control plane.*/gm)?.at(-1)))
     const [one, two] = controlPlanes as [NodeProcess, NodeProcess]
-    return line.includes(await nameOf(one)) ? [one, two] : [two, one]
+    const names = [await nameOf(one), await nameOf(two)]
+    expect(carrier).to.be.oneOf(names)
+    return carrier === names[0] ? [one, two] : [two, one]
   }
 
   it('reach neither Postgres nor each other', () => far.expectSeparated())
@@ -95,7 +97,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
         if (!namedBy(answer).includes(name)) stale.push(`${key} ${name}`)
     }
 
-    // Three callers work at once, so that the kill meets open writes.
+    // Three callers work at once, so that the kill can meet open writes.
     async function revokeAll(some: readonly string[]): Promise<void> {
       const queue = some.entries()
       const caller = async () => {
@@ -131,6 +133,9 @@ describe('data planes that reach their control planes through HAProxy', () => {
   })
 
   it('are named by no write while each control plane in turn quits and returns', async () => {
+    const lostLinks = () =>
+      far.planes.dataPlanes.map(({ output }) => output.match(/link to the control plane lost/g)?.length)
+    const lostBefore = lostLinks()
     for (let turn = 0; turn < 2; turn++) {
       const [carrier, other] = await carrierFirst(far.planes.dataPlanes[0] as NodeProcess)
       let hasEnded = false
@@ -148,8 +153,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
       await carrier.launch()
       await untilAllCurrent()
     }
-    for (const { output } of dataPlanes.values())
-      expect(output.match(/link to the control plane lost/g) ?? [], output).to.have.lengthOf.at.most(1)
+    expect(lostLinks()).to.deep.equal(lostBefore)
   })
 
   it('are named while they are cut off, and refuse the key once they are back', async () => {
