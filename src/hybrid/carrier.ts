@@ -169,6 +169,7 @@ export class Carrier {
   #receive(session: Session, method: string, params: unknown): void {
     if (!session.isWelcome) throw new RpcProtocol(`expected a hello first, got "${method}"`)
     if (method === linkMethods.introduce) this.#claim(session, introduction.parse(params))
+    else if (method === linkMethods.withdraw) session.release?.()
     else if (method === linkMethods.permitOrders) {
       session.permits ??= carryPermits(this.#deps.permits, session.link)
       session.permits.receive(params)

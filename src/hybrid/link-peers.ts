@@ -10,10 +10,16 @@ import type { RemoteCalls } from './remote-calls.ts'
 import type { Uplink } from './uplink.ts'
 
 export interface LinkPeersOptions {
-  readonly uplink: Pick<Uplink, 'introduce' | 'carrier'>
+  readonly uplink: Pick<Uplink, 'introduce' | 'withdraw' | 'carrier'>
   readonly calls: Pick<RemoteCalls, 'call'>
   readonly clock: Clock
 }
+
+/**
+ * Writes wait this long for the first load, which can take minutes on a slow link. After that they name the
+ * node at once, until it has loaded.
+ */
+const loadGraceMs = 1000
 
 export class LinkPeers implements Attachment {
   readonly mesh = undefined
@@ -22,6 +28,7 @@ export class LinkPeers implements Attachment {
   readonly #host: PeerHost
   #credentials: Credentials | undefined
   #self: Member | undefined
+  #hasWithdrawn = false
 
   constructor(options: LinkPeersOptions, host: PeerHost) {
     this.#options = options
@@ -70,14 +77,27 @@ export class LinkPeers implements Attachment {
   enter({ name, address, life }: PeerAddress): void {
     const { uplink, clock } = this.#options
     this.#self = { name, address, life, status: 'alive', incarnation: 0, sinceMs: clock.monotonic() }
-    uplink.introduce({ name, life }, (method, params) =>
-      this.#host.handle(uplink.carrier ?? '', method, params),
-    )
+    this.#introduce(this.#self)
+    if (this.#host.progress()) return
+    clock.after(loadGraceMs, () => {
+      this.#hasWithdrawn = !this.#host.progress()
+      if (this.#hasWithdrawn) uplink.withdraw()
+    })
   }
 
+  /** The first heartbeat follows the first load. */
   onHeartbeat({ credentials }: HeartbeatResult): void {
+    if (this.#hasWithdrawn && this.#self) this.#introduce(this.#self)
     if (credentials === null || credentials.id === this.#credentials?.id) return
     this.#credentials = credentials
     this.#host.onCredentialsChanged()
+  }
+
+  #introduce({ name, life }: Member): void {
+    const { uplink } = this.#options
+    this.#hasWithdrawn = false
+    uplink.introduce({ name, life }, (method, params) =>
+      this.#host.handle(uplink.carrier ?? '', method, params),
+    )
   }
 }

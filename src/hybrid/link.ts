@@ -11,6 +11,8 @@ export const linkMethods = {
   hello: 'link.hello',
   /** A notice of the data plane: calls to this name and generation shall come by this link. */
   introduce: 'link.introduce',
+  /** A notice of the data plane: it takes its introduction back. */
+  withdraw: 'link.withdraw',
   /** A call for the next part of a parcel. */
   part: 'link.part',
   /** A notice of the carrier: it has applied this position. */

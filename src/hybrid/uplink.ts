@@ -113,6 +113,12 @@ export class Uplink {
     this.#link?.connection.notify(linkMethods.introduce, self)
   }
 
+  /** Takes the introduction back, so that writes stop waiting for this node. */
+  withdraw(): void {
+    this.#self = undefined
+    this.#link?.connection.notify(linkMethods.withdraw, null)
+  }
+
   follow(follower: LinkFollower): void {
     this.#follower = follower
     follower.onLink(this.#link?.connection)

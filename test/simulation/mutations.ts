@@ -216,8 +216,8 @@ export const mutations: readonly Mutation[] = [
   one(
     'a push with a gap is acknowledged before the missing events are read',
     push,
-    'if (last && applier.pledge?.()) return',
-    'if (last) return',
+    "if (outcome === 'gap') await applier.waitForPosition(to, pullTimeoutMs, 'push')",
+    "if (outcome === 'gap') return { life: self().life, position: to, digest: events.at(-1)?.digest ?? '' }",
   ),
   one(
     'acknowledgements with a wrong digest count',

@@ -261,7 +261,7 @@ export class Oracle {
     const state = states.at(-1) as State
     const { position } = state
     const { name, life } = lives.at(-1) ?? { name: '', life: 0 }
-    this.restarts.onServing(node, state)
+    this.restarts.checkAcknowledged(node, state)
     const isResumed = !hasLoadedFromDatastore(this.#recordOf(node))
     if (isResumed) this.restarts.checkResumed(node, name, life, state)
     // Such a node needs no lease, and so may lack any write that it has not acknowledged.
@@ -280,7 +280,6 @@ export class Oracle {
     const applied = this.#recordOf(node).states.at(-1)
     // It may have moved to another history while the answer waited for the disk.
     if (state && applied && isAtOrAfter(applied, state)) this.restarts.onAcknowledged(node, state)
-    else if (state && node.servesSinceMs === undefined) this.restarts.onPledged(node, state)
   }
 
   /** A request is sent; tells what is to be called with its answer. */
@@ -786,9 +785,8 @@ export class Oracle {
 
   /** Whether a process that held this life when the write was there, or after that, has applied it. */
   #has(name: string, life: Position, state: State): boolean {
-    for (const [node, { lives, states }] of this.#records) {
+    for (const { lives, states } of this.#records.values()) {
       if (!lives.some((one) => one.name === name && one.life === life && one.toMs >= state.at)) continue
-      if (this.restarts.hasPledged(node, state)) return true
       if (states.some((applied) => applied === state || isAtOrAfter(applied, state))) return true
     }
     return false

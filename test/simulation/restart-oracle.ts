@@ -9,7 +9,6 @@ import type { World } from './world.ts'
 export class RestartOracle {
   readonly #world: World
   readonly #acknowledged = new Map<Directory, readonly State[]>()
-  readonly #pledged = new Map<Directory, readonly State[]>()
   readonly #complete: State[] = []
   #areLeasesBroken = false
 
@@ -26,22 +25,6 @@ export class RestartOracle {
 
   onAcknowledged({ directory }: SimulatedNode, state: State): void {
     this.#acknowledged.set(directory, [...(this.#acknowledged.get(directory) ?? []), state])
-  }
-
-  /** A node that does not serve yet has acknowledged a state that it lacks. */
-  onPledged({ directory }: SimulatedNode, state: State): void {
-    this.#pledged.set(directory, [...(this.#pledged.get(directory) ?? []), state])
-  }
-
-  hasPledged({ directory }: SimulatedNode, state: State): boolean {
-    return this.#pledged.get(directory)?.includes(state) ?? false
-  }
-
-  /** Pledges become acknowledgements when the node serves, unless the datastore has lost their states. */
-  onServing(node: SimulatedNode, serving: State): void {
-    const pledged = this.#pledged.get(node.directory) ?? []
-    for (const state of pledged) if (!this.#isLost(state)) this.onAcknowledged(node, state)
-    this.checkAcknowledged(node, serving)
   }
 
   onComplete(state: State): void {

@@ -25,11 +25,6 @@ export interface Applier {
    * such as a target. Returns undefined if there are none.
    */
   settle?(): Promise<void> | undefined
-  /**
-   * Returns true if this node still starts. It then serves nothing before it has all changes that are
-   * committed by now.
-   */
-  pledge?(): boolean
 }
 
 export interface PushTarget {
@@ -135,27 +130,19 @@ export class ChangePusher {
   }
 
   /**
-   * Applies a pushed transaction, or reads it from the log if events before it are missing. A node that still
-   * starts acknowledges at once, since its load can take minutes on a slow link.
+   * Applies a pushed transaction, or reads it from the log if events before it are missing.
    * @throws {NotReached} {ReceiptLate}
    */
   async receive(params: unknown): Promise<z.infer<typeof acknowledgement>> {
     const { to, events } = pushMessage.parse(params)
-    const { applier } = this.#deps
-    const last = events.at(-1)
-    if (!last || applier.offer(events) === 'gap') {
-      if (last && applier.pledge?.()) return this.#acknowledge(last)
-      await applier.waitForPosition(to, pullTimeoutMs, 'push')
-    }
+    const { applier, receipts, self } = this.#deps
+    const outcome = events.length > 0 ? applier.offer(events) : 'gap'
+    if (outcome === 'gap') await applier.waitForPosition(to, pullTimeoutMs, 'push')
     const settled = applier.settle?.()
     if (settled) await settled
     // A full reload may have skipped `to`. Then the applied position is acknowledged.
     const position = applier.digestAt(to) === undefined ? applier.applied().position : to
-    return this.#acknowledge({ position, digest: applier.digestAt(position) ?? applier.applied().digest })
-  }
-
-  async #acknowledge({ position, digest }: Stamp): Promise<z.infer<typeof acknowledgement>> {
-    const { receipts, self } = this.#deps
+    const digest = applier.digestAt(position) ?? applier.applied().digest
     if (receipts && !(await receipts.cover(position, pullTimeoutMs))) throw new ReceiptLate(position)
     return { life: self().life, position, digest }
   }

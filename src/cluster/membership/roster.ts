@@ -33,7 +33,7 @@ export interface Registration extends Generation, PeerAddress {
 }
 
 /** Registered nodes that this one has not met are worth a wait during this time after the start. */
-const unknownNodeWaitMs = 10_000
+export const unknownNodeWaitMs = 10_000
 /** A slower read of the registry is not awaited. It could add only nodes that the log has not shown yet. */
 const refreshLimitMs = 1000
 

@@ -115,7 +115,7 @@ export class Agent {
         refusesStale: cluster.staleness?.deadline !== undefined,
         copy: this.copy,
         catalog: () => this.catalog,
-        savedLife: () => (this.#startup.hasPledged ? undefined : this.cluster.savedLife),
+        savedLife: () => this.cluster.savedLife,
         clock,
         logger: copyLogger,
       })
@@ -143,7 +143,6 @@ export class Agent {
         digestAt: (position) => this.#follower.digestAt(position),
         contains: (stamp) => this.#follower.contains(stamp),
         settle: () => this.#settle(),
-        pledge: () => this.#startup.pledge(),
       },
       isAway: () => this.#pull.isAway(),
       revalidate: () => this.catalog.revalidate(),

@@ -63,8 +63,6 @@ export interface StartupDeps {
 
 /** Each attempt opens one connection to Postgres. */
 const retryMs = 500
-/** After this time the head is read again, since a restore may have removed the awaited position. */
-const catchUpMs = 5000
 
 const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'outcome-unknown'])
 
@@ -77,8 +75,6 @@ export class Startup {
    */
   #phase: 'catching-up' | 'reloading' | 'serving' = 'catching-up'
   #resumedAtMs: number | undefined
-  #isLoading = false
-  #hasPledged = false
 
   constructor(deps: StartupDeps) {
     this.#deps = deps
@@ -90,19 +86,6 @@ export class Startup {
   get resumedMs(): number | undefined {
     if (this.#resumedAtMs === undefined) return undefined
     return Math.round(this.#deps.clock.monotonic() - this.#resumedAtMs)
-  }
-
-  /**
-   * Returns true during the first load. The start then ends only with all changes that are committed by now.
-   */
-  pledge(): boolean {
-    this.#hasPledged ||= this.#isLoading
-    return this.#isLoading
-  }
-
-  /** True while the node may lack changes that it has acknowledged. It must leave no receipt meanwhile. */
-  get hasPledged(): boolean {
-    return this.#hasPledged
   }
 
   /** Resolves with the address bound for other nodes, once the node may serve. */
@@ -134,7 +117,6 @@ export class Startup {
     this.#requireRunning()
     const bound = await cluster.start(resources)
     await this.#load(steps)
-    while (this.#hasPledged) await this.#keepPledge(steps)
     resources.use('pull', pull).start()
     return bound
   }
@@ -156,30 +138,14 @@ export class Startup {
   /** The follower repeats a failed load by itself. */
   async #load({ onLoadStalled }: StartSteps): Promise<void> {
     const { follower, clock } = this.#deps
-    this.#isLoading = true
+    let isLoaded = false
     const loading = follower.start().then(() => {
-      this.#isLoading = false
+      isLoaded = true
     })
-    while (this.#isLoading) {
+    while (!isLoaded) {
       const { failure } = follower
       if (asStartDelay(failure)) await onLoadStalled?.(failure)
       await waitAtMost(clock, retryMs, loading)
-    }
-  }
-
-  /** A head that is read after the last pledge covers all of them, also if the log was restored meanwhile. */
-  async #keepPledge({ onLoadStalled }: StartSteps): Promise<void> {
-    const { cluster, follower, resumption } = this.#deps
-    try {
-      const sentAt = follower.applied()
-      const head = await cluster.log.head()
-      follower.checkHead(sentAt, head)
-      await follower.waitForPosition(head.position, catchUpMs)
-      this.#hasPledged = false
-      resumption?.receipts.update()
-    } catch (error) {
-      if (asStartDelay(error)) await onLoadStalled?.(error)
-      await this.#pause()
     }
   }
 

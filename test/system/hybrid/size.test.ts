@@ -1,13 +1,14 @@
 // Many data planes, and many routes on a slow link. TEST_FULL_SIZE=1 takes some minutes.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
+import { unknownNodeWaitMs } from '../../../src/cluster/membership/roster.ts'
 import { FarPlanes, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually } from '../../support/wait.ts'
 
 const { dataPlanes, routes, kilobitsPerSecond } = process.env.TEST_FULL_SIZE
   ? { dataPlanes: 30, routes: 100_000, kilobitsPerSecond: 2000 }
-  : { dataPlanes: 3, routes: 5000, kilobitsPerSecond: 1000 }
+  : { dataPlanes: 3, routes: 5000, kilobitsPerSecond: 400 }
 
 describe('hybrid mode at size', function () {
   if (process.env.TEST_FULL_SIZE) this.timeout(900_000)
@@ -30,7 +31,7 @@ describe('hybrid mode at size', function () {
     await writeToAll(controlPlane, 'POST /consumers', { username: 'ada' })
   })
 
-  it(`loads ${routes} routes over a slow link, while writes go on and name no node`, async function () {
+  it(`loads ${routes} routes over a slow link, while writes name the node and do not wait for it`, async function () {
     far = await FarPlanes.make(this, 1)
     await query(`
       set local troop.bulk = on;
@@ -43,23 +44,28 @@ describe('hybrid mode at size', function () {
     await far.network.throttle(0, kilobitsPerSecond)
     const dataPlane = await far.prepareDataPlane(controlPlane)
     const wire = far.wireOf(dataPlane)
+    // A node that has just started waits for every node that it has not met.
+    await systemClock.sleep(unknownNodeWaitMs)
 
     const startMs = systemClock.monotonic()
     let isLoaded = false
     const launched = dataPlane.launch().finally(() => {
       isLoaded = true
     })
+    launched.catch(() => undefined)
     await eventually(() => expect(wire.bytes).to.be.above(50_000))
     const writes: { ms: number; bytes: number }[] = []
     while (!isLoaded) writes.push({ ms: await timeWrite(controlPlane, writes.length), bytes: wire.bytes })
     await launched
+    await untilCurrent(controlPlane, 2)
+    await writeToAll(controlPlane, 'POST /consumers', { username: 'ada' })
 
     const times = writes.map(({ ms }) => Math.round(ms)).sort((a, b) => a - b)
     const seconds = Math.round((systemClock.monotonic() - startMs) / 1000)
     console.log(
       `      ${wire.bytes} bytes in ${seconds} s; ${times.length} writes, median ${times[times.length >> 1]} ms, longest ${times.at(-1)} ms`,
     )
-    expect(writes[0]?.bytes, 'the bytes of the link after the first write').to.be.below(wire.bytes * 0.8)
+    expect(writes[1]?.bytes, 'the bytes of the link after two writes').to.be.below(wire.bytes * 0.8)
     for (const path of [`/r${routes}/`, '/new0/', `/new${writes.length - 1}/`])
       expect((await dataPlane.call(path)).status, path).to.equal(200)
   })
@@ -67,6 +73,10 @@ describe('hybrid mode at size', function () {
 
 async function timeWrite(controlPlane: NodeProcess, index: number): Promise<number> {
   const startMs = systemClock.monotonic()
-  await writeToAll(controlPlane, 'POST /services/shop/routes', { paths: [`/new${index}/`] })
+  const { status, headers } = await controlPlane.askGateway('POST', '/services/shop/routes', {
+    paths: [`/new${index}/`],
+  })
+  expect(status).to.equal(201)
+  if (index === 0) expect(headers.get('x-troop-lagging')).to.include('_data-plane_')
   return systemClock.monotonic() - startMs
 }

@@ -196,21 +196,6 @@ describe('the change pusher', () => {
     }
   })
 
-  it('acknowledges at once while the node starts, but only after its receipt allows that', async () => {
-    const covered: number[] = []
-    const applier = {
-      offer: () => 'gap',
-      pledge: () => true,
-      waitForPosition: () => Promise.reject(new Error('still loading')),
-    } as unknown as ChangePusherDeps['applier']
-    const receipts = { cover: async (position: number) => covered.push(position) === 1 }
-    const { push } = make(acknowledging({}), { applier, receipts })
-    expect(await push.receive({ to: 7, events: [event] })).to.deep.equal({ life: 1, position: 7, digest })
-    expect(await push.receive({ to: 7, events: [event] }).catch(String)).to.include('ReceiptLate')
-    // Without events, the node does not know the digest.
-    expect(await push.receive({ to: 7, events: [] }).catch(String)).to.include('still loading')
-  })
-
   it('acknowledges the applied position after a reload skipped the change', async () => {
     const { push } = make(acknowledging({}))
     const pushed = (to: number) => push.receive({ to, events: [{ ...event, position: to, first: to }] })

@@ -52,38 +52,6 @@ describe('Startup', () => {
     })
   }
 
-  it('ends only with a head that was read after its pledges, and pledges only during the load', async () => {
-    const steps: unknown[] = []
-    const heads = [new DatastoreAway(undefined), { position: 9 }]
-    const startup: Startup = new Startup({
-      cluster: {
-        start: async () => steps.push({ pledges: startup.pledge() }),
-        log: { head: async () => (heads.length > 1 ? Promise.reject(heads.shift()) : heads[0]) },
-      },
-      follower: {
-        start: async () => steps.push({ pledges: startup.pledge() }),
-        applied: () => ({ position: 7 }),
-        checkHead: () => {},
-        waitForPosition: async (awaited: number) =>
-          steps.push({ awaited, pledges: startup.pledge(), owes: startup.hasPledged }),
-      },
-      resumption: {
-        receipts: { former: async () => undefined, update: () => steps.push({ owes: startup.hasPledged }) },
-      },
-      pull: { start() {}, stop() {} },
-      clock: { sleep: async () => {}, after: () => ({ cancel() {} }) },
-      logger: silentLogger,
-    } as unknown as StartupDeps)
-    await startup.run(new CleanupStack(), { onLoadStalled: async (error) => void steps.push(codeOf(error)) })
-    expect(steps).to.deep.equal([
-      { pledges: false },
-      { pledges: true },
-      'datastore-away',
-      { awaited: 9, pledges: false, owes: true },
-      { owes: false },
-    ])
-  })
-
   it('gives up after an error that would come again', async () => {
     for (const error of [
       new TypeError('a mistake of the node'),
