@@ -122,14 +122,15 @@ export class ClusterQuery {
       this.ask('report', undefined, { isReport: true }),
     ])
     const reportByName = new Map(
-      [...reports].flatMap(([name, answer]) =>
-        'error' in answer ? [] : [[name, nodeReport.parse(answer.value)] as const],
-      ),
+      [...reports].flatMap(([name, answer]) => {
+        const report = 'value' in answer ? parseReport(name, answer.value) : undefined
+        return report ? [[name, report] as const] : []
+      }),
     )
-    const newest = [...reportByName.values()].reduce<Stamp>(
-      (most, report) => (report.position > most.position ? report : most),
-      head,
-    )
+    // A data plane that claims a later position must not make all other nodes seem to lag.
+    const newest = [...reportByName]
+      .filter(([name]) => !isDataPlane(name) || name === this.#deps.self())
+      .reduce<Stamp>((most, [, report]) => (report.position > most.position ? report : most), head)
     const isNewestKnown = head !== noHead || this.#deps.assumesNoLag === true
     const rowByName = new Map(rows.map((row) => [row.name, row]))
     const members = this.#deps.members().map(({ name, address, status }): MemberPosition => {
@@ -260,6 +261,13 @@ export class ClusterQuery {
 
 const unknownNode = 'this node does not know it'
 const silentNode = 'it does not answer'
+
+/** Returns undefined for an invalid report, which must not hide those of the other nodes. */
+function parseReport(name: string, value: unknown): NodeReport | undefined {
+  const { data } = nodeReport.safeParse(value)
+  // The Admin UI links to `adminUrl`, and a data plane has no Admin API.
+  return data?.load && isDataPlane(name) ? { ...data, load: { ...data.load, adminUrl: null } } : data
+}
 
 async function toReply(answer: Promise<unknown>): Promise<NodeReply> {
   try {

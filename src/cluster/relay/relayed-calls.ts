@@ -112,7 +112,9 @@ export function forwardCalls(
     void callAny(linksOf(receiver), method, params, timeoutMs)
       .then((result) => caller.notify(relayMethods.reply, { id, result }))
       .catch((failure) => {
-        const error = { code: codeOf(failure) ?? 'internal', message: describeError(failure).slice(0, 1000) }
+        // The data plane chooses both texts, and a notice that exceeds a frame would throw.
+        const code = (codeOf(failure) ?? 'internal').slice(0, 64)
+        const error = { code, message: describeError(failure).slice(0, 1000) }
         caller.notify(relayMethods.reply, { id, error })
       })
   }

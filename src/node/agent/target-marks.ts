@@ -66,7 +66,7 @@ export class TargetMarks {
     await this.#monitor.settle()
     if (readCollected) {
       const adopted = readCollected().then(
-        (list) => this.#applyAll(list),
+        (list) => this.#applyAll(parseMarks(list)),
         () => {},
       )
       return waitAtMost(clock, 2 * adoptMs, adopted)
@@ -78,7 +78,7 @@ export class TargetMarks {
   }
 
   /** Returns the verdicts by hand of all nodes, for a data plane that starts. */
-  async collect(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<unknown[]> {
+  async collect(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<TargetMark[]> {
     return [...(await readLists(cluster)).values()].flat()
   }
 
@@ -90,8 +90,8 @@ export class TargetMarks {
     return lists.size > 0
   }
 
-  #applyAll(list: unknown): void {
-    for (const mark of z.array(targetMark).safeParse(list).data ?? []) this.#apply(mark)
+  #applyAll(list: readonly TargetMark[]): void {
+    for (const mark of list) this.#apply(mark)
   }
 
   #apply({ upstream, target, address, isHealthy }: TargetMark): object {
@@ -107,7 +107,7 @@ export class TargetMarks {
 }
 
 /** Returns the replies by the name of the node. */
-async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map<string, unknown>> {
+async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map<string, TargetMark[]>> {
   const oldest = cluster
     .members()
     .filter((member) => !isInMesh(member) && member.status === 'alive')
@@ -115,5 +115,11 @@ async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map
     .slice(0, dataPlanesAsked)
   const only = (node: { name: string }) => isInMesh(node) || oldest.some(({ name }) => name === node.name)
   const replies = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs, only })
-  return new Map([...replies].flatMap(([name, reply]) => ('value' in reply ? [[name, reply.value]] : [])))
+  return new Map(
+    [...replies].flatMap(([name, reply]) => ('value' in reply ? [[name, parseMarks(reply.value)]] : [])),
+  )
+}
+
+function parseMarks(list: unknown): TargetMark[] {
+  return z.array(targetMark).safeParse(list).data ?? []
 }

@@ -75,6 +75,23 @@ describe('the cluster query', () => {
     })
   })
 
+  it('believes a data plane neither the head nor an Admin API, and lists one whose report is invalid', async () => {
+    const load = { adminUrl: 'https://other.test', proxyPort: 80, openRequests: 0, requests: 0, errors: 0 }
+    const reports: Record<string, unknown> = {
+      'ahead_data-plane_1': { ...deps.report(), position: 1000, load },
+      'invalid_data-plane_2': 7,
+    }
+    const all = () => ['self', ...Object.keys(reports)].map((name) => member(name, 'alive'))
+    const { head, members } = await new ClusterQuery({
+      ...deps,
+      members: all,
+      roster: rosterWith({ members: all, rows: async () => all().map(({ name }) => row(name)) }),
+      peer: (name) => ({ life: 1, call: async () => reports[name] }),
+    }).positions()
+    expect([head, ...members.map(({ freshnessMs }) => freshnessMs)]).to.deep.equal([1, 0, 0, null])
+    expect(members[1]?.load).to.deep.equal({ ...load, adminUrl: null })
+  })
+
   it('counts the nodes of the last read after a second if the registry hangs', async () => {
     const clock = new ManualClock()
     const reads = [Promise.resolve(rows)]

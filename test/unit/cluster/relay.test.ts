@@ -1,8 +1,11 @@
 // The relays of a carrier and of a writer. Either side can see a new connection that the other does not see.
 import { expect } from 'chai'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
+import { RemoteError } from '../../../src/base/rpc/errors.ts'
+import { encodeFrame } from '../../../src/base/rpc/wire.ts'
 import { CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
 import { Relay } from '../../../src/cluster/relay/relay.ts'
+import { frameBytesMax } from '../../../src/cluster/transport/transport.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const edge = 'edge_data-plane_1'
@@ -22,6 +25,7 @@ function pair() {
       life: 1,
       closed: new Promise(() => {}),
       notify(method: string, params: unknown) {
+        encodeFrame({ method, params }, frameBytesMax)
         const sender = peers[name === 'carrier' ? 'writer' : 'carrier']
         if (!wire.losesNotices && peers[name] === peer) relays[name].receive(sender as never, method, params)
         return true
@@ -34,7 +38,8 @@ function pair() {
     peers.carrier = peerOf('carrier')
     relays.writer.onPeer('carrier')
   }
-  const carry = () => links.add({ name: edge, life: 7, call: async (method) => `${method} answered` })
+  const carry = (call = async (method: string) => `${method} answered`) =>
+    links.add({ name: edge, life: 7, call })
   return { clock, wire, writer: relays.writer, reconnect, carry }
 }
 
@@ -60,5 +65,22 @@ describe('the relay', () => {
     carry()
     reconnect()
     expect(await writer.peer(edge)?.call('push', {}, 1000)).to.equal('push answered')
+  })
+
+  it('returns an error for an answer or an error of a data plane that fills a frame', async () => {
+    const long = 'x'.repeat(frameBytesMax - 20)
+    for (const call of [
+      async () => long,
+      () => Promise.reject(new RemoteError({ code: long, message: '' })),
+    ]) {
+      const { writer, carry } = pair()
+      carry(call)
+      expect(
+        await writer
+          .peer(edge)
+          ?.call('push', {}, 1000)
+          .catch((error) => error),
+      ).to.be.instanceOf(RemoteError)
+    }
   })
 })

@@ -100,7 +100,9 @@ export function Time({
   readonly at: number
   readonly format?: (at: number) => string
 }) {
-  const utc = new Date(at).toISOString()
+  // A node can report a time that no date has, and `toISOString` would throw.
+  const utc: string | null = new Date(at).toJSON()
+  if (utc === null) return null
   return (
     <time dateTime={utc} title={`${utc.slice(0, 19).replace('T', ' ')} UTC`}>
       {format(at)}
