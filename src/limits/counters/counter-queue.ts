@@ -1,6 +1,7 @@
 // Counts the batches of all workers in the datastore. The queue runs one statement at a time and collects
 // further batches for the next one.
 import type { Clock } from '../../base/clock.ts'
+import { DatastoreError } from '../../datastore/postgres/errors.ts'
 import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
@@ -55,6 +56,7 @@ export class CounterQueue {
 
   /** Takes at least one batch, and as many as fit into a statement. */
   #next(): Batch[] {
+    if (this.#queue[0]?.isAlone) return this.#queue.splice(0, 1)
     let requests = 0
     const beyond = this.#queue.findIndex((batch) => {
       requests += batch.requests.length
@@ -77,7 +79,11 @@ export class CounterQueue {
         first += requests.length
       }
     } catch (cause) {
-      rejectAll(batches, new CountersAway('the datastore did not count the requests', cause))
+      // The invalid batch of one data plane must not fail those of the others. If the batches have several
+      // tables, those before the failed one are counted twice.
+      if (batches.length > 1 && !this.#isLate && isInvalidInput(cause))
+        this.#queue.unshift(...batches.map((batch) => ({ ...batch, isAlone: true })))
+      else rejectAll(batches, new CountersAway('the datastore did not count the requests', cause))
     } finally {
       timer.cancel()
       this.#isLate = false
@@ -89,6 +95,13 @@ interface Batch {
   readonly requests: readonly CountRequest[]
   readonly resolve: (results: readonly CountResult[]) => void
   readonly reject: (error: unknown) => void
+  /** True if the batch gets a statement of its own. */
+  readonly isAlone?: boolean
+}
+
+/** The classes of SQLSTATE are those of invalid data, violated constraints and exceeded sizes. */
+function isInvalidInput(error: unknown): boolean {
+  return error instanceof DatastoreError && /^(22|23|54)/.test(error.sqlState ?? '')
 }
 
 function rejectAll(batches: readonly Batch[], error: CountersAway): void {
