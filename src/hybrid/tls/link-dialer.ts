@@ -1,7 +1,13 @@
 // Opens the links of a data plane: mutual TLS 1.3, perhaps through a proxy, and a cause for each failure.
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
+import {
+  checkServerIdentity,
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
@@ -26,6 +32,8 @@ const portHint = 'name the port of cluster.data_plane_listen (8005) in cluster_c
 const foreign =
   'is no control plane of Troop, but a Kong, Konnect, a port for HTTPS, or a load balancer that ends TLS'
 const foreignHint = `${portHint}, and let load balancers pass TCP on; a data plane cannot link to Kong`
+const balancerHint =
+  'a load balancer on the way must reach a control plane, and must not send the PROXY protocol'
 const certificateHint = 'see docs/reference/hybrid.md#certificates'
 
 export class LinkDialer implements Pick<StreamLayer, 'connect'> {
@@ -60,13 +68,15 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
 
   async #dial(address: Address, signal: AbortSignal): Promise<TLSSocket> {
     const where = formatAddress(address)
-    const name = this.#options.serverName ?? address.host
+    // SNI has no place for a final dot, nor for an address (RFC 6066, 3).
+    const name = (this.#options.serverName ?? address.host).replace(/\.$/, '')
     const tunnel = await this.#openTunnel(where, signal)
     const socket = connect({
       ...address,
       ...(tunnel && { socket: tunnel }),
-      // SNI has no place for an address (RFC 6066, 3).
       ...(isIP(name) === 0 && { servername: name }),
+      // Without SNI, Node would look for the dialled host.
+      checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
       secureContext: this.#context,
       ALPNProtocols: [linkProtocol],
       rejectUnauthorized: false,
@@ -117,6 +127,8 @@ function dialFailure(where: string, cause: Error): LinkFailed {
     return new LinkFailed(where, 'speaks no TLS, so it is another port, such as the Admin API', {
       hint: portHint,
     })
+  if (code === 'ECONNRESET')
+    return new LinkFailed(where, 'has closed the connection during the handshake', { hint: balancerHint })
   // The port of the mesh has no certificate.
   if (code.includes('HANDSHAKE_FAILURE'))
     return new LinkFailed(where, 'shows no certificate, so it is another port, such as cluster_listen', {

@@ -7,6 +7,7 @@ import { codeOf } from '../../base/errors.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
+import { parentOf } from '../../base/node-internals/tls-socket.ts'
 import { listen } from '../../base/os/port.ts'
 import { addressOf, PendingHandshakes } from '../../cluster/transport/pending-handshakes.ts'
 import type { LinkListener } from '../carrier.ts'
@@ -22,7 +23,7 @@ export interface LinkServerOptions {
 }
 
 /** All data planes of another control plane can arrive at once, and a far one needs a second to its hello. */
-const handshakesMax = 1024
+export const handshakesMax = 1024
 
 /** Kong's data planes ask for a WebSocket, and log the status line of a refusal. */
 const notHttp = 'This port takes only the data planes of Troop'
@@ -80,7 +81,7 @@ export class LinkServer implements LinkListener {
     }
     this.#trust = trust
     this.#open.closeRefused(trust, clock.now(), (socket, reason) =>
-      logger.warn('link of a data plane ended', { from: addressOf(socket), reason }),
+      logger.warn('link of a data plane ended', { from: peerOf(socket), reason }),
     )
   }
 
@@ -99,11 +100,12 @@ export class LinkServer implements LinkListener {
   }
 
   #admit(socket: TLSSocket): void {
-    const from = addressOf(socket)
+    const from = peerOf(socket)
     socket.on('error', () => {})
     if (socket.alpnProtocol !== linkProtocol) {
-      this.#logRefusal('protocol', from, 'it is no data plane of Troop; those of Kong cannot link to Troop')
-      return void socket.resume().end(httpRefusal)
+      const reason = 'it is no data plane of Troop; those of Kong cannot link to Troop'
+      // A load balancer that only checks the handshake sends nothing.
+      return void socket.once('data', () => this.#logRefusal('protocol', from, reason)).end(httpRefusal)
     }
     const other = this.#trust.admit(socket, this.#options.clock.now())
     if (typeof other === 'string') {
@@ -118,8 +120,11 @@ export class LinkServer implements LinkListener {
   /** Probes of load balancers connect and close, which is not worth a line. */
   #onFailed(error: Error, socket: TLSSocket): void {
     const code = codeOf(error) ?? ''
+    const reason = code.includes('WRONG_VERSION_NUMBER')
+      ? 'it does not begin with TLS; a load balancer must not send the PROXY protocol to this port'
+      : `its handshake is not that of a data plane (${code})`
     if (code.startsWith('ERR_SSL_') && !code.includes('EOF'))
-      this.#logRefusal('handshake', addressOf(socket), `its handshake is not that of a data plane (${code})`)
+      this.#logRefusal('handshake', peerOf(socket), reason)
     socket.destroy()
   }
 
@@ -132,4 +137,9 @@ export class LinkServer implements LinkListener {
       this.#options.logger.warn('link refused', { from, reason, sinceLastLine: keptBack + 1 }),
     )
   }
+}
+
+/** The TCP socket remembers the address, which the system no longer tells after a reset. */
+function peerOf(socket: TLSSocket): string {
+  return addressOf(parentOf(socket))
 }

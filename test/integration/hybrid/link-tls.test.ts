@@ -3,17 +3,18 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer } from 'node:http'
 import { createServer as createHttpsServer, get } from 'node:https'
-import type { AddressInfo, Server } from 'node:net'
+import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { connect as connectTls, createServer as createTlsServer } from 'node:tls'
 import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { describeError } from '../../../src/base/errors.ts'
 import type { Address } from '../../../src/base/net/address.ts'
 import { createPskServer } from '../../../src/cluster/transport/tls.ts'
-import { LinkServer } from '../../../src/hybrid/tls/link-server.ts'
+import { handshakesMax, LinkServer } from '../../../src/hybrid/tls/link-server.ts'
 import { LinkCertificates } from '../../../src/node/host/link-certificates.ts'
 import { createUplink } from '../../../src/node/host/uplink-options.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
@@ -215,8 +216,56 @@ describe('the TLS of a link', () => {
       })
       const [response] = await nextEvent(request, 'response')
       expect(response.resume().statusMessage).to.include('only the data planes of Troop')
-      expect(lines.join()).to.include('those of Kong cannot link to Troop')
+      await eventually(() => expect(lines.join()).to.include('those of Kong cannot link to Troop'))
       expect(streams).to.have.lengthOf(0)
+    })
+
+    it('logs no health check, and names the PROXY protocol of a load balancer at both ends', async () => {
+      const files = shared()
+      const { address } = await controlPlane(files)
+      for (const check of [connect(address), connectTls({ ...address, rejectUnauthorized: false })])
+        await nextEvent(check.resume().end(), 'close')
+      const balancer = createServer((client) => {
+        const server = connect(address).on('error', () => client.destroy())
+        server.write('PROXY TCP4 192.0.2.1 192.0.2.2 40000 8005\r\n')
+        client
+          .on('error', () => {})
+          .pipe(server)
+          .pipe(client)
+      })
+      const edge = await dataPlane(files)
+      const { hint } = await edge.dial(await listening(balancer)).catch((error) => error)
+      expect(hint).to.include('must not send the PROXY protocol')
+      expect(lines).to.have.lengthOf(1)
+      expect(lines[0]).to.match(/127\.0\.0\.1:\d+.*must not send the PROXY protocol/)
+    })
+
+    it('admits a data plane while silent connections take all places for handshakes @slow', async () => {
+      const files = shared()
+      const [{ address }, edge] = [await controlPlane(files), await dataPlane(files)]
+      const silent = Array.from({ length: handshakesMax }, () => connect(address).on('error', () => {}))
+      await Promise.all(silent.map((socket) => nextEvent(socket, 'connect')))
+      await edge.dial(address)
+      await eventually(() => expect(silent.filter(({ destroyed }) => destroyed)).to.have.lengthOf(1))
+      expect(lines.join()).to.include(`${handshakesMax} handshakes are under way`)
+    })
+
+    it('names the server without the final dot of its host', async () => {
+      const files = shared()
+      const names: string[] = []
+      const server = createTlsServer({
+        ...files,
+        SNICallback: (name, done) => names.push(name) && done(null),
+      })
+      const edge = await dataPlane(files)
+      const { dialer } = createUplink(
+        { ...edge.config, cluster_server_name: 'hub.test.' },
+        edge.certificates.trust,
+        { clock, logger, random: seededRandom(1) },
+      )
+      const address = await listening(server)
+      await new Promise((onFailed) => dialer.connect(address, { onOpened() {}, onFailed }))
+      expect(names).to.deep.equal(['hub.test'])
     })
 
     it('dials through the outgoing proxy, and names its refusal', async () => {
@@ -277,6 +326,16 @@ describe('the TLS of a link', () => {
       expect(await failureOf(withoutAuthority, { ...named, TROOP_CLUSTER_MTLS: 'pki' } as never)).to.match(
         /is not trusted: .* not signed by/,
       )
+    })
+
+    it('looks for an address in cluster_server_name, and not for the dialled one', async () => {
+      const certified = async (ip: string) => {
+        const issued = issuing.issue('/CN=hub', { by: root, extensions: [`subjectAltName=IP:${ip}`] })
+        return (await controlPlane({ ...issued, ca: root.cert })).address
+      }
+      const edge = await dataPlane(leaf('edge'), { TROOP_CLUSTER_SERVER_NAME: '192.0.2.1' })
+      await edge.dial(await certified('192.0.2.1'))
+      expect(await edge.failure(await certified(host))).to.include('is for another name')
     })
 
     it('works with two authorities that have signed each other', async () => {
