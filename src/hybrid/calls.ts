@@ -8,11 +8,15 @@ const position = z.int().nonnegative()
 const stamp = z.object({ position, digest: z.string().length(64) })
 /** The name of a table, a column or a lookup. `OfferedTables` checks it against the carrier's entities. */
 const word = z.string().max(255)
-const nodeName = word.refine(isDataPlane, 'expected the name of a data plane')
+/** Names appear in `X-Troop-Lagging` and on terminals, and take one byte a character in the mesh's frames. */
+export const nodeName = word
+  .refine(isDataPlane, 'expected the name of a data plane')
+  .regex(/^[\w.-]*$/, 'expected only letters, digits, ".", "-" and "_" in the name of a data plane')
+const printable = z.string().regex(/^[!-~]{0,64}$/)
 const identity = z.object({
   name: nodeName,
-  address: z.string().max(64),
-  version: z.string().max(64),
+  address: printable,
+  version: printable,
   ttlSeconds: z.int32().min(60),
   refusesAfterMs: z.int32().nonnegative().nullable(),
 })
@@ -35,6 +39,11 @@ const texts = z.array(z.string().max(255)).max(1000)
 const suspects = z
   .object({ columns: z.array(word).max(100), texts: texts.max(20), otherNameThan: texts.exactOptional() })
   .refine(({ columns, texts, otherNameThan }) => columns.length * texts.length > 0 || otherNameThan)
+/** Each mention of a table can yield thousands of rows. */
+const suspectTables = z
+  .array(z.tuple([word, suspects]))
+  .max(1000)
+  .refine((all) => new Map(all).size === all.length, 'expected each table once')
 const amount = z.number().nonnegative()
 const countRequest = z.object({
   table: word,
@@ -65,7 +74,7 @@ export const calls = {
   'store.page': z.tuple([word, page]),
   'store.scan': z.tuple([z.array(word).max(1000)]),
   'store.distinct': z.tuple([word, word]),
-  'store.suspects': z.tuple([z.array(z.tuple([word, suspects])).max(1000)]),
+  'store.suspects': z.tuple([suspectTables]),
   'store.suspect': z.tuple([word, z.guid()]),
   'node.runs': z.tuple([nodeName]),
   'node.row': z.tuple([nodeName]),

@@ -21,7 +21,7 @@ import type { Table } from '../model/tables/define.ts'
 import { type Arguments, calls, type Method, request, unguarded, writes } from './calls.ts'
 import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
 import { Parcel } from './parcel.ts'
-import { type Lane, lanesOf } from './pool-share.ts'
+import { budgetOf, type Lane, lanesOf } from './pool-share.ts'
 import { SharedReads } from './shared-reads.ts'
 
 export interface CarrierCallsDeps extends OfferedTablesDeps {
@@ -66,9 +66,19 @@ export type Results = { readonly [M in Method]: Awaited<ReturnType<ReturnType<ty
  */
 const headGapMs = 50
 
+/**
+ * A call up to this size is bounded by its lane alone, so that large calls cannot crowd out the usual ones.
+ */
+const smallCallCharacters = 4096
+/** The arguments of all larger calls that wait. Parsed, they take up to twenty times as many bytes. */
+export const waitingCharactersMax = 8 << 20
+/** Postgres counts so many windows in about two seconds, after which the data planes have given up. */
+export const waitingCountersMax = 20_000
+
 export class CarrierCalls {
   readonly #deps: CarrierCallsDeps
   readonly #answers: Readonly<Record<Method, (...args: never) => unknown>>
+  readonly #largeCalls = budgetOf(waitingCharactersMax, 'large calls')
 
   constructor(deps: CarrierCallsDeps) {
     this.#deps = deps
@@ -81,7 +91,11 @@ export class CarrierCalls {
    */
   async answer(name: string, params: unknown): Promise<unknown> {
     if (!Object.hasOwn(calls, name)) throw new RpcProtocol(`there is no call ${name}`)
-    const method = name as Method
+    const size = JSON.stringify(params ?? null).length
+    return this.#largeCalls(size > smallCallCharacters ? size : 0, () => this.#answer(name as Method, params))
+  }
+
+  async #answer(method: Method, params: unknown): Promise<unknown> {
     const { guard, args } = parse(request, params)
     const parsed = parse<unknown>(calls[method], args)
     const run = () => this.#answers[method](...(parsed as [] as never))
@@ -105,6 +119,7 @@ function answersOf(deps: CarrierCallsDeps) {
   const tables = new OfferedTables(deps)
   const shared = new SharedReads(deps.clock)
   const { read, scan, ...lanes } = lanesOf(deps.poolSize)
+  const counting = budgetOf(waitingCountersMax, 'counters')
   // A write cannot be withheld afterwards, so it must not begin if the datastore has changed during its wait.
   const write: Lane = (work) => {
     const accepted = deps.gate.lastFingerprint
@@ -131,7 +146,8 @@ function answersOf(deps: CarrierCallsDeps) {
     // The counters have a queue and a connection of their own.
     count(requests) {
       for (const { table } of requests) tables.requireCounters(table)
-      return deps.countAll(requests)
+      const size = requests.reduce((sum, { sizes }) => sum + (sizes?.length || 1), 0)
+      return counting(size, () => deps.countAll(requests))
     },
     marks: () => shared.read('marks', deps.marks),
     'log.fetch': (applied) => cluster.log.answer(applied),

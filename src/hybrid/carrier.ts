@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { z } from 'zod'
 import { type Clock, type Timer, waitAtMost } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
+import { LogThrottle } from '../base/logs/log-throttle.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Address } from '../base/net/address.ts'
 import { RpcBusy, RpcClosed, RpcProtocol } from '../base/rpc/errors.ts'
@@ -18,7 +19,15 @@ import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
 import type { CarrierCalls } from './carrier-calls.ts'
 import { encodeFailure } from './failure.ts'
-import { hello, introduction, linkMethods, linkVersion, openLink, type welcome } from './link.ts'
+import {
+  hello,
+  introduction,
+  linkMethods,
+  linkVersion,
+  openLink,
+  requireShallow,
+  type welcome,
+} from './link.ts'
 import { OpenParcels } from './open-parcels.ts'
 import { Parcel } from './parcel.ts'
 import { type CarriedPermits, carryPermits } from './permits.ts'
@@ -66,6 +75,7 @@ export class Carrier {
   readonly #deps: CarrierDeps
   readonly #sessions = new Set<Session>()
   readonly #parcels: OpenParcels
+  readonly #throttle: LogThrottle
   /** Data planes that have shared a read also share the parcel of its result. */
   readonly #packed = new WeakMap<object, Parcel>()
   #notice: Timer | undefined
@@ -76,6 +86,7 @@ export class Carrier {
   constructor(deps: CarrierDeps) {
     this.#deps = deps
     this.#parcels = new OpenParcels(deps.clock)
+    this.#throttle = new LogThrottle(deps.clock)
   }
 
   /** Must follow the start of the agent. Returns the bound address. */
@@ -145,12 +156,19 @@ export class Carrier {
 
   async #answer(session: Session, method: string, params: unknown): Promise<object> {
     try {
-      const result = await this.#deps.calls.answer(method, params)
+      const result = await this.#deps.calls.answer(method, requireShallow(params))
       // A parcel can be refused, and a committed write must not look as if it had failed.
       return writes.has(method) ? { result } : this.#wrap(session, result)
     } catch (error) {
       const level = codeOf(error) === undefined ? 'error' : 'debug'
-      this.#deps.logger[level]('a call of a data plane failed', { from: session.from, method, error })
+      this.#throttle.log(level, (keptBack) =>
+        this.#deps.logger[level]('a call of a data plane failed', {
+          from: session.from,
+          method,
+          error,
+          keptBack,
+        }),
+      )
       return { failure: encodeFailure(error) }
     }
   }
@@ -178,9 +196,12 @@ export class Carrier {
 
   #claim(session: Session, { name, life }: z.infer<typeof introduction>): void {
     const { links, applied } = this.#deps
-    if (!isDataPlane(name)) throw new RpcProtocol('expected the name of a data plane')
     const releaseFormer = session.release
-    session.release = links.add({ name, life, call: (...call) => session.link.call(...call) })
+    session.release = links.add({
+      name,
+      life,
+      call: (...call) => session.link.call(...call).then(requireShallow),
+    })
     releaseFormer?.()
     session.link.notify(linkMethods.position, applied())
   }

@@ -2,8 +2,10 @@
 import type { Duplex } from 'node:stream'
 import { z } from 'zod'
 import type { Clock, Timer } from '../base/clock.ts'
+import { RpcProtocol } from '../base/rpc/errors.ts'
 import { type NoticeHandler, RpcConnection, type RpcHandler } from '../base/rpc/rpc.ts'
 import { frameBytesMax } from '../cluster/transport/transport.ts'
+import { nodeName } from './calls.ts'
 
 /** Wire format: entries and fields may only be added. calls.ts has the calls to the datastore. */
 export const linkMethods = {
@@ -30,7 +32,7 @@ export const linkVersion = 1
 
 export const hello = z.object({ version: z.int() })
 export const welcome = z.object({ name: z.string().max(255), hasDatastore: z.boolean() })
-export const introduction = z.object({ name: z.string().max(255), life: z.int().nonnegative() })
+export const introduction = z.object({ name: nodeName, life: z.int().nonnegative() })
 
 /** Two pings may be lost. NAT gateways and load balancers keep a connection with this much traffic. */
 const pingIntervalMs = 3000
@@ -39,7 +41,10 @@ export const silenceLimitMs = 10_000
 /** Limit of concurrent calls in each direction. */
 export const callsMax = 128
 /** The send queue holds `callsMax` answers and a part of each open parcel. A full queue closes the link. */
-const unsentBytesMax = 12 << 20
+export const unsentBytesMax = 12 << 20
+
+/** Far above any row or report, and far below the depth at which `JSON.stringify` overflows the stack. */
+export const depthMax = 200
 
 export interface LinkOptions {
   readonly clock: Clock
@@ -73,4 +78,15 @@ export function openLink(stream: Duplex, { clock, handle, receive }: LinkOptions
   timer = clock.after(pingIntervalMs, check)
   void link.closed.then(() => timer.cancel())
   return link
+}
+
+/**
+ * Returns a value of a data plane that other nodes and threads can pass on. `JSON.parse` takes any depth.
+ * @throws {RpcProtocol}
+ */
+export function requireShallow(value: unknown, depthLeft = depthMax): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  if (depthLeft === 0) throw new RpcProtocol(`expected JSON with at most ${depthMax} levels`)
+  for (const member of Object.values(value)) requireShallow(member, depthLeft - 1)
+  return value
 }

@@ -1,4 +1,5 @@
-// Bounds the connections to Postgres that all links use together, so that the carrier keeps some for itself.
+// Bounds the connections to Postgres and the waiting work of all links together, so that the carrier keeps
+// room for itself.
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import { NoFreeConnection } from '../datastore/postgres/errors.ts'
 
@@ -23,4 +24,22 @@ export function lanesOf(poolSize: number): Readonly<Record<'read' | 'scan' | 'wr
     }
   }
   return { read: lane(connections), scan: lane(2), write: lane(2) }
+}
+
+/**
+ * Returns a function that runs work at once, as long as the sizes of all unfinished work stay within
+ * `sizeMax`. The limit of calls on a link cannot do that, since a call outlasts its link.
+ * @param what  names the work in the error, a {NoFreeConnection}
+ */
+export function budgetOf(sizeMax: number, what: string) {
+  let used = 0
+  return async <T>(size: number, work: () => Promise<T>): Promise<T> => {
+    if (used + size > sizeMax) throw new NoFreeConnection(`too many ${what} of data planes wait`)
+    used += size
+    try {
+      return await work()
+    } finally {
+      used -= size
+    }
+  }
 }

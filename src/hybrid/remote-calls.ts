@@ -1,7 +1,13 @@
 // Sends the calls of a data plane through its own gate, and makes a lost link look like a lost Postgres.
 import { codeOf } from '../base/errors.ts'
 import type { Keyring } from '../base/keyring.ts'
-import { DatastoreAway, NoFreeConnection, OutcomeUnknown } from '../datastore/postgres/errors.ts'
+import { RpcProtocol } from '../base/rpc/errors.ts'
+import {
+  DatastoreAway,
+  DatastoreError,
+  NoFreeConnection,
+  OutcomeUnknown,
+} from '../datastore/postgres/errors.ts'
 import { Gate } from '../datastore/postgres/gate.ts'
 import { type Arguments, type Method, unguarded, writes } from './calls.ts'
 import type { Results } from './carrier-calls.ts'
@@ -54,6 +60,8 @@ function asOutage(error: unknown, method: Method): unknown {
   // The call was not sent, or not begun.
   if (codeOf(error) === 'rpc-busy')
     return new NoFreeConnection('the link to the control plane is busy', error)
+  // A client can make a call too long for a frame, and must not make the node count as cut off.
+  if (error instanceof RpcProtocol) return new DatastoreError('the link cannot carry the call', error)
   const lost = new DatastoreAway(error, 'the link to the control plane has failed')
   return writes.has(method) ? new OutcomeUnknown(lost) : lost
 }

@@ -61,5 +61,8 @@ function advertise(config: Config, port: number, report: (line: string) => void,
 
 /** `<host>_<advertised address>_<id>`, or `<host>_data-plane_<id>`. */
 function newNodeName({ role }: Config, advertised: string): string {
-  return `${hostname()}_${role === 'data_plane' ? dataPlaneMark : advertised}_${systemRandom.hex(16)}`
+  const id = systemRandom.hex(16)
+  if (role !== 'data_plane') return `${hostname()}_${advertised}_${id}`
+  // Control planes refuse other characters (hybrid/calls.ts).
+  return `${hostname().replace(/[^\w.-]/g, '-')}_${dataPlaneMark}_${id}`
 }

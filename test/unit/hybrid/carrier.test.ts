@@ -7,7 +7,8 @@ import { nextTurn } from '../../../src/base/event-loop.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
 import { encodeFrame } from '../../../src/base/rpc/wire.ts'
-import { CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import { type CarriedLink, CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import { frameBytesMax } from '../../../src/cluster/transport/transport.ts'
 import {
   DatastoreError,
   DatastoreUnusable,
@@ -15,9 +16,16 @@ import {
   NoFreeConnection,
 } from '../../../src/datastore/postgres/errors.ts'
 import { calls as listedCalls } from '../../../src/hybrid/calls.ts'
-import { Carrier } from '../../../src/hybrid/carrier.ts'
-import { CarrierCalls } from '../../../src/hybrid/carrier-calls.ts'
-import { callsMax, linkMethods, linkVersion, silenceLimitMs } from '../../../src/hybrid/link.ts'
+import { Carrier, linksMax } from '../../../src/hybrid/carrier.ts'
+import { CarrierCalls, waitingCharactersMax, waitingCountersMax } from '../../../src/hybrid/carrier-calls.ts'
+import {
+  callsMax,
+  depthMax,
+  linkMethods,
+  linkVersion,
+  silenceLimitMs,
+  unsentBytesMax,
+} from '../../../src/hybrid/link.ts'
 import {
   OpenParcels,
   parcelBytesMax,
@@ -25,6 +33,7 @@ import {
   parcelsPerLinkMax,
 } from '../../../src/hybrid/open-parcels.ts'
 import { Parcel, partBytes } from '../../../src/hybrid/parcel.ts'
+import { lanesOf, waitingMax } from '../../../src/hybrid/pool-share.ts'
 import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
 import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
 import { Uplink } from '../../../src/hybrid/uplink.ts'
@@ -39,6 +48,16 @@ const name = 'edge_data-plane_1'
 const stamp = { position: 7, digest: 'a'.repeat(64) }
 const unlogged = { ...consumer, name: 'counters', logged: false }
 const entities = [consumer, keyauthCredential, ticket, unlogged]
+const counter = {
+  table: 'windows',
+  api: '00000000-0000-0000-0000-000000000000',
+  identifier: 'ada',
+  limits: [5],
+  sizes: [60],
+  wanted: 1,
+  forced: 0,
+}
+const tooDeep = `expected JSON with at most ${depthMax} levels`
 const watch = () => ({ end() {} })
 const rejection = (promise: Promise<unknown>) =>
   promise.then(
@@ -91,12 +110,22 @@ async function link(parts: Record<string, unknown> = {}) {
     markAuthenticated: () => true,
     async stop() {},
   }
+  /** Opens a link that has said hello, and keeps to none of the rules of a data plane. */
+  const client = async () => {
+    const stream = open().on('error', () => {})
+    const closed = new Promise((resolve) => stream.once('close', resolve))
+    const send = (message: object) => stream.write(encodeFrame(message, frameBytesMax))
+    send({ id: 0, method: linkMethods.hello, params: { version: linkVersion } })
+    await nextTurn()
+    return { stream, send, closed }
+  }
+  const permits = new NodePermits(
+    { name: 'hub', members: () => [], peer: () => undefined, watchMembers: watch, watchPeers: watch },
+    clock,
+  )
   const carrier = new Carrier({
     streams,
-    permits: new NodePermits(
-      { name: 'hub', members: () => [], peer: () => undefined, watchMembers: watch, watchPeers: watch },
-      clock,
-    ),
+    permits,
     calls: answers,
     links,
     self: () => 'hub',
@@ -117,6 +146,8 @@ async function link(parts: Record<string, unknown> = {}) {
     ends,
     sent,
     open,
+    client,
+    permits,
     uplink,
     calls: new RemoteCalls(uplink, new Keyring()),
   }
@@ -134,6 +165,12 @@ describe('a carrier', () => {
       ['store.page', ['counters', { after: null, size: 1 }], 'may not read the table counters'],
       ['store.distinct', ['consumers', 'xmin'], 'consumers has no column xmin'],
       ['store.find', ['consumers', 'secrets', [], 'primary', []], 'consumers has no lookup secrets'],
+      [
+        'store.suspects',
+        [Array(2).fill(['consumers', { columns: ['id'], texts: ['a'] }])],
+        'each table once',
+      ],
+      ['count', [[{ ...counter, table: 'consumers' }]], 'there are no counters consumers'],
       ['rows.insert', ['keyauth_credentials', { key: 'k' }], 'may not write the table keyauth_credentials'],
       ['rows.insert', ['tickets', { toString: 'k' }], 'tickets has no column toString'],
       ['rows.exchange', ['tickets', {}, 'consumers', {}], 'may not write the table consumers'],
@@ -355,6 +392,172 @@ describe('a carrier', () => {
     expect(written).to.deep.equal([])
     expect(links.all()).to.deep.equal([])
     expect(await calls.call('log.head', [])).to.deep.equal(stamp)
+  })
+
+  it('lets valid calls and notices with one wrong value reach no table but the offered ones', async () => {
+    const reached = new Set<string>()
+    const tablesUsed = new Set<unknown>()
+    const use = (part: string, ...tables: unknown[]) => {
+      reached.add(part)
+      for (const table of tables) tablesUsed.add(table)
+      return Promise.resolve([])
+    }
+    const { calls, uplink, client, permits } = await link({
+      suspects: {
+        readAll: (all: { table: { name: string } }[]) =>
+          use('suspects', ...all.map(({ table }) => table.name)),
+        readOne: (table: string) => use('suspect', table),
+      },
+      countAll: (all: { table: string }[]) => use('count', ...all.map(({ table }) => table)),
+      marks: () => use('marks'),
+      schema: () => use('schema'),
+      notes: { read: () => use('notes'), noteOtherCluster: () => use('note') },
+      writer: () => ({ exchange: (from: string, _: unknown, to: string) => use('exchange', from, to) }),
+    })
+    const { fingerprint: guard } = await calls.call('inspect', [])
+    const ask = { key: 'shop', conn: 1, burst: 1, policy: 'cluster', waitMs: 5, isHeld: false }
+    const call = (method: string, ...args: unknown[]) => ({ id: 1, method, params: { guard, args } })
+    const valid = [
+      call('store.suspects', [['consumers', { columns: ['id'], texts: ['a'] }]]),
+      call('store.suspect', 'consumers', counter.api),
+      call('count', [counter]),
+      call('rows.exchange', 'tickets', { serial: '1' }, 'tickets', { serial: '2' }),
+      ...['marks', 'schema', 'notes.read', 'notes.other-cluster'].map((method) => call(method)),
+      { method: linkMethods.permitOrders, params: [{ id: 1, ask }, { id: 2, ask }, { id: 1 }] },
+      { method: linkMethods.introduce, params: { name, life: 1 } },
+    ]
+    const random = seededRandom(62)
+    const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T
+    const wrong = ['cluster', 'counters', '__proto__', '\0', '', null, -1, 0.5, 2 ** 53, true, [], {}]
+    const spoil = (value: unknown): unknown => {
+      if (typeof value !== 'object' || value === null || random.fraction() < 0.1) return any(wrong)
+      const key = any(Object.keys(value).filter((key) => key !== 'guard')) ?? '0'
+      return Object.assign(structuredClone(value), { [key]: spoil(Reflect.get(value, key)) })
+    }
+    let mostHeld = 0
+    for (const message of valid) {
+      for (let round = 0; round < 20; round++) {
+        const { stream, send } = await client()
+        send({ ...message, params: round === 0 ? message.params : spoil(message.params) })
+        await nextTurn()
+        mostHeld = Math.max(mostHeld, permits.counts.held + permits.counts.waiting)
+        stream.destroy()
+      }
+    }
+    await nextTurn()
+    expect([...reached]).to.have.lengthOf(8)
+    expect([...tablesUsed]).to.have.members(['consumers', 'windows', 'tickets'])
+    expect([mostHeld > 0, permits.counts.held, permits.counts.waiting]).to.deep.equal([true, 0, 0])
+    expect(uplink.carrier).to.equal('hub')
+  })
+
+  it('takes no name that a header could not carry, and no text that would steer a terminal', async () => {
+    const { calls, client, links } = await link()
+    const identity = { name, address: '::1', version: '0.5.0', ttlSeconds: 60, refusesAfterMs: null }
+    const names = ['a\r\n', '😀', 'a, b', '"'].map((host) => ({ name: `${host}_data-plane_1` }))
+    for (const odd of [...names, { address: '\x1b[2J' }, { version: '\n' }]) {
+      const { message } = await rejection(calls.call('node.register', [{ ...identity, ...odd }, null]))
+      expect(message).to.include('refuses the call').and.include(Object.keys(odd)[0])
+    }
+    const { send, closed } = await client()
+    send({ method: linkMethods.introduce, params: { ...names[0], life: 1 } })
+    await closed
+    expect(links.all()).to.deep.equal([])
+  })
+
+  it('passes on no value that is nested too deeply, in a call or in an answer', async () => {
+    const { calls, uplink, links, written } = await link()
+    const nested = (depth: number) => JSON.parse('['.repeat(depth) + ']'.repeat(depth))
+    uplink.introduce({ name, life: 1 }, (_, depth) => nested(depth as number))
+    const { message } = await rejection(calls.call('rows.insert', ['tickets', { serial: nested(depthMax) }]))
+    expect([message, written]).to.deep.equal([`the control plane refuses the call: ${tooDeep}`, []])
+    const [carried] = links.all() as [CarriedLink]
+    expect(await carried.call('verify', depthMax, 1000)).to.deep.equal(nested(depthMax))
+    expect(await rejection(carried.call('verify', depthMax + 1, 1000))).to.include({ message: tooDeep })
+  })
+})
+
+describe('the bounds of a carrier', () => {
+  const hang = () => new Promise(() => {})
+
+  it('refuse the calls beyond the limit of a client that does not count them', async () => {
+    let begun = 0
+    const { client, sent } = await link({ countAll: () => ++begun && hang() })
+    const { send } = await client()
+    for (let id = 0; id <= callsMax; id++) send({ id, method: 'count', params: { args: [[]] } })
+    await nextTurn()
+    expect(begun).to.equal(callsMax)
+    expect(`${sent.at(-1)}`).to.include(`${callsMax} calls are being handled`)
+  })
+
+  it('close a link at the header of a frame that is too long', async () => {
+    const { stream, closed } = await (await link()).client()
+    const header = Buffer.alloc(4)
+    header.writeUInt32BE(frameBytesMax + 1)
+    stream.write(header)
+    await closed
+  })
+
+  it('make a call that is too long for a frame neither an outage nor an unknown outcome', async () => {
+    const { calls } = await link()
+    const error = await rejection(
+      calls.call('rows.insert', ['tickets', { serial: 'x'.repeat(frameBytesMax) }]),
+    )
+    expect(codeOf(error)).to.equal('datastore-error')
+    expect(await calls.call('log.head', [])).to.deep.equal(stamp)
+  })
+
+  it('close a link whose client reads no answers', async () => {
+    const answer = 'x'.repeat(frameBytesMax / 2)
+    let answers = 0
+    const { stream, send, closed } = await (
+      await link({ countAll: async () => ++answers && answer })
+    ).client()
+    stream.pause()
+    for (let id = 0; id < 100 && !stream.destroyed; id++) {
+      send({ id, method: 'count', params: { args: [[]] } })
+      await nextTurn()
+    }
+    await closed
+    expect(answers).to.be.closeTo(unsentBytesMax / answer.length, 3)
+  })
+
+  it('refuse the hello of one link too many @slow', async () => {
+    const { open, client, uplink, sent } = await link()
+    await uplink.link()
+    for (let links = 2; links < linksMax; links++) open()
+    await client()
+    expect(`${sent.at(-1)}`).to.include('"name":"hub"')
+    await client()
+    expect(`${sent.at(-1)}`).to.include(`this node carries ${linksMax} data planes`)
+  })
+
+  it('refuse a call whose lane is full, and keep the other lanes open', async () => {
+    const { scan, read } = lanesOf(10)
+    for (let i = 0; i < waitingMax + 2; i++) void scan(hang)
+    expect(await rejection(scan(hang))).to.be.instanceOf(NoFreeConnection)
+    expect(await read(async () => 'rows')).to.equal('rows')
+  })
+
+  it('hold for waiting counters and large calls, also after their links have closed', async () => {
+    const { promise: counted, resolve: finish } = Promise.withResolvers<never[]>()
+    const { calls, client } = await link({ countAll: () => counted })
+    const leaveBehind = async (requests: object[], times: number) => {
+      const { stream, send } = await client()
+      for (let id = 0; id < times; id++) send({ id, method: 'count', params: { args: [requests] } })
+      await nextTurn()
+      stream.destroy()
+    }
+    const large = { ...counter, identifier: 'x'.repeat(waitingCharactersMax / 10) }
+    await leaveBehind([large], 9)
+    expect(await rejection(calls.call('count', [[large]]))).to.be.instanceOf(NoFreeConnection)
+    expect(await calls.call('log.head', [])).to.deep.equal(stamp)
+    const windows = { ...counter, sizes: Array(100).fill(60) }
+    await leaveBehind(Array(2).fill(windows), waitingCountersMax / 200 - 1)
+    expect(await rejection(calls.call('count', [[windows, windows]]))).to.be.instanceOf(NoFreeConnection)
+    finish([])
+    await nextTurn()
+    expect(await calls.call('count', [[large, windows, windows]])).to.deep.equal([])
   })
 })
 
