@@ -45,6 +45,7 @@ export interface CarrierDeps {
   readonly links: CarriedLinks
   /** Returns the name of this node. */
   readonly self: () => string
+  /** During `onApplied`, the position must include that transaction already. */
   readonly applied: () => Position
   readonly isAway: () => boolean
   readonly clock: Clock

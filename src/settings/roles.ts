@@ -16,15 +16,20 @@ const ofUplink = /^cluster_(control_plane|server_name|use_proxy)$/
 const ofProxy = /^(proxy_listen(_ssl)?|stream_listen)$/
 
 /** A later source can give a control plane a proxy, but no source gives a data plane an Admin API. */
-const closedListeners: Readonly<Record<Role, readonly SettingName[]>> = {
-  traditional: [],
-  control_plane: ['proxy_listen'],
-  data_plane: ['admin_listen', 'admin_api_listen'],
+const defaults: Readonly<Record<Role, Partial<Record<SettingName, string>>>> = {
+  traditional: {},
+  control_plane: { proxy_listen: 'off' },
+  // Otherwise each start of a control plane would make the whole fleet read all tables at the same moment.
+  data_plane: { admin_listen: 'off', admin_api_listen: 'off', 'cluster.purge_on_join': 'self' },
 }
 
 /** Returns the source that all others override. */
 export function defaultsOf(role: Role): ParsedSource {
-  const given = closedListeners[role].map((name) => ({ name, raw: 'off', origin: 'the role' }))
+  const given = Object.entries(defaults[role]).map(([name, raw]) => ({
+    name: name as SettingName,
+    raw,
+    origin: 'the role',
+  }))
   return { given, faults: [], notices: [] }
 }
 

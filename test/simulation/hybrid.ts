@@ -106,7 +106,7 @@ export function carrierOf(
     calls,
     links: options.links,
     self: () => agent.cluster.name,
-    applied: () => agent.position ?? 0,
+    applied: () => agent.events.applied().position,
     isAway,
     clock,
     logger,

@@ -28,7 +28,7 @@ export async function openCarrier(node: WithWorkers): Promise<void> {
     calls: createCalls(node, database),
     links,
     self: () => agent.cluster.name,
-    applied: () => agent.position ?? 0,
+    applied: () => agent.events.applied().position,
     isAway: () => agent.isAway(),
     clock,
     logger,

@@ -124,7 +124,7 @@ export const clusterSettings = {
     type: 'text',
     default: 'all',
     choices: ['all', 'self'],
-    help: 'Nodes that revalidate their cache when a node joins: all of them, or only the new one.',
+    help: 'Nodes that revalidate their cache when a node joins: all of them, or only the new one. On a data plane, the default is `self`.',
   },
   'cluster.unconfirmed_lag': {
     type: 'text',

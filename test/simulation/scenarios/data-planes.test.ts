@@ -31,6 +31,17 @@ describe('simulated cluster with data planes', () => {
       expect(replies).to.deep.equal(new Map(world.nodes.map(({ name }) => [name, { value: {} }])))
     }))
 
+  it('tells them of a change that no node pushes, long before their next poll', () =>
+    scenario(
+      size,
+      ({ world, changePast, run }) => {
+        changePast(1)
+        run(300)
+        for (const node of world.nodes) expect(node.applied.position).to.equal(world.datastore.head.position)
+      },
+      { heartbeatIntervalMs: 8000 },
+    ))
+
   it('names one that is cut off, stops waiting once its link has ended, and counts it when it returns', () =>
     scenario(size, ({ node, change, run, strike }) => {
       const mend = strike('one-way partition', 0.5)

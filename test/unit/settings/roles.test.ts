@@ -54,6 +54,12 @@ describe('the role of a node', () => {
     })
   }
 
+  it('lets a data plane revalidate only after its own join, unless it is told otherwise', async () => {
+    expect((await load(dataPlane)).config['cluster.purge_on_join']).to.equal('self')
+    const told = await load({ ...dataPlane, TROOP_CLUSTER_PURGE_ON_JOIN: 'all' })
+    expect(told.config['cluster.purge_on_join']).to.equal('all')
+  })
+
   it('refuses another listener on the port for data planes', async () => {
     expect(await faultsOf({ ...controlPlane, TROOP_STATUS_LISTEN: '0.0.0.0:8005' })).to.deep.equal([
       'cluster.data_plane_listen: is the same port as status_listen',
