@@ -79,8 +79,7 @@ export class CounterQueue {
         first += requests.length
       }
     } catch (cause) {
-      // The invalid batch of one data plane must not fail those of the others. If the batches have several
-      // tables, those before the failed one are counted twice.
+      // The invalid batch of one data plane must not fail those of the others.
       if (batches.length > 1 && !this.#isLate && isInvalidInput(cause))
         this.#queue.unshift(...batches.map((batch) => ({ ...batch, isAlone: true })))
       else rejectAll(batches, new CountersAway('the datastore did not count the requests', cause))

@@ -1,4 +1,4 @@
-// Counts requests in Postgres, with one statement for each table.
+// Counts requests in Postgres. All tables share one statement, so a failure has counted nothing.
 import { sql } from 'kysely'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { CountResult } from '../../plugins/kit/limits/batch.ts'
@@ -6,6 +6,8 @@ import type { CountAll } from './counter-queue.ts'
 
 /** Result of `count_<table>` for each request, see plugins/kit/limits/counter-table.ts. */
 interface CountedRow {
+  /** The index of the table, and that of the request among the table's. */
+  readonly part: number
   readonly place: number
   readonly granted: number
   readonly used_now: number[]
@@ -15,15 +17,19 @@ interface CountedRow {
 export function postgresCounters(database: Database): CountAll {
   return async (requests) => {
     const results = new Array<CountResult>(requests.length)
+    if (requests.length === 0) return results
     const numbered = requests.map((request, number) => ({ request, number }))
-    for (const [table, group] of Map.groupBy(numbered, ({ request }) => request.table)) {
+    // All nodes lock the tables in the same order, which prevents deadlocks.
+    const groups = [...Map.groupBy(numbered, ({ request }) => request.table)].sort(([a], [b]) =>
+      a < b ? -1 : 1,
+    )
+    const parts = groups.map(([table, group], part) => {
       const body = JSON.stringify(group.map(({ request }) => request))
-      const query = sql<CountedRow>`select * from ${sql.id(`count_${table}`)}(${body}::jsonb)`
-      const { rows } = await query.execute(database.urgent)
-      for (const { place, granted, used_now: used, left_ms: leftMs } of rows) {
-        results[group[place]?.number as number] = { granted, used, leftMs }
-      }
-    }
+      return sql`select ${sql.lit(part)} as part, * from ${sql.id(`count_${table}`)}(${body}::jsonb)`
+    })
+    const { rows } = await sql<CountedRow>`${sql.join(parts, sql` union all `)}`.execute(database.urgent)
+    for (const { part, place, granted, used_now: used, left_ms: leftMs } of rows)
+      results[groups[part]?.[1][place]?.number as number] = { granted, used, leftMs }
     return results
   }
 }

@@ -86,6 +86,22 @@ describe('cluster counters on Postgres', () => {
     await Promise.all(others.map((one) => one.stop()))
   })
 
+  it('counts a batch with several tables wholly or not at all', async () => {
+    const common = { api: anApi, identifier: 'both', forced: 0 }
+    const periodic = {
+      ...common,
+      table: 'ratelimiting_metrics',
+      limits: [null, null, null, null, null, 9],
+      wanted: 2,
+    }
+    const windowed = { ...common, table: 'windows', limits: [9], sizes: [1e9], slides: false, wanted: 3 }
+    const count = postgresCounters(database)
+    const invalid = await count([periodic, { ...windowed, api: 'no id' }]).catch((error) => error)
+    expect(invalid).to.include({ sqlState: '22P02' })
+    const [first, second] = await count([windowed, periodic])
+    expect([first?.used[0], second?.used[5]]).to.deep.equal([3, 2])
+  })
+
   it('grants in a sliding window what the counters in memory would', async () => {
     await test.query(`do $$ begin execute replace(
       replace(pg_get_functiondef('count_windows'::regproc), 'count_windows', 'count_windows_at'),
