@@ -94,7 +94,7 @@ class Dev {
     onCodeChange: () => this.#started.promise.then(() => this.#reloadPlugins()),
     clock: systemClock,
   })
-  /** Resolves when all nodes have started, or the cluster stops. */
+  /** Resolves when all nodes have started and the examples for them are made, or the cluster stops. */
   readonly #started = Promise.withResolvers<void>()
   /** Settles when the last data plane that was asked for has started. */
   #adding: Promise<void> = this.#started.promise
@@ -140,8 +140,8 @@ class Dev {
       // Watching starts before the nodes read the plugins, so that no change is missed.
       await this.#plugins.start()
       await Promise.race([this.#startAll(), once(this.#stopping.signal, 'abort')])
-      this.#started.resolve()
       if (!this.#stopping.signal.aborted) await this.#printGettingStarted(echo)
+      this.#started.resolve()
       await this.#printPluginFolders()
       await this.#watch()
     } finally {

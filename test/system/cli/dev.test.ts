@@ -109,8 +109,12 @@ describe('troop dev', () => {
     const dev = new Running('script', onTerminal, { ...env, NO_COLOR: '1' })
     try {
       const row = (pid: number | undefined) =>
-        new RegExp(`node +proxy +admin .*\r\n1 +:\\d+ +:\\d+ +${pid ?? '-'} +(alive|-) `)
-      await dev.printed(/ alive /)
+        new RegExp(`node +proxy +admin .*\r\n1 +:\\d+ +:\\d+ +${pid ?? '-'} +(alive|failed|-) `)
+      // A key that is pressed during the start takes effect after it.
+      await dev.printed(/starting 1 nodes/)
+      dev.child.stdin?.write('d')
+      await dev.printed(/node 2 serves: admin \S+\r\n[\s\S]*node 3 serves: proxy \S+\r\n[\s\S]*kill -CONT/)
+      await dev.printed(/\n3 +:\d+ +- +\d+ +alive /)
       const first = (await pidOf(1)) as number
       expect(dev.output).to.match(row(first))
       expect(dev.output).not.to.include('give someone a key')
@@ -122,9 +126,6 @@ describe('troop dev', () => {
       dev.child.stdin?.write('r')
       await dev.printed(/starting node 1 …\r\n[\s\S]* node 1 serves: /)
       await dev.printed(row(await pidOf(1)))
-      dev.child.stdin?.write('d')
-      await dev.printed(/node 2 serves: admin \S+\r\n[\s\S]*node 3 serves: proxy \S+\r\n[\s\S]*kill -CONT/)
-      await dev.printed(/\n3 +:\d+ +- +\d+ +alive /)
       process.kill((await pidOf('3-data-plane')) as number, 'SIGKILL')
       await dev.printed(/node 3 has ended[\s\S]*\n3 +:\d+ +- +- +failed /)
       dev.child.stdin?.write('r')
