@@ -201,6 +201,8 @@ export async function rotatedConfig(before: Config): Promise<{
 }
 
 function isReloadable(name: SettingName, before: Config, after: Config): boolean {
+  // The new role may drop settings that the running one needs, such as the tokens of the Admin API.
+  if (before.role !== after.role) return false
   if (name === 'postgres.url' || name === 'postgres.read_url') {
     // Another address or user could mean another datastore.
     const parse = name === 'postgres.url' ? parsePostgresUrl : parseReplicaUrl

@@ -2,7 +2,14 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { isDbless, loadConfig, maskConfiguration, runsEmbedded } from '../../../src/settings/config.ts'
+import {
+  changedSettings,
+  isDbless,
+  loadConfig,
+  maskConfiguration,
+  reloadedConfig,
+  runsEmbedded,
+} from '../../../src/settings/config.ts'
 import { type ConfigIssue, ConfigurationInvalid } from '../../../src/settings/errors.ts'
 import { takesTraffic } from '../../../src/settings/roles.ts'
 
@@ -36,6 +43,16 @@ describe('the role of a node', () => {
     })
     expect(config).to.include({ role: 'traditional', cluster_cert: undefined })
     expect(notices).to.deep.equal(['cluster_cert: it concerns control planes and data planes'])
+  })
+
+  it('keeps all settings at a reload that finds another role, also the tokens of the Admin API', async () => {
+    const tokens = { TROOP_ADMIN_API_TOKEN: 'a-token-that-is-long-enough-for-anyone' }
+    const { config: running } = await load({ ...controlPlane, ...tokens })
+    for (const other of [dataPlane, { ...pair, TROOP_ROLE: 'traditional' }]) {
+      const { config: written } = await load({ ...other, ...tokens })
+      expect(reloadedConfig(running, written)).to.deep.equal(running)
+      expect(changedSettings(running, written).restart).to.include('role')
+    }
   })
 
   it('gives a control plane no proxy and one worker', async () => {
