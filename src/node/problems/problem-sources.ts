@@ -5,8 +5,9 @@ import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { Config } from '../../settings/config.ts'
 import { type CertificateOwner, settingOf } from '../../settings/key-pairs.ts'
+import { takesTraffic } from '../../settings/roles.ts'
 import type { ProblemSources } from './problem-monitor.ts'
-import { endOf, type Finding, rowChecks } from './row-checks.ts'
+import { endOf, type Finding, rowChecks, withoutVaults } from './row-checks.ts'
 
 export interface NodeSetup {
   readonly config: Config
@@ -26,7 +27,7 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
     reason: describeError(error),
   })
   return {
-    checks: rowChecks(plugins),
+    checks: takesTraffic(config) ? rowChecks(plugins) : withoutVaults(rowChecks(plugins)),
     settings: {
       ssl_cert_path: ofPair('ssl'),
       admin_api_ssl_cert_path: ofPair('admin_api_ssl'),

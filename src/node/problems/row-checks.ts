@@ -59,6 +59,19 @@ export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
   ]
 }
 
+/**
+ * Leaves vaults, and the rows that refer to them, to the nodes that take traffic. A control plane without a
+ * proxy need not have those secrets.
+ */
+export function withoutVaults(checks: readonly RowCheck[]): RowCheck[] {
+  return checks
+    .filter(({ table }) => table !== gatewayTables.vaults)
+    .map((check) => ({
+      ...check,
+      find: (row, ...rest) => (JSON.stringify(row).includes(referenceStart) ? [] : check.find(row, ...rest)),
+    }))
+}
+
 function checkRoute(route: Row): Finding[] {
   const fault = findPatternFault(route) ?? findAddressFault(route as Route)
   return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []

@@ -5,7 +5,9 @@ import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { ProblemMonitor } from '../../../src/node/problems/problem-monitor.ts'
+import { problemSources } from '../../../src/node/problems/problem-sources.ts'
 import { rowChecks } from '../../../src/node/problems/row-checks.ts'
+import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { collect } from '../../support/proxy/gateway.ts'
 
@@ -58,6 +60,20 @@ describe('ProblemMonitor', () => {
     expect(lines).to.have.length(1)
     change('gateway_routes', deadRoute, { ...deadRoute, paths: ['~/a+'] })
     expect(ids()).to.deep.equal([])
+  })
+
+  it('asks for the values of vaults only on a node that takes traffic', async () => {
+    tables.gateway_routes = [deadRoute]
+    tables.gateway_vaults = [{ id: 'v', name: 'fs', prefix: 'shop', config: {} }]
+    tables.gateway_certificates = [{ id: 'c', cert: '{vault://env/only-on-data-planes}' }]
+    const idsWith = async (proxy_listen: readonly object[]) => {
+      const config = { role: 'control_plane', proxy_listen } as unknown as Config
+      const pairs = { ssl: undefined, admin_api_ssl: undefined }
+      await monitor.reload(problemSources({ config, plugins: [], pluginFailures: new Map(), pairs }))
+      return ids()
+    }
+    expect(await idsWith([{ port: 8000 }])).to.have.members(['r', 'v', 'c'])
+    expect(await idsWith([])).to.deep.equal(['r'])
   })
 
   it('lets changes during a scan count more than the rows that it has read', async () => {
