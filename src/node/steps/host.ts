@@ -66,6 +66,9 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
       `Warning: ${dir.path} belongs to another user, who cannot open the files that root makes there: start Troop as that user, or through its supervisor`,
     )
   const nodeFiles = await NodeFiles.acquire(dir, systemRandom)
+  // A command may send a signal for as long as it finds the pid file, so the handlers are removed last.
+  let removeHandlers = () => {}
+  life.resources.defer('signals', () => removeHandlers())
   life.resources.defer('pid file', () => nodeFiles.release())
   await nodeFiles.takeOver()
   const logs = new NodeLogs(config, foreground ? '/dev/stdout' : dir.logFile)
@@ -84,7 +87,7 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     listeners: createListeners(report),
     pluginCounters: new PluginCounters(),
   }
-  life.resources.defer('signals', obeySignals(host))
+  removeHandlers = obeySignals(host)
   await requireFreePorts({
     proxy_listen: config.proxy_listen,
     proxy_listen_ssl: config.proxy_listen_ssl,

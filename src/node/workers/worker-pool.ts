@@ -102,6 +102,11 @@ const responseBytesMax = 128 * 2 ** 20
 const closeLimitMs = 3000
 /** A thread ends within milliseconds, unless it blocks outside of JavaScript. */
 const terminateLimitMs = 2000
+/**
+ * The process is killed if a thread outlasts the stop, so a busy machine gets more time. With
+ * `closeLimitMs`, the stop still fits into Docker's ten seconds.
+ */
+const terminateAtStopLimitMs = 6000
 
 export class WorkerPool {
   readonly #options: WorkerPoolOptions
@@ -124,6 +129,7 @@ export class WorkerPool {
   #terminating = 0
   #keepsAlive = true
   #closing = false
+  #stopped: Promise<void> | undefined
   #deaths = 0
   #hangs = 0
 
@@ -313,8 +319,13 @@ export class WorkerPool {
     await Promise.all(this.#threads().map((thread) => thread.close(false).catch(() => undefined)))
   }
 
-  /** Terminates all workers after a short grace period for open requests. */
-  async stop(): Promise<void> {
+  /** Terminates all workers after a short grace period for open requests. Later calls join the first. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stopNow()
+    return this.#stopped
+  }
+
+  async #stopNow(): Promise<void> {
     this.#closing = true
     const { clock } = this.#options.services
     const closed = Promise.all(this.#threads().map((thread) => thread.close(true).catch(() => undefined)))
@@ -323,7 +334,10 @@ export class WorkerPool {
       this.#logger.warn('a worker is terminated with open requests', { error })
     })
     this.#watchdog.stop()
-    await Promise.all([...this.#threads(), ...this.#hanging].map((thread) => this.#terminate(thread)))
+    await Promise.all([
+      ...this.#threads().map((thread) => this.#terminate(thread, terminateAtStopLimitMs)),
+      ...[...this.#hanging].map((thread) => this.#terminate(thread)),
+    ])
   }
 
   #sum(of: Exclude<keyof WorkerStats, 'subjects'>): Float64Array {
@@ -426,11 +440,11 @@ export class WorkerPool {
   }
 
   /** A thread that blocks in a system call ends when the call returns. */
-  async #terminate(thread: WorkerThread): Promise<void> {
+  async #terminate(thread: WorkerThread, limitMs = terminateLimitMs): Promise<void> {
     const { clock } = this.#options.services
     const timeout = () => new WorkerFailed('it blocks in a system call, which cannot be interrupted')
     try {
-      await withTimeout(clock, terminateLimitMs, thread.terminate(), timeout)
+      await withTimeout(clock, limitMs, thread.terminate(), timeout)
     } catch (error) {
       this.#hanging.add(thread)
       const sentence = 'a worker that hangs cannot be ended: it keeps its connections until its call returns'

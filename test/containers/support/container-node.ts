@@ -132,7 +132,8 @@ export class ContainerNode {
         this.#output += text
       })
     }
-    child.once('close', (code) => {
+    child.once('close', (code, signal) => {
+      if (signal) this.#output += `ended by ${signal}\n`
       this.#exitCode = code
     })
     await once(child, 'spawn')
