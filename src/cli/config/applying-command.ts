@@ -1,5 +1,4 @@
 // The common part of commands that change the configuration: plan, question and outcome.
-
 import { Flags } from '@oclif/core'
 import type { ZodType } from 'zod'
 import { systemClock } from '../../base/clock.ts'

@@ -102,3 +102,8 @@ export function memberRankOf(self: string, members: readonly Pick<Member, 'name'
     .flatMap(({ name, status }) => (status === 'left' || status === 'failed' ? [] : name))
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }
+
+/** Returns the alive members, the oldest registration first. */
+export function aliveByAge(members: readonly Member[]): Member[] {
+  return members.filter(({ status }) => status === 'alive').sort((a, b) => a.life - b.life)
+}

@@ -1,6 +1,5 @@
 // Finds the access settings in which nodes differ: the question to the nodes, and the answer of each. The
 // answers are digests, by which a guessed token could be tested, so only names of nodes leave this file.
-
 import { createHmac } from 'node:crypto'
 import { z } from 'zod'
 import type { Random } from '../../base/random.ts'

@@ -5,7 +5,7 @@ import type { UpstreamHealth } from '../../admin/kong3/routes/upstream-health.ts
 import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
-import { isInMesh } from '../../cluster/membership/member.ts'
+import { aliveByAge, isInMesh } from '../../cluster/membership/member.ts'
 import {
   type Asker,
   type RequestExplanation,
@@ -69,10 +69,7 @@ export class TrafficNodes {
 
   /** The oldest node is asked first, so that repeated questions get the view of one node. */
   async #askFirst<T>(method: string, params: unknown, schema: z.ZodType<T>) {
-    const alive = this.#cluster
-      .members()
-      .filter(({ status }) => status === 'alive')
-      .sort((a, b) => a.life - b.life)
+    const alive = aliveByAge(this.#cluster.members())
     const dataPlanes = alive.filter((member) => !isInMesh(member)).slice(0, dataPlanesMax)
     for (const { name: node } of [...dataPlanes, ...alive.filter(isInMesh)]) {
       const only = ({ name }: { readonly name: string }) => name === node

@@ -5,7 +5,7 @@ import type { WriteDelivery } from '../../admin/server/delivery.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
-import { isInMesh } from '../../cluster/membership/member.ts'
+import { aliveByAge, isInMesh } from '../../cluster/membership/member.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 
 /** Wire format: fields may only be added. */
@@ -108,10 +108,8 @@ export class TargetMarks {
 
 /** Returns the replies by the name of the node. */
 async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map<string, TargetMark[]>> {
-  const oldest = cluster
-    .members()
-    .filter((member) => !isInMesh(member) && member.status === 'alive')
-    .sort((a, b) => a.life - b.life)
+  const oldest = aliveByAge(cluster.members())
+    .filter((member) => !isInMesh(member))
     .slice(0, dataPlanesAsked)
   const only = (node: { name: string }) => isInMesh(node) || oldest.some(({ name }) => name === node.name)
   const replies = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs, only })

@@ -5,7 +5,6 @@ import type { ConfigIssue } from '../../settings/errors.ts'
 import { certificateOwners, settingOf } from '../../settings/key-pairs.ts'
 import { loadNamedPair, loadUpstreamAuthorities } from './certificates.ts'
 import { CertificateUnusable } from './errors.ts'
-import { linkWarnings, parseLinkSources, readLinkSources } from './link-trust.ts'
 
 /** Faults of the certificate files that `config` names. */
 export async function certificateFaults(config: Config): Promise<ConfigIssue[]> {
@@ -37,6 +36,7 @@ export async function certificateWarnings(config: Config, nowMs: number): Promis
 /** @throws {CertificateUnusable} */
 async function findLinkWarnings(config: Config, nowMs: number): Promise<ConfigIssue[]> {
   if (config.role === 'traditional') return []
+  const { linkWarnings, parseLinkSources, readLinkSources } = await import('./link-trust.ts')
   return linkWarnings(await parseLinkSources(await readLinkSources(config)), nowMs)
 }
 

@@ -106,13 +106,13 @@ export const kongMetrics: FamilyGroup = {
     ),
     ofDataPlanes(
       'kong_data_plane_config_hash',
-      'Its `config_hash` at that heartbeat, as a number.',
+      'On control planes: the `config_hash` of each data plane at its last heartbeat, as a number.',
       {},
       ({ configHash }) => Number.parseInt(configHash, 16),
     ),
     ofDataPlanes(
       'kong_data_plane_version_compatible',
-      'Always 1, since a data plane of an incompatible version cannot register.',
+      'On control planes: always 1, since a data plane of an incompatible version cannot register.',
       { kong_version: kongVersion },
       () => 1,
     ),
