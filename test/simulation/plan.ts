@@ -72,7 +72,7 @@ export function planOf(options: PlanOptions): Plan {
   const isKept = !options.faults?.some((kind) => specs[kind].breaksRefusal)
   const isRefusing = random.fraction() < 0.25 && isKept
   const unrestMs = options.unrestMs ?? unrestOf(random)
-  const copy = copySettingsOf(chanceFor(seed, 'copy'), options.faults)
+  const copy = copySettingsOf(chanceFor(seed, 'copy'), options)
   const allowed = options.faults ?? [
     ...someFaults(random, isRefusing),
     ...(copy ? someCopyFaults(chanceFor(seed, 'copy faults')) : []),
@@ -150,9 +150,9 @@ function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
 }
 
 /** Half of the seeds have copies, and all that are asked for a fault that needs one. */
-function copySettingsOf(random: Random, faults: readonly FaultKind[] = []): CopySettings | undefined {
+function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
   if (random.fraction() < 0.5 && !faults.some(needsCopy)) return undefined
-  return {
+  const settings = {
     start: pick(random, ['counted', 'counted', 'counted', 'always'] as const),
     isAskedFirst: random.fraction() < 0.3,
     pageRows: pick(random, [2, 1000]),
@@ -160,6 +160,9 @@ function copySettingsOf(random: Random, faults: readonly FaultKind[] = []): Copy
     waitsAtStart: random.fraction() < 0.7,
     machinesWithout: pick(random, [0, 0, 0, 1]),
   }
+  // A page must fit into the queue, as it does by default. Only data planes issue enough rows to exceed it.
+  const isTight = hybrid && settings.queueBytesMax < 1_000_000
+  return isTight ? { ...settings, pageRows: Math.min(settings.pageRows, 10) } : settings
 }
 
 function someCopyFaults(random: Random): FaultKind[] {
