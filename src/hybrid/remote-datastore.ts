@@ -1,5 +1,7 @@
 // The interfaces of the datastore on a data plane. Each method is a call to the carrier.
 import type { Row } from '../base/json.ts'
+import { Keyring } from '../base/keyring.ts'
+import { noteIfSealed } from '../base/sealed-row.ts'
 import type { Position, Stamped } from '../base/stamp.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
 import { DatastoreAway } from '../datastore/postgres/errors.ts'
@@ -41,8 +43,15 @@ export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
   return { read: (request) => calls.call('log.search', [request]) }
 }
 
-/** The store of a data plane has the catalog's reads. Lists, counts and writes serve only the Admin API. */
-export function remoteStore(calls: Calls): Store {
+/**
+ * The store of a data plane has the catalog's reads. Lists, counts and writes serve only the Admin API.
+ * @param keyring  is told of the rows that the carrier could not open
+ */
+export function remoteStore(calls: Calls, keyring = new Keyring()): Store {
+  const noted = (table: string, rows: readonly Row[]) => {
+    for (const row of rows) noteIfSealed(keyring, table, row)
+    return rows
+  }
   const refuse = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))
   return {
     async find({ name }, { prefix }, keys, source, relations = []) {
@@ -52,19 +61,31 @@ export function remoteStore(calls: Calls): Store {
       const { value, stamp, related } = await calls.call('store.find', args)
       const known = related.flatMap(({ prefix, key, rows }) => {
         const relation = wanted.find(({ lookup }) => lookup.prefix === prefix)
-        return relation ? [{ entity: relation.entity, lookup: relation.lookup, key, rows }] : []
+        return relation
+          ? [
+              {
+                entity: relation.entity,
+                lookup: relation.lookup,
+                key,
+                rows: noted(relation.entity.name, rows),
+              },
+            ]
+          : []
       })
-      return { value, stamp, related: known }
+      return { value: noted(name, value), stamp, related: known }
     },
     async scan(entities, take) {
       const byName = new Map(entities.map((entity) => [entity.name, entity]))
       const scanned: unknown = await calls.call('store.scan', [[...byName.keys()]], (record) => {
         const [name, rows] = record as [string, Row[]]
-        take(byName.get(name) as Table, rows)
+        take(byName.get(name) as Table, noted(name, rows))
       })
       return scanned as Stamped<number>
     },
-    page: ({ name }, page) => calls.call('store.page', [name, page] as Arguments<'store.page'>),
+    async page({ name }, page) {
+      const { value, stamp } = await calls.call('store.page', [name, page] as Arguments<'store.page'>)
+      return { value: noted(name, value), stamp }
+    },
     distinct: ({ name }, column) => calls.call('store.distinct', [name, column]),
     read: ({ name }, where) => calls.call('rows.read', [name, where]),
     list: refuse,

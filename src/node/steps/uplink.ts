@@ -46,7 +46,7 @@ export function openUplink(node: WithPlugins): NodeDatastore {
     log: remoteLog(calls),
     eventPages: remoteEventPages(calls),
     subscribe: uplink.subscribe,
-    store: remoteStore(calls),
+    store: remoteStore(calls, keyring),
     registry: remoteRegistry(calls, async () => (await readName(node.dir.nameFile)) ?? ''),
     keyring,
     gate: calls.gate,

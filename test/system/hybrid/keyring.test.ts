@@ -10,7 +10,7 @@ import {
   untilResumable,
   writeToAll,
 } from '../../support/node/far-planes.ts'
-import { type TestKey, testKey } from '../../support/node/keyring.ts'
+import { damageStatement, type TestKey, testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -98,5 +98,14 @@ describe('a keyring with data planes', () => {
     await node.launch()
     expect(await statuses(node, secrets.rotated)).to.deep.equal([200])
     expect(await clearSecretsOf(node)).to.deep.equal([])
+    dataPlane = node
+  })
+
+  it('lets the data plane itself name a damaged row', async () => {
+    const from = dataPlane.output.length
+    await far.planes.group.database.query(
+      damageStatement('gateway_plugins', 'config', `name = 'session'`, 'jsonb'),
+    )
+    await dataPlane.logged(/replace the row or delete it/, from)
   })
 })

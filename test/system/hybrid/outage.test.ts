@@ -84,8 +84,10 @@ describe('a data plane with a local copy', () => {
     await eventually(async () => expect(await readiness()).to.equal(200))
     await untilCurrent(controlPlane, 2)
     expect(await statuses('kept')).to.deep.equal([404])
-    const routes = [{ paths: ['/'] }]
-    await applyToAll(controlPlane, { services: [{ name: 'new', url: far.upstreamUrl, routes }] })
-    expect(await statuses('none')).to.deep.equal([200])
+    // These writes may name the data plane, which still registers anew for the other history.
+    await controlPlane.askGateway('POST', '/services', { name: 'new', url: far.upstreamUrl })
+    await controlPlane.askGateway('POST', '/services/new/routes', { paths: ['/'] })
+    await eventually(async () => expect(await statuses('none')).to.deep.equal([200]))
+    await eventually(() => writeToAll(controlPlane, 'POST /services/new/routes', { paths: ['/more'] }))
   })
 })
