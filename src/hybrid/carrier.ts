@@ -10,11 +10,8 @@ import type { Address } from '../base/net/address.ts'
 import { RpcBusy, RpcClosed, RpcProtocol } from '../base/rpc/errors.ts'
 import type { RpcConnection } from '../base/rpc/rpc.ts'
 import type { Position } from '../base/stamp.ts'
-import { isJoin } from '../cluster/membership/joins.ts'
-import { isDataPlane } from '../cluster/membership/member.ts'
 import type { CarriedLinks } from '../cluster/relay/carried-links.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
-import type { LoggedChange } from '../event-log/event-pages.ts'
 import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
 import type { CarrierCalls } from './carrier-calls.ts'
@@ -45,7 +42,6 @@ export interface CarrierDeps {
   readonly links: CarriedLinks
   /** Returns the name of this node. */
   readonly self: () => string
-  /** During `onApplied`, the position must include that transaction already. */
   readonly applied: () => Position
   readonly isAway: () => boolean
   readonly clock: Clock
@@ -58,6 +54,8 @@ export const linksMax = 3000
 const inlineCharactersMax = 32 << 10
 /** A push usually arrives within this time. An earlier notice would make each data plane read the log. */
 const noticeDelayMs = 100
+/** Each notice makes every link read the log. This bounds those reads to 500 a second. */
+const noticeMsPerLink = 2
 /** Time for the data planes to find other carriers, before this one stops. */
 const moveLimitMs = 3000
 
@@ -80,8 +78,6 @@ export class Carrier {
   /** Data planes that have shared a read also share the parcel of its result. */
   readonly #packed = new WeakMap<object, Parcel>()
   #notice: Timer | undefined
-  /** The newest position that is worth a notice. */
-  #newsAt: Position = 0
   #isStopping = false
 
   constructor(deps: CarrierDeps) {
@@ -100,16 +96,17 @@ export class Carrier {
     this.#notifyAll(linkMethods.move, null)
   }
 
-  /**
-   * Tells the data planes of a transaction, since not all are pushed. They find the joins of other data
-   * planes with their next poll: a notice would make all of them read the log ten times a second while a
-   * fleet starts.
-   * @param changes  undefined after a large transaction or a full reload
-   */
-  onApplied(changes?: readonly LoggedChange[]): void {
-    if (changes?.every(isJoinOfDataPlane)) return
-    this.#newsAt = this.#deps.applied()
-    this.#notifySoon()
+  /** Tells the data planes of a change, or of a full reload. Not all changes are pushed. */
+  onApplied(): void {
+    const { clock, applied } = this.#deps
+    if (this.#sessions.size === 0 || this.#notice) return
+    // A later position could be one whose push has only just begun.
+    const position = applied()
+    this.#notice = clock.after(Math.max(noticeDelayMs, this.#sessions.size * noticeMsPerLink), () => {
+      this.#notice = undefined
+      this.#notifyAll(linkMethods.position, position)
+      if (applied() !== position) this.onApplied()
+    })
   }
 
   /** Lets the data planes move first, so that no write names them. */
@@ -224,22 +221,7 @@ export class Carrier {
     return this.#packed.get(result)
   }
 
-  #notifySoon(): void {
-    if (this.#sessions.size === 0 || this.#notice) return
-    // A later position could be one whose push has only just begun.
-    const position = this.#newsAt
-    this.#notice = this.#deps.clock.after(noticeDelayMs, () => {
-      this.#notice = undefined
-      this.#notifyAll(linkMethods.position, position)
-      if (this.#newsAt !== position) this.#notifySoon()
-    })
-  }
-
   #notifyAll(method: string, params: unknown): void {
     for (const { link } of this.#sessions) link.notify(method, params)
   }
-}
-
-function isJoinOfDataPlane(change: LoggedChange): boolean {
-  return change.entity === 'nodes' && isJoin(change) && isDataPlane(String(change.new?.name))
 }

@@ -111,7 +111,7 @@ export function carrierOf(
     clock,
     logger,
   })
-  agent.events.watch({ apply: (changes) => carrier.onApplied(changes), onGap: () => carrier.onApplied() })
+  agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
   return carrier
 }
 

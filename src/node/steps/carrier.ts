@@ -34,7 +34,7 @@ export async function openCarrier(node: WithWorkers): Promise<void> {
     logger,
   })
   const watch = agent.events.watch({
-    apply: (changes) => carrier.onApplied(changes),
+    apply: () => carrier.onApplied(),
     onGap: () => carrier.onApplied(),
   })
   life.resources.defer('positions for data planes', () => watch.end())

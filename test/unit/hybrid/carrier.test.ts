@@ -318,23 +318,24 @@ describe('a carrier', () => {
     expect(running).to.equal(6)
   })
 
-  it('tells its data planes of each change but the join of a data plane', async () => {
-    const { carrier, calls, uplink, clock } = await link()
+  it('tells its data planes of changes in one notice, which waits longer the more links it has', async () => {
+    const { carrier, calls, uplink, clock, client } = await link()
     const heard: unknown[] = []
     uplink.subscribe((position) => heard.push(position))
-    const noticesOf = async (...changes: object[]) => {
-      await uplink.link()
-      carrier.onApplied(changes as never)
-      clock.advance(100)
+    const noticesAfter = async (ms: number) => {
+      clock.advance(ms)
       // The answer follows a notice on the link.
       await calls.call('log.head', [])
       return heard.splice(0)
     }
-    const join = { entity: 'nodes', old: null, new: { name, status: 'alive', life: null } }
-    expect(await noticesOf(join)).to.deep.equal([])
-    expect(await noticesOf(join, { ...join, entity: 'consumers' })).to.deep.equal([7])
-    expect(await noticesOf({ ...join, new: { ...join.new, name: 'hub_10.0.0.1:7946_1' } })).to.deep.equal([7])
-    expect(await noticesOf({ ...join, new: { name, status: 'left', life: 3 } })).to.deep.equal([7])
+    await uplink.link()
+    carrier.onApplied()
+    carrier.onApplied()
+    expect([await noticesAfter(99), await noticesAfter(1)]).to.deep.equal([[], [7]])
+
+    for (let links = 1; links < 100; links++) await client()
+    carrier.onApplied()
+    expect([await noticesAfter(199), await noticesAfter(1)]).to.deep.equal([[], [7]])
   })
 
   it('closes a silent link, and refuses another version of the protocol', async () => {
