@@ -52,7 +52,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
 }
 
 export interface Schema {
-  /** By the table that records them. */
+  /** The names of the migrations, by the table that records them. */
   readonly migrations: Readonly<Record<string, readonly string[]>>
   readonly requirements: readonly string[]
 }

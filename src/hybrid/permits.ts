@@ -29,14 +29,14 @@ const replies = z.array(
   z.object({ id: z.int(), outcome: z.enum(['granted', 'full', 'timeout', 'unanswered']) }),
 )
 
-/** So many orders fit into a frame. */
+/** A notice with this many orders fits into a frame. */
 const itemsPerNotice = 2000
 /** Open claims of one link. Each stands for an open request, and takes about 500 bytes on the carrier. */
 export const claimsPerLinkMax = 100_000
 
 type Notifier = Pick<RpcConnection, 'notify'>
 
-/** The carrier's end. */
+/** The permits of one link, on its carrier. */
 export interface CarriedPermits {
   /** @throws if the message is invalid or exceeds the limit, which closes the link */
   receive(params: unknown): void
@@ -66,7 +66,7 @@ interface OpenClaim {
   former?: Desk | undefined
 }
 
-/** The data plane's end. Its claims move with the link, and held permits stay held. */
+/** The claims of a data plane move with its link, and held permits stay held. */
 export class UplinkPermits implements PermitDecider {
   readonly #alone: ClusterLink
   readonly #clock: Clock

@@ -8,7 +8,7 @@ import { codeOf } from '../../base/errors.ts'
 import { certificateOfDer } from '../../base/net/certificate.ts'
 
 export interface TrustOptions {
-  /** In PEM. The certificate may be followed by intermediate ones. */
+  /** The certificate is in PEM, and may be followed by intermediate ones. */
   readonly pair: { readonly certificate: string; readonly key: string }
   /** With `shared`, the other end must show one of `accepted`. With `pki`, one of them must have signed. */
   readonly mode: 'shared' | 'pki'
@@ -26,7 +26,7 @@ export interface Admitted {
 
 const unsigned = 'is not signed by an authority of cluster_ca_cert'
 
-/** By the codes of OpenSSL and Node. */
+/** Clauses about a certificate, by the error codes of OpenSSL and Node. */
 const verifyFailures: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'is for another name than cluster_server_name, or else the dialled host',
   INVALID_PURPOSE: 'has an extended key usage that does not allow this end of a link',
@@ -47,7 +47,7 @@ export class Trust {
     this.context = {
       cert: pair.certificate,
       key: pair.key,
-      // Of two shared certificates with the same subject, OpenSSL would accept only the first.
+      // OpenSSL would accept only the first of two shared certificates with the same subject.
       ca: mode === 'pki' ? accepted.map(String) : [],
       minVersion: 'TLSv1.3',
       secureOptions: constants.SSL_OP_NO_TICKET,

@@ -20,7 +20,7 @@ export interface LinkCertificatesDeps {
   readonly logger: Logger
 }
 
-/** One end of the links. */
+/** The server of a control plane, or the dialer of a data plane. */
 export interface TrustUser {
   /** Called after each read, changed or not. */
   enforce(trust: Trust): void

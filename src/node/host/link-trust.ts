@@ -20,7 +20,7 @@ export interface LinkSources {
   readonly files: Readonly<Partial<Record<LinkFile, PemFile & { readonly text: string }>>>
   readonly isShared: boolean
   readonly names: readonly string[] | undefined
-  /** For a data plane without `cluster_ca_cert`. */
+  /** A data plane without `cluster_ca_cert` trusts these authorities. */
   readonly upstreamAuthorities: string | undefined
 }
 

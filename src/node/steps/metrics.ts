@@ -105,7 +105,7 @@ function configurationHash({ expected, agent, setup }: WithMetrics): string {
   return configHashOf(setup.config.role === 'data_plane' ? digest : hash('sha256', digest))
 }
 
-/** With the reason if the node should get no traffic. */
+/** Returns a reason if the node should get no traffic. */
 function readinessOf(node: WithMetrics): { ready: boolean; reason?: string } {
   const { life, workers, expected } = node
   if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }

@@ -24,7 +24,7 @@ export interface WithPlugins extends WithStatus {
 
 /** All that a node asks of its datastore. */
 export interface NodeDatastore extends AgentDatastore {
-  /** Without secrets. */
+  /** The description has no secrets. */
   readonly description: string
   /** Undefined on a data plane, which leaves migrations, upkeep, jobs and the Admin API to other nodes. */
   readonly database: Database | undefined

@@ -23,7 +23,7 @@ export interface ListedDataPlane {
   readonly address: string
   /** Troop's version. */
   readonly version: string
-  /** In seconds since 1970. */
+  /** The last heartbeat, in seconds since 1970. */
   readonly seenAt: number
   /** Seconds until its row expires without a heartbeat. */
   readonly ttl: number
