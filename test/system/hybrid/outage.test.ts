@@ -82,8 +82,9 @@ describe('a data plane with a local copy', () => {
     const { code, stderr } = await line.troop('migrations', 'up')
     expect(code, stderr).to.equal(0)
     await eventually(async () => expect(await readiness()).to.equal(200))
+    // No write has returned in the new history, so nothing has waited for the data plane.
+    await eventually(async () => expect(await statuses('kept')).to.deep.equal([404]))
     await untilCurrent(controlPlane, 2)
-    expect(await statuses('kept')).to.deep.equal([404])
     // These writes may name the data plane, which still registers anew for the other history.
     await controlPlane.askGateway('POST', '/services', { name: 'new', url: far.upstreamUrl })
     await controlPlane.askGateway('POST', '/services/new/routes', { paths: ['/'] })
