@@ -29,7 +29,7 @@ import { OpenParcels } from './open-parcels.ts'
 import { Parcel } from './parcel.ts'
 import { type CarriedPermits, carryPermits } from './permits.ts'
 
-/** Accepts streams whose other end is a data plane of this cluster. */
+/** The listener for links accepts only data planes of this cluster. */
 export interface LinkListener extends Pick<StreamLayer, 'markAuthenticated' | 'stop'> {
   /** Returns the bound address. */
   listen(handlers: { readonly onStream: (stream: Duplex, from: string) => void }): Promise<Address>
@@ -100,7 +100,7 @@ export class Carrier {
   onApplied(): void {
     const { clock, applied } = this.#deps
     if (this.#sessions.size === 0 || this.#notice) return
-    // A later position could be one whose push has only just begun.
+    // The notice carries this log position, since the push of a later event may only just have begun.
     const position = applied()
     this.#notice = clock.after(Math.max(noticeDelayMs, this.#sessions.size * noticeMsPerLink), () => {
       this.#notice = undefined

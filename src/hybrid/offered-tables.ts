@@ -36,7 +36,7 @@ export class OfferedTables {
   }
 
   /**
-   * @param parts  objects whose members are columns
+   * @param parts  rows or filters, with column names as keys
    * @throws {WriteRefused}
    */
   writable(name: string, ...parts: readonly object[]): Table {

@@ -12,7 +12,7 @@ export type Expectation = (typeof expectations)[number]
 /** The names are stored, so the list only ever grows. */
 export type NoteName = Expectation | 'imported'
 
-/** What a running node does with the notes. */
+/** Access to the stored expectations, for a running node. */
 export interface Notes {
   readonly read: () => Promise<readonly Expectation[]>
   /** Writes past the gate, which refuses the datastore of another cluster. */

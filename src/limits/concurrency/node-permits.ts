@@ -82,7 +82,7 @@ export class NodePermits {
       },
       order: (orders) => {
         for (const { id, ask } of orders) {
-          // A data plane may repeat an id, whose first claim could otherwise never be released.
+          // A data plane may repeat a claim id. The first permit would then never be released.
           this.#release(worker.ids.get(id))
           if (ask) this.#claim(worker, id, ask)
         }

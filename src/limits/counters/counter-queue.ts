@@ -98,7 +98,7 @@ interface Batch {
   readonly isAlone?: boolean
 }
 
-/** The classes of SQLSTATE are those of invalid data, violated constraints and exceeded sizes. */
+/** SQLSTATE classes 22, 23 and 54 mean invalid data, a violated constraint and an exceeded limit. */
 function isInvalidInput(error: unknown): boolean {
   return error instanceof DatastoreError && /^(22|23|54)/.test(error.sqlState ?? '')
 }
