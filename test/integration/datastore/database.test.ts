@@ -12,6 +12,7 @@ import { requirePostgres15 } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresSession } from '../../../src/datastore/postgres/session.ts'
 import { SessionPool } from '../../../src/datastore/postgres/session-pool.ts'
 import { postgresSubscription } from '../../../src/event-log/postgres-subscription.ts'
+import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { freePort } from '../../support/network/free-port.ts'
@@ -40,7 +41,7 @@ describe('Postgres database', () => {
   after(() => test.drop())
 
   function open(options: Parameters<typeof openDatabase>[1] = {}): Database {
-    const database = openDatabase(test, options)
+    const database = openDatabase(test, { ...patientDatabase, ...options })
     opened.push(database)
     return database
   }
@@ -212,8 +213,8 @@ describe('Postgres database', () => {
 
   it('replaces idle connections that the server has terminated @slow', async () => {
     const database = open()
-    await Promise.all(Array.from({ length: 5 }, () => ping(database)))
-    await until(() => database.pools().primary?.idle === 5)
+    await openConnections(database, 5)
+    expect(database.pools().primary).to.deep.equal({ inUse: 0, idle: 5, waiting: 0 })
     await test.query(
       `select pg_terminate_backend(pid, 60000) from pg_stat_activity
        where datname = current_database() and application_name = 'troop'`,
@@ -550,6 +551,14 @@ function errorResponse(severity: string, sqlState: string): Buffer {
   head.write('E')
   head.writeInt32BE(4 + fields.length, 1)
   return Buffer.concat([head, fields])
+}
+
+/**
+ * Opens exactly `count` connections, one after the other. Concurrent callers can open more: if a later login
+ * ends first, its connection goes to the first caller, and the pool opens another for the later one.
+ */
+async function openConnections(database: Database, count: number): Promise<void> {
+  if (count > 0) await database.primary.connection().execute(() => openConnections(database, count - 1))
 }
 
 async function listenOnce(database: Database): Promise<void> {
