@@ -1,23 +1,21 @@
-// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik and Caddy: TLS, HTTP/2,
-// a browser's headers, 2 kB of JSON, metrics and a log. README.md in this folder describes the method and the
-// options.
+// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik, Caddy and bare Node:
+// TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the options.
 import { join, resolve } from 'node:path'
-import { markdownTable } from '../support/measure.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
-import { type BusyShare, busyNote } from './everyday/busy-note.ts'
-import { type Field, nameOf } from './everyday/contenders.ts'
-import { compareCosts, costColumns, type Plan } from './everyday/costs.ts'
+import type { Field } from './everyday/contenders.ts'
+import { type Comparison, compareCosts, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
 import { profileWorker } from './everyday/profile.ts'
 import { type SplitStage, setSplitStage } from './everyday/stage.ts'
+import { detailsOf, tablesOf } from './everyday/tables.ts'
 import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
 const plans = {
-  toy: { starts: 1, warmUps: 0, batches: 2, pacedRounds: 1 },
-  quick: { starts: 1, warmUps: 20_000, batches: 6, pacedRounds: 0 },
-  full: { starts: 3, warmUps: 20_000, batches: 3, pacedRounds: 3 },
+  toy: { starts: 1, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 1 },
+  quick: { starts: 1, warmUps: 20_000, batches: 6, turnsPerBatch: 21, pacedRequests: 10_000 },
+  full: { starts: 3, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
 } satisfies Record<string, Plan>
 
 export async function bench(options: BenchOptions): Promise<string> {
@@ -36,34 +34,23 @@ export async function bench(options: BenchOptions): Promise<string> {
 
 async function compare(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
   const field = fieldOf(options)
-  const base = field.peers[0]?.name ?? nameOf(field.checkouts[0] as string)
-  const rows = [costColumns(base)]
-  const shares: BusyShare[] = []
+  const comparisons: Comparison[] = []
   for (const traffic of chosen) {
-    const compared = await compareCosts(stage, field, traffic, planFor(traffic, plan))
-    options.report?.(compared.rows.map((row) => row.join('  ')).join('\n'))
-    rows.push(...compared.rows)
-    shares.push(...compared.shares)
+    const comparison = await compareCosts(stage, field, traffic, plan)
+    for (const row of detailsOf(comparison)) options.report?.(row.join('  '))
+    comparisons.push(comparison)
   }
-  return `${markdownTable(rows)}\n\n${busyNote(shares, base)}`
+  return tablesOf(comparisons)
 }
 
 async function profile(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, dir: string) {
   const tables: string[] = []
   for (const traffic of chosen) {
     const path = join(resolve(dir), `${traffic.id}.cpuprofile`)
-    const { warmUps } = planFor(traffic, plan)
+    const warmUps = plan.warmUps / (traffic.weight ?? 1)
     tables.push(await profileWorker(stage, { traffic, path, warmUps, requests: Math.max(warmUps, 1) }))
   }
   return tables.join('\n\n')
-}
-
-/**
- * A handshake takes as long as ten other requests, and most of that time passes in OpenSSL, which needs no
- * warming up.
- */
-function planFor({ isClosing }: Traffic, plan: Plan): Plan {
-  return isClosing ? { ...plan, warmUps: plan.warmUps / 5 } : plan
 }
 
 function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptions): Field {
@@ -71,7 +58,7 @@ function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptio
     if (name === 'none') return []
     if (!(name in peers))
       throw new Error(`--peers: expected ${Object.keys(peers).join(', ')} or none, got "${name}"`)
-    const program = findProgram(name)
+    const program = name === 'node' ? process.execPath : findProgram(name)
     return program === undefined ? [] : [{ name: name as Peer, program }]
   })
   return { peers: installed, checkouts: [...against.map((checkout) => resolve(checkout)), root] }

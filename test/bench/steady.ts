@@ -31,7 +31,7 @@ const plans = {
   full: { periods: 10, periodMs: 60_000, warmUps: 10_000 },
 }
 
-const kinds = traffics.filter(({ isClosing }) => !isClosing)
+const kinds = traffics.filter(({ isPaced, protocol }) => isPaced || protocol === 'grpc')
 const requestsPerS = 1500
 const visitMs = 250
 

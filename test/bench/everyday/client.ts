@@ -2,16 +2,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { gapMs, napMs } from '../proxy/open-loop.ts'
+import { shuffledTokens } from './callers.ts'
 import { type Connection, openSocket } from './connection.ts'
 import { Http1Connection } from './http1-connection.ts'
 import { Http2Connection } from './http2-connection.ts'
-import { exchangeOf, type Traffic } from './traffic.ts'
+import { type Exchange, exchangeOf, type Traffic } from './traffic.ts'
 
 const requestsAtOnce = 50
 const streamsPerConnection = 5
-/** Fifty handshakes at once would take longer than a turn. */
-const handshakesAtOnce = 8
-const repeatMs = 200
 
 export class Client {
   /** A connection is listed once for each request that it carries at a time. */
@@ -21,11 +19,16 @@ export class Client {
     this.#slots = slots
   }
 
-  static async connect(port: number, traffic: Traffic): Promise<Client> {
-    const open = () => openConnection(port, traffic)
-    if (traffic.isClosing) return new Client(Array(handshakesAtOnce).fill(reconnecting(open)))
+  static async connect(
+    port: number,
+    traffic: Traffic,
+    atOnce = traffic.atOnce ?? requestsAtOnce,
+  ): Promise<Client> {
+    const exchange = { ...exchangeOf(traffic), ...(traffic.hasTokens && { nextToken: shuffledTokens() }) }
+    const open = () => openConnection(port, traffic, exchange)
+    if (traffic.isClosing) return new Client(Array(atOnce).fill(reconnecting(open)))
     const streams = isMultiplexed(traffic) ? streamsPerConnection : 1
-    const connections = await Promise.all(Array.from({ length: requestsAtOnce / streams }, open))
+    const connections = await Promise.all(Array.from({ length: Math.ceil(atOnce / streams) }, open))
     return new Client(connections.flatMap((connection) => Array(streams).fill(connection)))
   }
 
@@ -43,9 +46,13 @@ export class Client {
     return responses
   }
 
-  /** Asks without a pause until there are at least this many responses. */
+  /** Sends this many requests without a pause. */
   async repeat(requests: number): Promise<void> {
-    for (let responses = 0; responses < requests; ) responses += await this.saturate(repeatMs)
+    let left = requests
+    const keepBusy = async (slot: Connection) => {
+      while (left-- > 0) await slot.ask()
+    }
+    await Promise.all(this.#slots.map(keepBusy))
   }
 
   /**
@@ -84,11 +91,12 @@ function isMultiplexed({ protocol }: Traffic): boolean {
   return protocol === 'http2' || protocol === 'grpc'
 }
 
-async function openConnection(port: number, traffic: Traffic): Promise<Connection> {
-  const exchange = exchangeOf(traffic)
+async function openConnection(port: number, traffic: Traffic, exchange: Exchange): Promise<Connection> {
   if (isMultiplexed(traffic)) return new Http2Connection(await openSocket(port, 'h2'), exchange)
-  const socket = await openSocket(port, traffic.protocol === 'https' ? 'http/1.1' : undefined)
-  return new Http1Connection(socket, exchange)
+  const socket = await openSocket(port, traffic.protocol === 'http' ? undefined : 'http/1.1')
+  const connection = new Http1Connection(socket, exchange)
+  if (traffic.protocol === 'websocket') await connection.upgrade()
+  return connection
 }
 
 function reconnecting(open: () => Promise<Connection>): Connection {

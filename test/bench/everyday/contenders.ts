@@ -1,9 +1,11 @@
 // Starts the proxies for one kind of traffic on their core, and makes sure that they do the work.
 import { once } from 'node:events'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
+import { get } from 'node:https'
 import { basename } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { root } from '../../support/sources.ts'
+import { callers, tokenOf } from './callers.ts'
 import { Client } from './client.ts'
 import { type InstalledPeer, type Listening, peers, startPeer } from './peers.ts'
 import type { SplitStage } from './stage.ts'
@@ -19,9 +21,13 @@ export interface Contender {
   readonly name: string
   readonly pid: number
   readonly client: Client
-  /** True if the program is compiled ahead of time, and so needs little warming up. */
-  readonly isCompiled: boolean
+  /** The share of a node's warm-up that it gets. */
+  readonly warmUpShare: number
 }
+
+type Started = Listening & Omit<Contender, 'client'>
+
+export const ownName = 'Troop'
 
 /** Traefik listens before it has read its routes. */
 const routesReadMs = 1000
@@ -32,28 +38,47 @@ export async function startContenders(
   traffic: Traffic,
   releases: AsyncDisposableStack,
 ): Promise<Contender[]> {
-  const started: (Listening & { readonly name: string })[] = []
-  for (const peer of field.peers)
-    started.push({ name: peer.name, ...(await startPeer(stage, peer, traffic, releases)) })
-  const routesRead = sleep(routesReadMs)
-  for (const checkout of field.checkouts) {
-    const node = await startTroop(stage, { traffics: [traffic], checkout }, releases)
-    started.push({ name: nameOf(checkout), pid: node.pid, port: portOf(node, traffic) })
+  const started: Started[] = []
+  for (const peer of field.peers) {
+    const { name, verifiesTokens, warmUpShare } = peers[peer.name]
+    // nginx passes tokens on unchecked, so that all rows have the same scale.
+    if (traffic.hasTokens && !verifiesTokens && peer.name !== 'nginx') continue
+    started.push({ name, warmUpShare, ...(await startPeer(stage, peer, traffic, releases)) })
   }
+  const routesRead = sleep(routesReadMs)
+  started.push(...(await startNodes(stage, field.checkouts, traffic, releases)))
   await routesRead
   const contenders: Contender[] = []
-  for (const { name, pid, port } of started) {
+  for (const { name, pid, port, warmUpShare } of started) {
     await stage.cores.pin(pid, 'proxy')
     await checkWork(name, port, traffic)
+    if (traffic.hasTokens && name !== peers.nginx.name) await checkTokens(name, port, traffic)
     const client = await Client.connect(port, traffic)
     releases.defer(() => client.close())
-    contenders.push({ name, pid, client, isCompiled: name in peers })
+    contenders.push({ name, pid, client, warmUpShare })
   }
   return contenders
 }
 
+/** The nodes start at the same time, and every other one on the idle core of the proxies. */
+async function startNodes(
+  stage: SplitStage,
+  checkouts: readonly string[],
+  traffic: Traffic,
+  releases: AsyncDisposableStack,
+): Promise<Started[]> {
+  const starts = checkouts.map(async (checkout, i) => {
+    const through = stage.cores.commandFor(i % 2 === 0 ? 'proxy' : 'others')
+    const node = await startTroop(stage, { traffics: [traffic], checkout, through }, releases)
+    return { name: nameOf(checkout), warmUpShare: 1, pid: node.pid, port: portOf(node, traffic) }
+  })
+  // If one start fails, the others must still register their releases.
+  await Promise.allSettled(starts)
+  return Promise.all(starts)
+}
+
 export function nameOf(checkout: string): string {
-  return checkout === root ? 'Troop' : `Troop in ${basename(checkout)}`
+  return checkout === root ? ownName : `${ownName} in ${basename(checkout)}`
 }
 
 /** The load does not decode headers and trailers of HTTP/2, so a complete client looks at them once. */
@@ -65,6 +90,24 @@ async function checkWork(name: string, port: number, traffic: Traffic): Promise<
     throw new Error(`${name} adds no CORS header`)
   if (Number((await fieldsOf(port, traffic, { apikey: 'unknown' }))[':status']) === 200)
     throw new Error(`${name} accepts an unknown key`)
+}
+
+async function checkTokens(name: string, port: number, traffic: Traffic): Promise<void> {
+  const [first, second] = callers.slice(0, 2).map((caller) => tokenOf(caller).split('.')) as [
+    string[],
+    string[],
+  ]
+  const invalid = {
+    'a wrong signature': first.with(2, second[2] as string).join('.'),
+    'an unknown caller': tokenOf('unknown'),
+  }
+  for (const [fault, token] of Object.entries(invalid)) {
+    const headers = { authorization: `Bearer ${token}` }
+    const path = exchangeOf(traffic).target
+    const request = get({ host: '127.0.0.1', port, path, headers, agent: false, rejectUnauthorized: false })
+    const [response] = await once(request, 'response')
+    if (response.resume().statusCode !== 401) throw new Error(`${name} does not refuse a token with ${fault}`)
+  }
 }
 
 /** Returns the headers and trailers of a response. */

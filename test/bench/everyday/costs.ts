@@ -1,11 +1,10 @@
-// What a request costs each proxy. The proxies take short turns on one core, so that a slow moment of the
-// machine hits all of them.
-import { inMs, mean, quantile, standardError } from '../../support/measure.ts'
-import type { BusyShare } from './busy-note.ts'
+// What a request costs each proxy, and how long its slowest requests take. The proxies take short turns on
+// one core, so that a slow moment of the machine hits all of them.
+import { standardError } from '../../support/measure.ts'
 import { type Contender, type Field, startContenders } from './contenders.ts'
 import type { SplitStage } from './stage.ts'
 import type { Traffic } from './traffic.ts'
-import { busyPercentOf, cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
+import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
 
 export interface Plan {
   /** Two starts of one program differ by several percent, so several starts share the rounds. */
@@ -14,20 +13,29 @@ export interface Plan {
   readonly warmUps: number
   /** For each start. */
   readonly batches: number
-  /** Rounds at half of the full load, for each start. */
-  readonly pacedRounds: number
+  /** For all proxies together, so that a batch takes about the same time however many take part. */
+  readonly turnsPerBatch: number
+  /** Requests that each proxy gets at the fixed rate, for each start. */
+  readonly pacedRequests: number
 }
 
-/** Both lists have an entry for each proxy. */
-interface Comparison {
-  readonly rows: string[][]
-  readonly shares: BusyShare[]
+export interface Comparison {
+  readonly traffic: Traffic
+  /** The multiples refer to the first one. The last one is of this checkout. */
+  readonly results: readonly Result[]
+  /** The fixed rate, if the traffic has been sent at one. */
+  readonly pacedPerS: number | undefined
 }
 
-interface Result {
+export interface Result {
   readonly name: string
   readonly batches: Work[]
-  tookMs: readonly number[]
+  /** The times of the requests at the fixed rate. A proxy that cannot reach that rate has none. */
+  readonly tookMs: number[]
+}
+
+interface Entry extends Contender {
+  readonly result: Result
 }
 
 /**
@@ -36,12 +44,7 @@ interface Result {
  */
 const warmUpRounds = 5
 const turnMs = 50
-const roundsPerBatch = 8
 const pacedTurnMs = 250
-
-export function costColumns(base: string): string[] {
-  return ['traffic', 'proxy', 'CPU µs', `× ${base}`, '±', 'requests/s', 'busy %', 'p99 at half, ms']
-}
 
 export async function compareCosts(
   stage: SplitStage,
@@ -50,60 +53,63 @@ export async function compareCosts(
   plan: Plan,
 ): Promise<Comparison> {
   const results: Result[] = []
+  let pacedPerS: number | undefined
   for (let start = 0; start < plan.starts; start++) {
     await using releases = new AsyncDisposableStack()
     const contenders = await startContenders(stage, field, traffic, releases)
     if (start === 0) results.push(...contenders.map(({ name }) => ({ name, batches: [], tookMs: [] })))
-    await measure(contenders, results, plan)
+    const entries = contenders.map((contender, i) => ({ ...contender, result: results[i] as Result }))
+    await warmUp(entries, plan.warmUps / (traffic.weight ?? 1))
+    await measureCosts(entries, plan)
+    if (!traffic.isPaced) continue
+    pacedPerS ??= peakOf(results.at(-1) as Result) / 2
+    await measureTimes(entries, pacedPerS, plan.pacedRequests)
   }
-  return {
-    rows: results.map((result, i) => [i === 0 ? traffic.name : '', ...cellsOf(result, results[0] as Result)]),
-    shares: results.map(({ name, batches }) => ({
-      traffic: traffic.name,
-      proxy: name,
-      percent: busyPercentOf(sumOf(batches)),
-    })),
-  }
+  return { traffic, results, pacedPerS }
 }
 
-async function measure(
-  contenders: readonly Contender[],
-  results: readonly Result[],
-  plan: Plan,
-): Promise<void> {
-  const entries = contenders.map((contender, i) => ({ ...contender, result: results[i] as Result }))
+/** Returns the CPU time of a request as a multiple of that of `base`, and two standard errors of it. */
+export function multipleOf(result: Result, base: Result): { value: number; error: number } {
+  const ratios = result.batches.map((batch, i) => cpuUsOf(batch) / cpuUsOf(base.batches[i] as Work))
+  const value = cpuUsOf(sumOf(result.batches)) / cpuUsOf(sumOf(base.batches))
+  return { value, error: 2 * standardError(ratios) }
+}
+
+async function warmUp(entries: readonly Entry[], requests: number): Promise<void> {
   for (let round = 0; round < warmUpRounds; round++)
-    for (const { client, isCompiled } of entries)
-      await client.repeat((isCompiled ? plan.warmUps / 10 : plan.warmUps) / warmUpRounds)
+    for (const { client, warmUpShare } of entries)
+      await client.repeat((requests * warmUpShare) / warmUpRounds)
+}
+
+async function measureCosts(entries: readonly Entry[], plan: Plan): Promise<void> {
+  const rounds = Math.ceil(plan.turnsPerBatch / Math.max(entries.length, 3))
   for (let batch = 0; batch < plan.batches; batch++) {
     const turns = entries.map((): Work[] => [])
-    for (let round = 0; round < roundsPerBatch; round++)
-      for (const [i, { pid, client }] of rotated([...entries.entries()], batch + round))
+    for (let round = 0; round < rounds; round++)
+      for (const [i, { pid, client }] of rotated([...entries.entries()], batch * rounds + round))
         turns[i]?.push(await takeTurn(pid, client, turnMs))
     for (const [i, { result }] of entries.entries()) result.batches.push(sumOf(turns[i] ?? []))
   }
-  for (let round = 0; round < plan.pacedRounds; round++)
-    for (const { client, result } of entries) {
-      const halfRate = rateOf(sumOf(result.batches)) / 2
-      result.tookMs = result.tookMs.concat(await client.pace(halfRate, pacedTurnMs))
-    }
+}
+
+/** Beyond the peak of a proxy, the times would tell only how long a turn is. */
+async function measureTimes(
+  entries: readonly Entry[],
+  requestsPerS: number,
+  requests: number,
+): Promise<void> {
+  const able = entries.filter(({ result }) => peakOf(result) > requestsPerS)
+  const rounds = Math.ceil((1000 * requests) / requestsPerS / pacedTurnMs)
+  for (let round = 0; round < rounds; round++)
+    for (const { client, result } of rotated(able, round))
+      result.tookMs.push(...(await client.pace(requestsPerS, pacedTurnMs)))
+}
+
+function peakOf({ batches }: Result): number {
+  return rateOf(sumOf(batches))
 }
 
 function rotated<T>(items: readonly T[], steps: number): T[] {
   const first = steps % items.length
   return [...items.slice(first), ...items.slice(0, first)]
-}
-
-function cellsOf({ name, batches, tookMs }: Result, base: Result): string[] {
-  const work = sumOf(batches)
-  const ratios = batches.map((batch, i) => cpuUsOf(batch) / cpuUsOf(base.batches[i] as Work))
-  return [
-    name,
-    cpuUsOf(work).toFixed(1),
-    mean(ratios).toFixed(2),
-    batches === base.batches ? '' : (2 * standardError(ratios)).toFixed(2),
-    rateOf(work).toFixed(0),
-    String(busyPercentOf(work)),
-    tookMs.length === 0 ? '' : inMs(quantile(tookMs, 0.99)),
-  ]
 }

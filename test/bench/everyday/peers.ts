@@ -1,15 +1,16 @@
 // The proxies that Troop is compared with, each with one thread. All keep their upstream connections and add
 // X-Forwarded headers. In place of the plugins, each checks the key, adds a CORS header, limits the rate,
 // keeps metrics and writes a log in JSON, as far as it can: nginx has no metrics, and Caddy no rate limit.
-// They connect to the upstream only.
+// Only HAProxy verifies a JWT. They connect to the upstream only.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { freePort } from '../../support/network/free-port.ts'
 import { Nginx } from '../../support/programs/nginx.ts'
 import { type CertificateFiles, end, startProgram } from '../proxy/rivals.ts'
+import { callers, publicKey } from './callers.ts'
 import { type Stage, temporaryDirectory } from './stage.ts'
-import { apiKey, origin, type Traffic } from './traffic.ts'
+import { apiKey, isLarge, origin, type Traffic } from './traffic.ts'
 
 interface PeerSetup {
   readonly program: string
@@ -25,9 +26,24 @@ export interface Listening {
   readonly port: number
 }
 
+interface PeerKind {
+  readonly name: string
+  readonly verifiesTokens: boolean
+  /** The share of a node's warm-up that it gets. Programs that are compiled ahead of time need little. */
+  readonly warmUpShare: number
+  start(setup: PeerSetup): Promise<Listening>
+}
+
+export type Peer = 'nginx' | 'haproxy' | 'traefik' | 'caddy' | 'node'
+
 /** By the name of the program. */
-export const peers = { nginx, haproxy, traefik, caddy }
-export type Peer = keyof typeof peers
+export const peers: Readonly<Record<Peer, PeerKind>> = {
+  nginx: { name: 'nginx', verifiesTokens: false, warmUpShare: 0.05, start: nginx },
+  haproxy: { name: 'HAProxy', verifiesTokens: true, warmUpShare: 0.05, start: haproxy },
+  traefik: { name: 'Traefik', verifiesTokens: false, warmUpShare: 0.05, start: traefik },
+  caddy: { name: 'Caddy', verifiesTokens: false, warmUpShare: 0.05, start: caddy },
+  node: { name: 'bare Node', verifiesTokens: true, warmUpShare: 0.5, start: floor },
+}
 
 export interface InstalledPeer {
   readonly name: Peer
@@ -36,6 +52,8 @@ export interface InstalledPeer {
 
 /** No proxy reaches this limit. */
 const requestsPerSMax = 1_000_000
+/** Node reads this much at once. With their small default buffers, nginx and HAProxy would cost more. */
+const largeBufferBytes = 65_536
 
 export async function startPeer(
   stage: Stage,
@@ -45,7 +63,7 @@ export async function startPeer(
 ): Promise<Listening> {
   const upstream = `127.0.0.1:${stage.upstreamPortOf(traffic)}`
   const dir = await temporaryDirectory(releases)
-  return peers[name]({ program, traffic, upstream, files: stage.files, dir, releases })
+  return peers[name].start({ program, traffic, upstream, files: stage.files, dir, releases })
 }
 
 async function nginx(setup: PeerSetup): Promise<Listening> {
@@ -55,7 +73,9 @@ async function nginx(setup: PeerSetup): Promise<Listening> {
 }
 
 function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
-  const flags = { http: '', https: 'ssl', http2: 'ssl http2', grpc: 'ssl http2' }[traffic.protocol]
+  const flags = { http: '', https: 'ssl', http2: 'ssl http2', grpc: 'ssl http2', websocket: 'ssl' }[
+    traffic.protocol
+  ]
   const module = traffic.protocol === 'grpc' ? 'grpc' : 'proxy'
   const logged = ['time_iso8601', 'remote_addr', 'request', 'status', 'bytes_sent', 'request_time']
     .concat('upstream_addr', 'upstream_response_time', 'consumer', 'http_user_agent', 'http_referer')
@@ -64,7 +84,16 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     add_header Access-Control-Allow-Origin ${origin};
     limit_req zone=consumers burst=${requestsPerSMax} nodelay;
     access_log ${dir}/requests.log json buffer=64k flush=20ms;`
+  // By default, nginx writes large bodies to disk. Here it passes them on as they come, as the others do.
+  const streaming = `client_max_body_size 0;
+    proxy_request_buffering off;
+    proxy_max_temp_file_size 0;
+    proxy_buffer_size ${largeBufferBytes};
+    proxy_buffers 8 ${largeBufferBytes};`
+  const upgrade = 'proxy_set_header Connection upgrade; proxy_set_header Upgrade $http_upgrade;'
   return `keepalive_requests 1000000000;
+    client_body_buffer_size ${largeBufferBytes};
+    ${isLarge(traffic) ? streaming : ''}
     map $http_apikey $consumer { ${apiKey} anna; }
     limit_req_zone $consumer zone=consumers:1m rate=${requestsPerSMax}r/s;
     log_format json escape=json '${JSON.stringify(Object.fromEntries(logged))}';
@@ -77,7 +106,7 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
       location / {
         ${module}_pass ${module === 'grpc' ? 'grpc' : 'http'}://up;
         proxy_http_version 1.1;
-        proxy_set_header Connection "";
+        ${traffic.protocol === 'websocket' ? upgrade : 'proxy_set_header Connection "";'}
         ${module}_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         ${module}_set_header X-Forwarded-Proto $scheme;
         ${module}_set_header X-Forwarded-Host $host;
@@ -90,13 +119,15 @@ async function haproxy(setup: PeerSetup): Promise<Listening> {
   const { program, dir } = setup
   const port = await freePort()
   await writeFile(join(dir, 'haproxy.cfg'), haproxyConfig(setup, port))
+  await writeFile(join(dir, 'key.pem'), publicKey)
+  await writeFile(join(dir, 'callers.map'), callers.map((name) => `${name} ${name}\n`).join(''))
   // HAProxy writes its log to no file but its standard output.
   const args = ['-c', 'exec "$0" -db -f "$1/haproxy.cfg" > "$1/requests.log"', program, dir]
   return run({ ...setup, program: 'sh' }, args, port)
 }
 
 /** HAProxy always keeps the counters of its metrics. */
-function haproxyConfig({ traffic, upstream, files }: PeerSetup, port: number): string {
+function haproxyConfig({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
   const logged = { time: '%tr', client: '%ci', request: '%r', status: '%ST', bytes: '%B', ms: '%Ta' }
   const plugins = `log stdout format raw local0
   capture request header user-agent len 200
@@ -107,8 +138,16 @@ function haproxyConfig({ traffic, upstream, files }: PeerSetup, port: number): s
   http-request track-sc0 req.hdr(apikey)
   http-request deny deny_status 429 if { sc_http_req_rate(0) gt ${requestsPerSMax} }
   http-response set-header Access-Control-Allow-Origin ${origin}`
+  const tokens = `http-request set-var(txn.token) http_auth_bearer
+  http-request set-var(txn.now) date
+  http-request set-var(txn.caller) var(txn.token),jwt_payload_query('$.iss'),map(${dir}/callers.map)
+  http-request deny deny_status 401 unless { var(txn.caller) -m found }
+  http-request deny deny_status 401 unless { var(txn.token),jwt_verify(RS256,"${dir}/key.pem") -m int 1 }
+  http-request deny deny_status 401 unless { var(txn.token),jwt_payload_query('$.exp','int'),sub(txn.now) -m int gt 0 }
+  http-request set-header X-Consumer-Username %[var(txn.caller)]`
   return `global
   nbthread 1
+  ${isLarge(traffic) ? `tune.bufsize ${largeBufferBytes}` : ''}
   maxconn 2000
 defaults
   mode http
@@ -121,6 +160,7 @@ frontend all
   http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]
   ${traffic.hasPlugins ? plugins : ''}
+  ${traffic.hasTokens ? tokens : ''}
   default_backend up
 backend up
   http-reuse always
@@ -208,6 +248,13 @@ function caddyfile({ traffic, upstream, files, dir }: PeerSetup, port: number): 
     }
   }
 `
+}
+
+async function floor(setup: PeerSetup): Promise<Listening> {
+  const { traffic, upstream, dir } = setup
+  const port = await freePort()
+  const args = [traffic.id, String(port), upstream.split(':')[1] as string, join(dir, 'requests.log')]
+  return run(setup, [join(import.meta.dirname, 'floor.ts'), ...args], port)
 }
 
 async function run({ program, dir, releases }: PeerSetup, args: string[], port: number): Promise<Listening> {

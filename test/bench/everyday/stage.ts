@@ -1,12 +1,12 @@
 // What all proxies of a run share: the cores, the certificate and the servers behind them.
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/network/free-port.ts'
-import { Nginx } from '../../support/programs/nginx.ts'
+import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
 import { Cores } from '../proxy/cores.ts'
 import { type CertificateFiles, end, startProgram, writeCertificate } from '../proxy/rivals.ts'
-import { browsing, type Traffic } from './traffic.ts'
+import { browsing, exchangeOf, type Traffic, trafficOf } from './traffic.ts'
 
 export interface Stage {
   readonly files: CertificateFiles
@@ -29,14 +29,23 @@ export async function setSplitStage(nginx: string, releases: AsyncDisposableStac
 
 export async function setStage(nginx: string, releases: AsyncDisposableStack): Promise<Stage> {
   const files = await writeCertificate(await temporaryDirectory(releases))
-  const json = await Nginx.start(nginx, ({ port }) => answeringJson(port))
+  const json = await Nginx.start(nginx, answering)
   releases.defer(() => json.stop())
-  const grpcPort = await freePort()
-  const script = join(import.meta.dirname, 'grpc-upstream.ts')
-  const grpc = await startProgram(process.execPath, [script, String(grpcPort)], grpcPort)
-  releases.defer(() => end(grpc))
-  const upstreamPortOf = ({ protocol }: Traffic) => (protocol === 'grpc' ? grpcPort : json.port)
+  await writeFile(join(json.place.files, 'download'), exchangeOf(trafficOf('download')).responseBody)
+  const grpcPort = await startUpstream('grpc-upstream.ts', releases)
+  const bodyPort = await startUpstream('body-upstream.ts', releases)
+  const upstreamPortOf = (traffic: Traffic) => {
+    if (traffic.protocol === 'grpc') return grpcPort
+    return exchangeOf(traffic).body === undefined ? json.port : bodyPort
+  }
   return { files, upstreamPortOf }
+}
+
+async function startUpstream(script: string, releases: AsyncDisposableStack): Promise<number> {
+  const port = await freePort()
+  const child = await startProgram(process.execPath, [join(import.meta.dirname, script), String(port)], port)
+  releases.defer(() => end(child))
+  return port
 }
 
 export async function temporaryDirectory(releases: AsyncDisposableStack): Promise<string> {
@@ -45,13 +54,21 @@ export async function temporaryDirectory(releases: AsyncDisposableStack): Promis
   return dir
 }
 
-function answeringJson(port: number): string {
+function answering({ port, files }: NginxPlace): string {
   return `keepalive_requests 1000000000;
     server {
       listen 127.0.0.1:${port};
-      default_type application/json;
-      add_header Cache-Control "private, max-age=0";
-      add_header ETag '"5d41402abc4b2a76"';
-      return 200 '${browsing.responseBody}';
+      location / {
+        default_type application/json;
+        add_header Cache-Control "private, max-age=0";
+        add_header ETag '"5d41402abc4b2a76"';
+        return 200 '${browsing.responseBody}';
+      }
+      location /download/ {
+        default_type application/octet-stream;
+        sendfile on;
+        root ${files};
+        try_files /download =404;
+      }
     }`
 }

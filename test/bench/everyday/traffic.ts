@@ -1,24 +1,58 @@
 // The kinds of traffic: what a client sends, and what it must get back.
+import { createCipheriv } from 'node:crypto'
+import { memoize } from '../../../src/base/memoize.ts'
 
 export interface Traffic {
   /** Names it for `--only`, and begins the path of its route. */
   readonly id: string
   readonly name: string
-  readonly protocol: 'http' | 'https' | 'http2' | 'grpc'
+  /** All but `http` have TLS. */
+  readonly protocol: 'http' | 'https' | 'http2' | 'grpc' | 'websocket'
   /** The proxy checks a key, adds CORS headers, limits the rate, keeps metrics and writes a log. */
   readonly hasPlugins?: true
+  /** Each request has the JWT of one of many callers, which the proxy verifies. */
+  readonly hasTokens?: true
   /** Each request has a connection of its own, with a full handshake. */
   readonly isClosing?: true
+  /** The traffic is also sent at a fixed rate, for the times of the slowest requests. */
+  readonly isPaced?: true
+  /** The request is a POST with a body of this size. */
+  readonly requestBytes?: number
+  /** The response has a body of this size in place of the JSON. */
+  readonly responseBytes?: number
+  /** Requests at once. Default: 50. Fifty handshakes or large bodies would take longer than a turn. */
+  readonly atOnce?: number
+  /** In a warm-up, one request counts as this many. Default: 1. */
+  readonly weight?: number
 }
 
+const largeBytes = 10_000_000
+const large = { protocol: 'https', atOnce: 3, weight: 1000 } as const
+
 export const traffics: readonly Traffic[] = [
-  { id: 'http', name: 'HTTP/1.1', protocol: 'http' },
-  { id: 'https', name: 'HTTPS/1.1', protocol: 'https' },
-  { id: 'http2', name: 'HTTP/2', protocol: 'http2' },
-  { id: 'plugins', name: 'HTTP/2, five plugins', protocol: 'http2', hasPlugins: true },
-  { id: 'grpc', name: 'unary gRPC', protocol: 'grpc' },
-  { id: 'handshake', name: 'a TLS connection each', protocol: 'https', isClosing: true },
+  { id: 'http', name: 'HTTP/1.1', protocol: 'http', isPaced: true },
+  { id: 'https', name: 'HTTPS/1.1', protocol: 'https', isPaced: true },
+  { id: 'http2', name: 'HTTP/2', protocol: 'http2', isPaced: true },
+  { id: 'plugins', name: 'HTTP/2, five plugins', protocol: 'http2', hasPlugins: true, isPaced: true },
+  { id: 'grpc', name: 'A unary gRPC call', protocol: 'grpc' },
+  {
+    id: 'handshake',
+    name: 'A new TLS connection',
+    protocol: 'https',
+    isClosing: true,
+    atOnce: 8,
+    weight: 10,
+  },
+  { id: 'post', name: 'A POST of 10 kB', protocol: 'https', requestBytes: 10_000, weight: 2 },
+  { id: 'download', name: 'A download of 10 MB', ...large, responseBytes: largeBytes },
+  { id: 'upload', name: 'An upload of 10 MB', ...large, requestBytes: largeBytes },
+  { id: 'websocket', name: 'A WebSocket message', protocol: 'websocket', weight: 2 },
+  { id: 'jwt', name: 'jwt, 10,000 callers', protocol: 'https', hasTokens: true },
 ]
+
+export function isLarge({ requestBytes, responseBytes }: Traffic): boolean {
+  return requestBytes === largeBytes || responseBytes === largeBytes
+}
 
 export function trafficOf(id: string): Traffic {
   const traffic = traffics.find((one) => one.id === id)
@@ -32,6 +66,8 @@ export interface Exchange {
   readonly headers: Readonly<Record<string, string>>
   readonly body: Buffer | undefined
   readonly responseBody: Buffer
+  /** Returns the bearer token of the next request. */
+  readonly nextToken?: () => string
 }
 
 export const apiKey = '0123456789abcdef0123456789abcdef'
@@ -76,10 +112,50 @@ export const calling: Exchange = {
   responseBody: grpcMessage(browsing.responseBody),
 }
 
-export function exchangeOf({ id, protocol, hasPlugins, isClosing }: Traffic): Exchange {
+export const exchangeOf = memoize((traffic: Traffic): Exchange => {
+  const { id, protocol, hasPlugins, isClosing, requestBytes, responseBytes } = traffic
   if (protocol === 'grpc') return calling
-  const more = { ...(hasPlugins && { apikey: apiKey }), ...(isClosing && { connection: 'close' }) }
-  return { ...browsing, target: `/${id}${browsing.target}`, headers: { ...browserHeaders, ...more } }
+  const target = `/${id}${browsing.target}`
+  if (protocol === 'websocket') return chatting(target)
+  const headers = {
+    ...browserHeaders,
+    ...(hasPlugins && { apikey: apiKey }),
+    ...(isClosing && { connection: 'close' }),
+    ...(requestBytes && {
+      'content-type': 'application/octet-stream',
+      'content-length': String(requestBytes),
+    }),
+  }
+  const body = requestBytes === undefined ? undefined : noise(requestBytes)
+  const responseBody = responseBytes === undefined ? browsing.responseBody : noise(responseBytes)
+  return { method: body ? 'POST' : 'GET', target, headers, body, responseBody }
+})
+
+/**
+ * The bodies are the frames of a message of 100 bytes and of its echo (RFC 6455, 5.2). The client's frame has
+ * a mask, which is zero here.
+ */
+function chatting(target: string): Exchange {
+  const [binaryFrame, masked] = [0x82, 0x80]
+  const message = noise(100)
+  const upgrade = {
+    connection: 'Upgrade',
+    upgrade: 'websocket',
+    'sec-websocket-version': '13',
+    'sec-websocket-key': noise(16).toString('base64'),
+  }
+  return {
+    method: 'GET',
+    target,
+    headers: { ...browserHeaders, ...upgrade },
+    body: Buffer.concat([Buffer.of(binaryFrame, masked | message.length, 0, 0, 0, 0), message]),
+    responseBody: Buffer.concat([Buffer.of(binaryFrame, message.length), message]),
+  }
+}
+
+/** Returns the same bytes in every process. They never repeat, so a piece in the wrong place is noticed. */
+function noise(bytes: number): Buffer {
+  return createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16)).update(Buffer.alloc(bytes))
 }
 
 /** A message begins with a flag for compression and its length. */

@@ -1,8 +1,10 @@
 // A node with a route for each kind of traffic.
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
-import { testDatabase } from '../../support/datastore/postgres.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
+import { pastTheLog } from '../scale/population.ts'
+import { callers, publicKey } from './callers.ts'
 import type { Stage } from './stage.ts'
 import { apiKey, exchangeOf, origin, type Traffic } from './traffic.ts'
 
@@ -22,6 +24,7 @@ export async function startTroop(
 ): Promise<NodeProcess> {
   const database = await testDatabase()
   releases.defer(() => database.drop())
+  if (traffics.some(({ hasTokens }) => hasTokens)) await addCallers(database)
   const { certificate, key } = stage.files
   const settings = { workers, admin_listen: '127.0.0.1:0', ssl_cert_path: certificate, ssl_key_path: key }
   const node = await NodeProcess.prepare(database, settings, how)
@@ -40,6 +43,20 @@ export function logOf(node: NodeProcess): string {
   return join(node.dir, 'requests.log')
 }
 
+/** The Admin API would take minutes for them. */
+async function addCallers(database: TestDatabase): Promise<void> {
+  await pastTheLog(database, 'gateway_consumers', () =>
+    database.query('insert into gateway_consumers (username) select unnest($1::text[])', [callers]),
+  )
+  await pastTheLog(database, 'gateway_jwt_secrets', () =>
+    database.query(
+      `insert into gateway_jwt_secrets (consumer, key, secret, algorithm, rsa_public_key)
+       select id, username, md5(username), 'RS256', $1 from gateway_consumers`,
+      [publicKey],
+    ),
+  )
+}
+
 async function addRoute(node: NodeProcess, traffic: Traffic, port: number): Promise<void> {
   const { id } = traffic
   const isGrpc = traffic.protocol === 'grpc'
@@ -48,6 +65,8 @@ async function addRoute(node: NodeProcess, traffic: Traffic, port: number): Prom
   await create(node, '/services', { name: id, protocol: isGrpc ? 'grpc' : 'http', host: '127.0.0.1', port })
   await create(node, `/services/${id}/routes`, { name: id, paths, protocols, strip_path: false })
   if (traffic.hasPlugins) await addPlugins(node, id)
+  if (traffic.hasTokens)
+    await create(node, `/routes/${id}/plugins`, { name: 'jwt', config: { claims_to_verify: ['exp'] } })
 }
 
 async function addPlugins(node: NodeProcess, route: string): Promise<void> {

@@ -9,6 +9,8 @@ export interface Work {
   readonly requests: number
   readonly cpuMs: number
   readonly wallMs: number
+  /** The CPU time of this process, which makes the load. */
+  readonly loadCpuMs: number
 }
 
 /** The last lines of a log are written by then, and so counted with their turn. */
@@ -18,10 +20,17 @@ const settleMs = 25
 export async function measureWork(pid: number, ask: () => Promise<number>): Promise<Work> {
   const cpuBeforeMs = await threadsCpuMs(pid)
   const startMs = systemClock.monotonic()
+  const loadBeforeMs = ownCpuMs()
   const requests = await ask()
+  const loadCpuMs = ownCpuMs() - loadBeforeMs
   const wallMs = systemClock.monotonic() - startMs
   await sleep(settleMs)
-  return { requests, wallMs, cpuMs: (await threadsCpuMs(pid)) - cpuBeforeMs }
+  return { requests, wallMs, loadCpuMs, cpuMs: (await threadsCpuMs(pid)) - cpuBeforeMs }
+}
+
+function ownCpuMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
 }
 
 export function takeTurn(pid: number, client: Client, turnMs: number): Promise<Work> {
@@ -30,7 +39,12 @@ export function takeTurn(pid: number, client: Client, turnMs: number): Promise<W
 
 export function sumOf(works: readonly Work[]): Work {
   const sum = (key: keyof Work) => works.reduce((total, work) => total + work[key], 0)
-  return { requests: sum('requests'), cpuMs: sum('cpuMs'), wallMs: sum('wallMs') }
+  return {
+    requests: sum('requests'),
+    cpuMs: sum('cpuMs'),
+    wallMs: sum('wallMs'),
+    loadCpuMs: sum('loadCpuMs'),
+  }
 }
 
 export function cpuUsOf({ cpuMs, requests }: Work): number {

@@ -14,7 +14,12 @@ export class Cores {
 
   /** Words before the command of what is to run beside the proxies. */
   get besides(): readonly string[] {
-    return this.#isSplit ? ['taskset', '-c', String(cores.others)] : []
+    return this.commandFor('others')
+  }
+
+  /** Words before a command that is to run on this core. */
+  commandFor(what: keyof typeof cores): readonly string[] {
+    return this.#isSplit ? ['taskset', '-c', String(cores[what])] : []
   }
 
   /** All threads of a process. */
