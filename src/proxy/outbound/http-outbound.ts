@@ -68,8 +68,8 @@ export interface HttpOutboundOptions {
    */
   readonly requestsMax?: number
   /**
-   * With more open connections in this thread, none is kept idle, since each takes a file descriptor of the
-   * process. Default 8,192.
+   * Idle connections that this thread keeps, since each takes a file descriptor of the process. Connections in
+   * use do not count: a service that hangs would take the kept connections from all others. Default 8,192.
    */
   readonly keptMax?: number
   /**
@@ -291,7 +291,7 @@ export class HttpOutbound implements Outbound {
       mayKeep: () =>
         !this.#isStopped &&
         (site === undefined || this.#sites <= sitesMax) &&
-        counters.get('upstreamOpen') <= keptMax,
+        counters.get('upstreamOpen') - counters.get('upstreamInUse') <= keptMax,
       exactNow: () => clock.monotonic(),
     }
     if (upstream.isGrpc) {

@@ -103,6 +103,23 @@ describe('kept upstream connections', () => {
     expect(await send('POST')).equal(2)
   })
 
+  it('keeps connections up to the limit, however many others wait for their responses', async () => {
+    const numbers = new Float64Array(counterCount)
+    counters = new ProxyCounters(numbers)
+    outbound = new HttpOutbound({ clock, counters: numbers, keptMax: 2 })
+    const hanging = Promise.withResolvers<void>()
+    answering = hanging.promise
+    let requests = 0
+    server.on('request', () => requests++)
+    const waiting = Array.from({ length: 4 }, () => send('GET'))
+    await until(() => requests === 4)
+    answering = undefined
+    expect([await send('GET'), await send('GET')]).deep.equal([5, 5])
+    hanging.resolve()
+    await Promise.all(waiting)
+    await eventually(() => expect(counters.get('upstreamOpen')).within(1, 2))
+  })
+
   it('sends no POST right after HEAD, after which some upstreams close the connection', async () => {
     await send('HEAD')
     expect(await send('POST')).equal(2)
