@@ -12,7 +12,7 @@ export interface LogTarget {
   readonly reopen?: boolean | undefined
 }
 
-/** Takes whole lines, which it may keep. It never throws and never waits. */
+/** Takes whole lines, which are spare (base/spare-bytes.ts). It never throws and never waits. */
 export type WriteLines = (target: LogTarget, bytes: Uint8Array) => void
 
 /**

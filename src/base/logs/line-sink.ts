@@ -1,7 +1,9 @@
 // The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines
 // are never torn into each other. Writing never throws, and never waits for a reader.
+
 import type { Clock, Timer } from '../clock.ts'
 import { codeOf } from '../errors.ts'
+import { freeBytes } from '../spare-bytes.ts'
 
 /** A file or a stream. */
 export interface Destination {
@@ -33,7 +35,9 @@ export interface LineSource {
 }
 
 interface Chunk {
+  /** The part that is not written yet. */
   bytes: Buffer
+  readonly whole?: Buffer
   readonly source: LineSource
 }
 
@@ -71,14 +75,14 @@ export class LineSink {
     return this.#chunks.length === 0
   }
 
-  /** @param bytes  whole lines, which the caller must not change afterwards */
+  /** @param bytes  whole lines, which are spare (base/spare-bytes.ts) */
   write(bytes: Buffer, source: LineSource): void {
     if ((this.#waitingBytes.get(source) ?? 0) + bytes.length > source.waitingBytesMax) {
       source.onDropped(countLines(bytes))
       return
     }
     this.#count(source, bytes.length)
-    this.#chunks.push({ bytes, source })
+    this.#chunks.push({ bytes, whole: bytes, source })
     if (!this.#retry) void this.#drain()
   }
 
@@ -153,6 +157,7 @@ export class LineSink {
       first.bytes = first.bytes.subarray(taken)
       if (first.bytes.length > 0) return
       this.#chunks.shift()
+      if (first.whole) freeBytes(first.whole)
     }
   }
 

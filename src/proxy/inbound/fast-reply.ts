@@ -1,5 +1,7 @@
 // The reply in the fast lane. It sends the same bytes as HttpReply does by node:http.
+
 import type { Socket } from 'node:net'
+import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
@@ -80,9 +82,9 @@ export class FastReply extends SocketReply implements Reply {
     this.scheduleFlush()
   }
 
-  write(chunk: Uint8Array): boolean {
+  write(chunk: Uint8Array, isSpare = false): boolean {
     if (!this.isOpen || chunk.length === 0 || this.#isBodiless) return true
-    if (!this.copiesChunk(chunk.length)) return this.#writeLarge(chunk)
+    if (!this.copiesChunk(chunk.length)) return this.#writeLarge(chunk, isSpare)
     if (this.#pending !== '') this.#pending += this.#frame(chunk)
     else this.#writeText(this.#frame(chunk))
     return this.#hasRoom
@@ -162,14 +164,14 @@ export class FastReply extends SocketReply implements Reply {
     return this.#hasLength ? text : `${chunk.length.toString(16)}\r\n${text}\r\n`
   }
 
-  #writeLarge(chunk: Uint8Array): boolean {
+  #writeLarge(chunk: Uint8Array, isSpare: boolean): boolean {
     const socket = this.socket
     const isAlone = this.#hasLength && this.#pending === ''
     if (!isAlone) socket.cork()
     if (this.#isInChunks) this.#pending += `${chunk.length.toString(16)}\r\n`
     this.#writePending()
     this.#bytesSent += chunk.length
-    socket.write(chunk)
+    socket.write(chunk, isSpare ? freeAfterWrite(chunk) : undefined)
     if (this.#isInChunks) this.#writeText('\r\n')
     if (!isAlone) socket.uncork()
     return this.#hasRoom

@@ -1,5 +1,7 @@
 // A request body with a Content-Length, in the fast lane.
+
 import { Readable } from 'node:stream'
+import { copyBytes } from '../../base/spare-bytes.ts'
 import type { RequestStream } from '../http/request.ts'
 import { latin1, textMax } from './head.ts'
 
@@ -53,7 +55,7 @@ export class FixedLengthBody extends Readable implements RequestStream {
       this.#text = latin1(own)
       return end
     }
-    if (end > from && !this.#isDropped) this.push(isLent ? Buffer.from(own) : own)
+    if (end > from && !this.#isDropped) this.push(isLent ? copyBytes(own) : own)
     if (this.#bytesLeft === 0) this.push(null)
     return end
   }

@@ -1,6 +1,8 @@
 // The reply to a client whose requests node:http parses.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
+import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
@@ -114,13 +116,13 @@ export class HttpReply extends SocketReply implements Reply {
     else this.#response.write('', 'latin1')
   }
 
-  write(chunk: Uint8Array): boolean {
+  write(chunk: Uint8Array, isSpare = false): boolean {
     if (!this.isOpen || this.#isBodiless) return true
     if (this.isFlushScheduled && !this.#hasBodyBegun && !this.#response.chunkedEncoding)
       this.#firstChunk = chunk
     else {
       this.#writeFirstChunk()
-      this.#response.write(chunk)
+      this.#response.write(chunk, isSpare ? freeAfterWrite(chunk) : undefined)
     }
     this.#hasBodyBegun = true
     return !this.#response.writableNeedDrain

@@ -1,5 +1,7 @@
 // The body of an HTTP/2 request. It can be destroyed without the reply.
+
 import { Readable } from 'node:stream'
+import { copyBytes } from '../../base/spare-bytes.ts'
 import type { RequestStream } from '../http/request.ts'
 import type { Stream, StreamReader } from '../http2/stream.ts'
 import { textMax } from './head.ts'
@@ -49,7 +51,7 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
   }
 
   onData(data: Buffer, isLent: boolean): void {
-    if (!this.push(isLent ? Buffer.from(data) : data) && this.#state === 'read') this.#stream.pause()
+    if (!this.push(isLent ? copyBytes(data) : data) && this.#state === 'read') this.#stream.pause()
   }
 
   onEnd(): void {

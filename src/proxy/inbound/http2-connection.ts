@@ -1,9 +1,11 @@
 // An HTTP/2 connection of a client, with its requests and timeouts. ../http2 has the protocol, and
 // docs/reference/proxying.md "Limits" the limits.
+
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
+import { freeBytes } from '../../base/spare-bytes.ts'
 import type { WriteBatch } from '../../base/write-batch.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { clientClosedRequest } from '../access-log/line-formats.ts'
@@ -110,7 +112,10 @@ export class Http2Connection implements SessionOwner, Occupant {
     socket.once('close', () => this.#onClose())
     if (received) this.#io.receive(received)
     // node:http reads the connection past the socket until there is such a listener.
-    socket.on('data', this.#io.receive)
+    socket.on('data', (bytes: Buffer) => {
+      this.#io.receive(bytes)
+      freeBytes(bytes)
+    })
     if (socket instanceof SharedBufferSocket && socket.readableLength === 0) socket.onRead = this.#io.receive
   }
 

@@ -1,5 +1,7 @@
 // The reply to an HTTP/2 request.
+
 import type { Clock } from '../../base/clock.ts'
+import { freeBytes } from '../../base/spare-bytes.ts'
 import { endedByAdmin, failureTexts, type RefusalReason } from '../http/errors.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { type HeaderField, parsedFields, rawOf } from '../http/header-field.ts'
@@ -61,6 +63,8 @@ export class Http2Reply implements Reply, StreamObserver {
   /** Chunks of an early error response that wait with the head. */
   #buffered: Uint8Array[] | undefined
   #bufferedBytes = 0
+  /** The newest spare chunk of which the stream has kept a part. */
+  #waitingChunk: Uint8Array | undefined
   #isBodiless = false
   #bytesSent = 0
   #isRetained = false
@@ -113,9 +117,9 @@ export class Http2Reply implements Reply, StreamObserver {
       queueMicrotask(() => this.#sendHead(undefined, this.#isBodiless))
   }
 
-  write(chunk: Uint8Array): boolean {
+  write(chunk: Uint8Array, isSpare = false): boolean {
     if (!this.isOpen || chunk.length === 0 || this.#isBodiless) return true
-    if (!this.#buffered) return this.#write(chunk)
+    if (!this.#buffered) return isSpare ? this.#writeSpare(chunk) : this.#write(chunk)
     this.#buffered.push(chunk)
     this.#bufferedBytes += chunk.length
     if (this.#bufferedBytes > errorBufferBytesMax) this.#flush()
@@ -196,6 +200,8 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 
   onDrain(): void {
+    if (this.#waitingChunk) freeBytes(this.#waitingChunk)
+    this.#waitingChunk = undefined
     if (this.isOpen) this.observer.onDrain()
   }
 
@@ -226,6 +232,13 @@ export class Http2Reply implements Reply, StreamObserver {
     this.#buffered = undefined
     if (chunks && chunks.length > 0) this.#write(Buffer.concat(chunks))
     else this.#sendHead(undefined, isAll || this.#isBodiless)
+  }
+
+  #writeSpare(chunk: Uint8Array): boolean {
+    const isCopied = this.#write(chunk)
+    if (isCopied) freeBytes(chunk)
+    else this.#waitingChunk = chunk
+    return isCopied
   }
 
   #write(chunk: Uint8Array): boolean {

@@ -33,8 +33,11 @@ export interface Reply {
    * @throws {RangeError} for an invalid status; nothing was sent then
    */
   writeHead(status: number, reason: string | undefined, headers: Headers): void
-  /** Sends a chunk, which the caller must not change afterwards. Returns false to pause until `onDrain`. */
-  write(chunk: Uint8Array): boolean
+  /**
+   * Sends a chunk, which the caller must not change afterwards. Returns false to pause until `onDrain`.
+   * @param isSpare  see base/spare-bytes.ts
+   */
+  write(chunk: Uint8Array, isSpare?: boolean): boolean
   /**
    * True if the next `write` would copy a chunk of this size, so that the caller may change it afterwards.
    */

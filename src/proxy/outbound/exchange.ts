@@ -1,6 +1,8 @@
 // An attempt to send a request over HTTP/1.1, and the response.
+
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
+import { copyBytes } from '../../base/spare-bytes.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
@@ -293,8 +295,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   onData(bytes: Buffer, from: number, to: number): void {
     if (this.#waiting === 'none') return
-    const needsCopy = this.#connection?.sharesBuffer !== false && !this.#receiver.copiesChunk?.(to - from)
-    if (this.#receiver.onData(needsCopy ? copyOf(bytes, from, to) : bytes.subarray(from, to))) {
+    const chunk = bytes.subarray(from, to)
+    const isLent = this.#connection?.sharesBuffer !== false
+    const needsCopy = isLent && !this.#receiver.copiesChunk?.(chunk.length)
+    if (this.#receiver.onData(needsCopy ? copyBytes(chunk) : chunk, needsCopy || !isLent)) {
       // `onData` can have ended the exchange.
       if (this.#waiting === 'read') this.#since = undefined
       return
@@ -365,7 +369,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return true
   }
 
-  onBodyData(chunk: Buffer | string): void {
+  onBodyData(chunk: Buffer | string, isSpare = false): void {
     this.#sentBytes += chunk.length
     const connection = this.#connection
     if (this.#waiting === 'none' || !connection || chunk.length === 0) return
@@ -380,7 +384,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     connection.cork()
     if (!this.#sendHead()) return
     if (this.#length === undefined) connection.write(`${chunk.length.toString(16)}\r\n`)
-    connection.writeBytes(chunk)
+    connection.writeBytes(chunk, isSpare)
     if (this.#length === undefined) connection.write('\r\n')
     connection.uncork()
     const more = !connection.needsDrain
@@ -456,10 +460,4 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#waiting = waiting
     this.#since = undefined
   }
-}
-
-function copyOf(bytes: Buffer, from: number, to: number): Buffer {
-  const copy = Buffer.allocUnsafe(to - from)
-  bytes.copy(copy, 0, from, to)
-  return copy
 }

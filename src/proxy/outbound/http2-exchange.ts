@@ -1,5 +1,7 @@
 // An attempt to send a request to a gRPC server, and the response. Both can stream for any time.
+
 import { describeError } from '../../base/errors.ts'
+import { copyBytes } from '../../base/spare-bytes.ts'
 import {
   CallReset,
   headersTooLargeForService,
@@ -211,7 +213,7 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   onData(data: Buffer, isLent: boolean): void {
     this.#recordProgress()
     const needsCopy = isLent && !this.#receiver.copiesChunk?.(data.length)
-    if (this.#receiver.onData(needsCopy ? Buffer.from(data) : data)) return
+    if (this.#receiver.onData(needsCopy ? copyBytes(data) : data, needsCopy)) return
     this.#isDraining = true
     this.#stream?.pause()
   }

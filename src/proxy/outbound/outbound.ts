@@ -21,6 +21,8 @@ export interface OutboundRequest {
   /** With `Host`, without hop-by-hop fields. The outbound sets those for framing. */
   readonly headers: Headers
   readonly body: RequestStream | null
+  /** True if `body` comes straight from the client, and nobody has read from it. */
+  readonly isBodyUntouched?: boolean
   /**
    * True to read a body without a length ahead, and send its length: many servers expect one. Larger ones
    * than `proxy.body_disk_budget` go in chunks.
@@ -64,8 +66,11 @@ export interface ResponseReceiver extends FailureReceiver {
   /** An informational head (1xx), before `onHead`. */
   onInformational(status: number, headers: Headers): void
   onHead(status: number, reason: string, headers: Headers): void
-  /** Returns false to pause until `resume`. */
-  onData(chunk: Uint8Array): boolean
+  /**
+   * Returns false to pause until `resume`.
+   * @param isSpare  see base/spare-bytes.ts
+   */
+  onData(chunk: Uint8Array, isSpare?: boolean): boolean
   /**
    * True if `onData` would not keep a chunk of this size, so that its memory can be reused after the call.
    */

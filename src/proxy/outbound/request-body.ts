@@ -10,8 +10,11 @@ import type { FailureReceiver, OutboundRequest } from './outbound.ts'
 
 /** Gets a body from its beginning. */
 export interface BodySink {
-  /** @param chunk  a text, each character a byte, is the whole body */
-  onBodyData(chunk: Buffer | string): void
+  /**
+   * @param chunk    a text, each character a byte, is the whole body
+   * @param isSpare  see base/spare-bytes.ts
+   */
+  onBodyData(chunk: Buffer | string, isSpare?: boolean): void
   onBodyEnd(): void
 }
 
@@ -160,7 +163,7 @@ export class RequestBody {
       if (this.#sink !== sink) return
       replay.isReading = false
       replay.position += block.length
-      sink.onBodyData(block)
+      sink.onBodyData(block, true)
       if (this.#sink === sink && replay.position === store.fileBytes) {
         this.#replay = undefined
         this.#isQueued = store.bytes - store.fileBytes > smallBodyBytes
@@ -175,8 +178,11 @@ export class RequestBody {
 
   #onData(chunk: Buffer): void {
     this.#bytes += chunk.length
+    // A plugin that begins to read later listens beside this object, and may keep the chunks.
+    const isOnlyReader = this.#request.isBodyUntouched === true && this.#source.listenerCount('data') === 1
+    const isSpare = isOnlyReader && !this.#canBeSent
     if (this.#canBeSent) this.#keep(chunk)
-    this.#sink?.onBodyData(chunk)
+    this.#sink?.onBodyData(chunk, isSpare)
   }
 
   #keep(chunk: Buffer): void {

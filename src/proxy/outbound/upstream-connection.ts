@@ -1,8 +1,10 @@
 // An HTTP/1.1 connection to an upstream, plain or TLS. It carries one exchange after the other.
+
 import assert from 'node:assert/strict'
 import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
 import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts'
+import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
@@ -137,11 +139,15 @@ export class UpstreamConnection {
     return this.#socket.write(text, 'latin1')
   }
 
-  /** @param bytes  of a body; as text, each character is a byte */
-  writeBytes(bytes: Uint8Array | string): boolean {
+  /**
+   * @param bytes    of a body; as text, each character is a byte
+   * @param isSpare  see base/spare-bytes.ts
+   */
+  writeBytes(bytes: Uint8Array | string, isSpare: boolean): boolean {
     if (!this.#readsAfterFailedWrite) readAfterFailedWrite(this.#socket, this.#onWriteError)
     this.#readsAfterFailedWrite = true
-    return this.#socket.write(bytes, 'latin1')
+    const onWritten = isSpare && typeof bytes !== 'string' ? freeAfterWrite(bytes) : undefined
+    return this.#socket.write(bytes, 'latin1', onWritten)
   }
 
   /** Buffers all writes until `uncork`. */

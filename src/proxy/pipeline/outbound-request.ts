@@ -20,12 +20,14 @@ export function conversationIdleMs(
 /** @throws {TypeError} if a plugin has set a host that cannot stand in a header */
 export function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream): OutboundRequest {
   const { incoming, clientAddress, method, path, query, host } = request
+  const body = request.takeBody()
   return {
     upstream,
     method,
     target: upstreamTarget(upstream, path, query),
     headers: match.dialect.upstreamHeaders(request),
-    body: request.takeBody(),
+    body,
+    isBodyUntouched: body === incoming.body && body?.readableFlowing === null && !body.readableDidRead,
     needsLength: match.buffersRequest === true,
     bodyHolder: request.isBodyHeld ? undefined : request,
     trailers: () => passableTrailers(request.trailers()),

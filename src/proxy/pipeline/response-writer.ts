@@ -122,8 +122,8 @@ export class ResponseWriter {
   }
 
   /** Takes a chunk of the upstream's body. Returns false to pause the upstream until `resumeExchange`. */
-  write(chunk: Uint8Array): boolean {
-    return this.#bodyTransform ? this.#bodyTransform.write(chunk) : this.#sendChunk(chunk)
+  write(chunk: Uint8Array, isSpare: boolean): boolean {
+    return this.#bodyTransform ? this.#bodyTransform.write(chunk) : this.#sendChunk(chunk, isSpare)
   }
 
   /** Returns true if `write` copies a chunk of this size, so that the caller may reuse its buffer. */
@@ -302,8 +302,8 @@ export class ResponseWriter {
     })
   }
 
-  #sendChunk(chunk: Uint8Array): boolean {
-    return this.#compressed ? this.#compressed.write(chunk) : this.#writeChunk(chunk)
+  #sendChunk(chunk: Uint8Array, isSpare = false): boolean {
+    return this.#compressed ? this.#compressed.write(chunk) : this.#writeChunk(chunk, isSpare)
   }
 
   #sendEnd(trailers = noTrailers): void {
@@ -311,9 +311,9 @@ export class ResponseWriter {
     else this.#reply.end(trailers)
   }
 
-  #writeChunk(chunk: Uint8Array): boolean {
+  #writeChunk(chunk: Uint8Array, isSpare = false): boolean {
     this.#bodyBytes += chunk.length
-    return this.#reply.write(chunk)
+    return this.#reply.write(chunk, isSpare)
   }
 
   #resumeBody(): void {

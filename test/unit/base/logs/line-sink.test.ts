@@ -47,6 +47,17 @@ describe('a line sink', () => {
     expect([written, clock.pending]).deep.equal(['first\nsecond\n', 0])
   })
 
+  it('frees many lines once the last of them is written', () => {
+    const text = 'a line\n'.repeat(10_000)
+    const bytes = Buffer.from(text)
+    room = 60_000
+    sink.write(bytes, source(100_000))
+    expect(bytes.length).equal(text.length)
+    room = 60_000
+    clock.advance(1000)
+    expect([written, bytes.length]).deep.equal([text, 0])
+  })
+
   it('drops and counts the lines beyond the limit of their source, and takes the lines of others', () => {
     const busy = source(4)
     for (const lines of ['a\nb\n', 'c\nd\ne\n']) sink.write(Buffer.from(lines), busy)
