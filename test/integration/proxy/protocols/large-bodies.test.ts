@@ -70,7 +70,7 @@ forEachProtocol('large bodies', (way) => {
       const listen = (stream: Readable) => stream.on('data', (chunk) => kept.push([chunk, chunk.length]))
       await start('http', {
         access({ incoming }) {
-          if (when === 'later') setImmediate(listen, incoming.body)
+          if (when === 'later') setImmediate(listen, incoming.body as Readable)
           else listen(incoming.body as Readable)
         },
       })
