@@ -23,6 +23,8 @@ export interface BenchOptions {
    * A directory for CPU profiles, which a benchmark then takes in place of its measurements, where it can.
    */
   readonly profile?: string | undefined
+  /** A file for a chart in SVG, where a benchmark draws one. */
+  readonly chart?: string | undefined
   /** Told what is measured as soon as it is, where that takes long. */
   readonly report?: (line: string) => void
 }
@@ -47,7 +49,7 @@ export async function runBenchmark(name: string, options: BenchOptions): Promise
 async function main(): Promise<void> {
   const report = (line: string) => process.stderr.write(`${line}\n`)
   const names = await benchmarks()
-  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--only PART,…] [--against CHECKOUT]… [--peers PROGRAM,…] [--profile DIRECTORY]`
+  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--only PART,…] [--against CHECKOUT]… [--peers PROGRAM,…] [--profile DIRECTORY] [--chart FILE.svg]`
   const { values, positionals } = toolArgs(usage, {
     options: {
       toy: { type: 'boolean', default: false },
@@ -58,6 +60,7 @@ async function main(): Promise<void> {
       against: { type: 'string', multiple: true },
       peers: { type: 'string' },
       profile: { type: 'string' },
+      chart: { type: 'string' },
     },
     allowPositionals: true,
   })

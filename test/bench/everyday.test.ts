@@ -4,9 +4,15 @@ import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
+import { createBodyUpstream } from './everyday/body-upstream.ts'
 import { busyNote } from './everyday/busy-note.ts'
+import { chartOf } from './everyday/chart.ts'
 import { Client } from './everyday/client.ts'
-import { browsing, type Traffic, trafficOf } from './everyday/traffic.ts'
+import { openSocket } from './everyday/connection.ts'
+import type { Comparison } from './everyday/costs.ts'
+import { Http1Connection } from './everyday/http1-connection.ts'
+import { tablesOf } from './everyday/tables.ts'
+import { browsing, exchangeOf, type Traffic, trafficOf } from './everyday/traffic.ts'
 
 interface Response {
   statusCode: number
@@ -53,6 +59,78 @@ for (const traffic of ['http', 'http2'].map(trafficOf))
       expect(await askOnce(traffic, 200, other).catch(String)).to.include('unexpected response')
     })
   })
+
+describe('everyday upstream for bodies', () => {
+  const server = createBodyUpstream()
+  before(() => once(server.listen(0, '127.0.0.1'), 'listening'))
+  after(() => void server.close())
+
+  /** Sends a body twice on one connection. */
+  async function send(id: string, change = (body: Buffer) => body): Promise<string> {
+    const exchange = exchangeOf(trafficOf(id))
+    const socket = await openSocket((server.address() as AddressInfo).port)
+    const connection = new Http1Connection(socket, { ...exchange, body: change(exchange.body as Buffer) })
+    const askTwice = async () => {
+      if (id === 'websocket') await connection.upgrade()
+      await connection.ask()
+      await connection.ask()
+    }
+    return askTwice()
+      .then(() => 'accepted', String)
+      .finally(() => connection.close())
+  }
+
+  for (const id of ['post', 'upload', 'websocket']) {
+    it(`accepts the body of ${id}`, async () => {
+      expect(await send(id)).to.equal('accepted')
+    })
+
+    it(`refuses the body of ${id} with another last byte`, async () => {
+      const change = (body: Buffer) => Buffer.concat([body.subarray(0, -1), Buffer.of(~(body.at(-1) ?? 0))])
+      expect(await send(id, change)).to.include('unexpected response')
+    })
+  }
+})
+
+describe('everyday results', () => {
+  const resultOf = (name: string, cpuMs: number, tookMs: number[] = []) => {
+    const batch = { requests: 1000, cpuMs, wallMs: cpuMs, loadCpuMs: 20 }
+    return { name, batches: [batch, batch], tookMs }
+  }
+  const times = Array.from({ length: 1000 }, (_, i) => (i + 1) / 100)
+  const nodes = [resultOf('Troop in old', 150, times), resultOf('Troop', 75, times)]
+  const comparisons: Comparison[] = [
+    {
+      traffic: trafficOf('http2'),
+      results: [
+        resultOf('nginx', 50, times),
+        resultOf('Caddy', 250),
+        resultOf('bare Node', 100, times),
+        ...nodes,
+      ],
+      pacedPerS: 6000,
+    },
+    { traffic: trafficOf('jwt'), results: [resultOf('nginx', 25), ...nodes], pacedPerS: undefined },
+  ]
+
+  it('lists multiples of nginx, the ratio to another checkout, and a dash for a missing peer', () => {
+    expect(tablesOf(comparisons))
+      .to.include('| HTTP/2 | **1.5** | 75 | 5.0 | 2.0 | 3.0 | 0.50 ± 0.00 |')
+      .and.include('| jwt, 10,000 callers | **3.0** | 75 | – | – | 6.0 | 0.50 ± 0.00 |')
+      .and.include('no true floor, with: HTTP/2.')
+  })
+
+  it('lists p99 and p99.9, except for a peer that cannot reach the rate', () => {
+    expect(tablesOf(comparisons)).to.include('| 6,000 | 1,000 | 9.90 / 9.99 | 9.90 / 9.99 | overloaded |')
+  })
+
+  it('draws bars in proportion, and describes them in words', () => {
+    const chart = chartOf(comparisons)
+    const widths = [...chart.matchAll(/<rect x[^>]* width="(\d+)"/g)].map(([, width]) => Number(width))
+    expect(widths.map((width) => width / (widths[1] as number))).to.deep.equal([0.3, 1, 0.6])
+    expect(chart).to.include('HTTP/2: Troop 1.5, Caddy 5.0. jwt, 10,000 callers: Troop 3.0.')
+  })
+})
 
 describe('note on how busy the proxies were', () => {
   const full = { traffic: 'HTTP/2', proxy: 'nginx', percent: 90 }

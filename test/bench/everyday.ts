@@ -1,9 +1,11 @@
 // What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik, Caddy and bare Node:
 // TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the options.
-import { join, resolve } from 'node:path'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
+import { chartOf } from './everyday/chart.ts'
 import type { Field } from './everyday/contenders.ts'
 import { type Comparison, compareCosts, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
@@ -14,7 +16,7 @@ import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
 const plans = {
   toy: { starts: 1, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 1 },
-  quick: { starts: 1, warmUps: 20_000, batches: 6, turnsPerBatch: 21, pacedRequests: 10_000 },
+  quick: { starts: 1, warmUps: 15_000, batches: 6, turnsPerBatch: 21, pacedRequests: 10_000 },
   full: { starts: 3, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
 } satisfies Record<string, Plan>
 
@@ -34,12 +36,15 @@ export async function bench(options: BenchOptions): Promise<string> {
 
 async function compare(stage: SplitStage, chosen: readonly Traffic[], plan: Plan, options: BenchOptions) {
   const field = fieldOf(options)
+  const { chart } = options
+  if (chart !== undefined) await mkdir(dirname(chart), { recursive: true })
   const comparisons: Comparison[] = []
   for (const traffic of chosen) {
     const comparison = await compareCosts(stage, field, traffic, plan)
     for (const row of detailsOf(comparison)) options.report?.(row.join('  '))
     comparisons.push(comparison)
   }
+  if (chart !== undefined) await writeFile(chart, chartOf(comparisons))
   return tablesOf(comparisons)
 }
 

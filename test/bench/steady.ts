@@ -1,119 +1,127 @@
-// Whether a node stays as it is: ten minutes of everyday traffic at a modest rate, half of it on connections
-// that last and half on connections that come and go. nginx gets the same traffic in turns, which tells a
-// slower node from a slower machine.
+// Whether a node of 512 MB stays as it is under all kinds of everyday traffic and writes, for ten minutes or,
+// with `--long`, for an hour. README.md in this folder describes the method.
+import { truncate } from 'node:fs/promises'
 import { systemClock } from '../../src/base/clock.ts'
-import { markdownTable } from '../support/measure.ts'
-import { Exposition } from '../support/node/exposition.ts'
-import type { NodeProcess } from '../support/node/node-process.ts'
+import { usageOf } from '../soak/usage.ts'
+import { markdownTable, median } from '../support/measure.ts'
+import { type NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { findProgram } from '../support/programs/program.ts'
+import { lastLines, runningNodes } from '../support/wait.ts'
 import type { BenchOptions } from './bench.ts'
-import { Client } from './everyday/client.ts'
-import { type Listening, startPeer } from './everyday/peers.ts'
-import { type SplitStage, setSplitStage } from './everyday/stage.ts'
-import { type Traffic, traffics } from './everyday/traffic.ts'
-import { portOf, startTroop } from './everyday/troop.ts'
+import { setStage } from './everyday/stage.ts'
+import { traffics } from './everyday/traffic.ts'
+import { logOf, startTroop } from './everyday/troop.ts'
 import { cpuUsOf, measureWork, sumOf, type Work } from './everyday/turns.ts'
+import { limitMemory } from './overload/memory-limit.ts'
+import { MixedLoad } from './steady/mixed-load.ts'
+import { Tally } from './steady/tally.ts'
+import { measures, type Reading, verdictOf } from './steady/verdict.ts'
+import { Writer } from './steady/writer.ts'
 
-/** A proxy for one kind of traffic. */
-interface Target extends Listening {
-  readonly traffic: Traffic
-  readonly lasting: Client
+interface Plan {
+  readonly periods: number
+  readonly periodMs: number
+  readonly warmUpRounds: number
+  /** The node and the load together use this share of one core. */
+  readonly coreShare: number
 }
 
-interface Pair {
-  readonly troop: Target
-  readonly nginx: Target
+interface Run {
+  readonly node: NodeProcess
+  readonly load: MixedLoad
+  readonly writer: Writer
+  readonly tally: Tally
+  readonly readings: Reading[]
 }
 
 const plans = {
-  toy: { periods: 1, periodMs: 0, warmUps: 0 },
-  quick: { periods: 4, periodMs: 15_000, warmUps: 10_000 },
-  full: { periods: 10, periodMs: 60_000, warmUps: 10_000 },
-}
+  toy: { periods: 1, periodMs: 0, warmUpRounds: 0, coreShare: 1 },
+  quick: { periods: 4, periodMs: 15_000, warmUpRounds: 10, coreShare: 0.5 },
+  full: { periods: 10, periodMs: 60_000, warmUpRounds: 10, coreShare: 0.5 },
+  long: { periods: 12, periodMs: 300_000, warmUpRounds: 10, coreShare: 0.15 },
+} satisfies Record<string, Plan>
 
-const kinds = traffics.filter(({ isPaced, protocol }) => isPaced || protocol === 'grpc')
-const requestsPerS = 1500
-const visitMs = 250
+const memoryBytes = 512 * 2 ** 20
+/** Requests of each kind in a round. Ten rounds of a warm-up bring all callers into the node's cache. */
+const requests = { measured: 100, warmUp: 1000 }
+/** By then every time limit of the node has passed, so a request that is still open hangs. */
+const roundMsMax = 180_000
+/** After a longer rest, the node would collect its garbage as an idle one does. */
+const restMsMax = 8000
 
-/** A period shows the lowest reading of each, since garbage comes and goes. */
-const gauges: Readonly<Record<string, (metrics: Exposition) => number>> = {
-  'resident MB': (metrics) => metrics.value('troop_resident_memory_bytes') / 1e6,
-  "worker's heap MB": (metrics) => metrics.value('troop_heap_used_bytes', { thread: 'workers' }) / 1e6,
-  "main thread's heap MB": (metrics) => metrics.value('troop_heap_used_bytes', { thread: 'agent' }) / 1e6,
-  'open files': (metrics) => metrics.value('troop_open_files'),
-}
-
-export async function bench({ toy, quick, report }: BenchOptions): Promise<string> {
+export async function bench({ toy, quick, long, report }: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
   if (nginx === undefined) return 'needs nginx: nothing was measured'
-  const { periods, periodMs, warmUps } = toy ? plans.toy : quick ? plans.quick : plans.full
+  const plan = toy ? plans.toy : quick ? plans.quick : long ? plans.long : plans.full
   await using releases = new AsyncDisposableStack()
-  const stage = await setSplitStage(nginx, releases)
-  const node = await startTroop(stage, { traffics: kinds }, releases)
-  await stage.cores.pin(node.pid, 'proxy')
-  // A cold first minute would hide a later rise.
-  for (const traffic of kinds) {
-    const client = await Client.connect(portOf(node, traffic), traffic)
-    await client.repeat(warmUps).finally(() => client.close())
-  }
-  const pairs = await connectPairs(stage, node, nginx, releases)
-  const rows = [['until second', 'requests', 'CPU µs', '× nginx', ...Object.keys(gauges)]]
-  const startMs = systemClock.monotonic()
-  for (let period = 1; period <= periods; period++) {
-    const cells = await measurePeriod(node, pairs, startMs + period * periodMs)
-    const row = [String((period * periodMs) / 1000), ...cells]
-    report?.(row.join('  '))
+  const through = await limitMemory(memoryBytes, releases)
+  if (long && !through) throw new Error('--long needs a limit of memory, which only root can set')
+  const run = await startRun(nginx, through ?? [], releases)
+  const columns = ['until second', 'requests', 'CPU µs', '× the load', ...measures.map(({ name }) => name)]
+  const rows: string[][] = []
+  const addRow = (row: string[]) => {
     rows.push(row)
+    report?.([...row, `${run.tally.wrong.length} wrong`, `${run.tally.late.length} late`].join('  '))
   }
-  return `${stage.cores.machine}\n\n${markdownTable(rows)}`
+  const ending = await runPlan(run, plan, addRow).then(() => undefined, String)
+  const verdict = verdictOf(run.tally, run.readings, ending)
+  const limit = through ? 'The node had 512 MB.' : 'The node had no limit of memory: only root can set one.'
+  const text = [limit, markdownTable([columns, ...rows]), verdict.text].join('\n\n')
+  if (verdict.hasPassed) return text
+  throw new Error(`the node was not steady\n\n${text}\n\nIts last lines:\n${lastLines(run.node.output)}`)
 }
 
-async function connectPairs(
-  stage: SplitStage,
-  node: NodeProcess,
-  program: string,
-  releases: AsyncDisposableStack,
-) {
-  const connect = async ({ pid, port }: Listening, traffic: Traffic): Promise<Target> => {
-    const lasting = await Client.connect(port, traffic)
-    releases.defer(() => lasting.close())
-    return { pid, port, traffic, lasting }
-  }
-  const pairs: Pair[] = []
-  for (const traffic of kinds) {
-    const nginx = await startPeer(stage, { name: 'nginx', program }, traffic, releases)
-    await stage.cores.pin(nginx.pid, 'proxy')
-    const troop = { pid: node.pid, port: portOf(node, traffic) }
-    pairs.push({ troop: await connect(troop, traffic), nginx: await connect(nginx, traffic) })
-  }
-  return pairs
+async function startRun(nginx: string, through: readonly string[], releases: AsyncDisposableStack) {
+  const stage = await setStage(nginx, releases)
+  // A replaced worker would begin with fresh memory, and so hide a leak.
+  const settings = { cluster: patientCluster, worker_timeout: '0ms' }
+  const node = await startTroop(stage, { traffics, settings, through }, releases)
+  const tally = new Tally()
+  const load = new MixedLoad(node, tally)
+  releases.defer(() => load.close())
+  return { node, load, writer: new Writer(node, tally), tally, readings: [] }
 }
 
-/** Only whole rounds count, so that each period has the same mix of traffic. */
-async function measurePeriod(node: NodeProcess, pairs: readonly Pair[], endMs: number): Promise<string[]> {
-  const ours: Work[] = []
-  const theirs: Work[] = []
-  const readings: Exposition[] = []
+async function runPlan(run: Run, plan: Plan, addRow: (row: string[]) => void): Promise<void> {
+  // A cold first period would hide a later rise of the CPU time.
+  for (let round = 0; round < plan.warmUpRounds; round++) await runRound(run, requests.warmUp)
+  const startMs = systemClock.monotonic()
+  for (let period = 1; period <= plan.periods; period++) {
+    const cells = await measurePeriod(run, plan.coreShare, startMs + period * plan.periodMs)
+    addRow([String((period * plan.periodMs) / 1000), ...cells])
+  }
+}
+
+/** The load does the same work in each period, so its CPU time tells a slower node from a slower machine. */
+async function measurePeriod(run: Run, coreShare: number, endMs: number): Promise<string[]> {
+  const works: Work[] = []
   do {
-    for (const { troop, nginx } of pairs) {
-      ours.push(await measureWork(troop.pid, () => visit(troop)))
-      readings.push(new Exposition((await node.ask('GET', '/metrics')).text))
-      theirs.push(await measureWork(nginx.pid, () => visit(nginx)))
-    }
+    const work = await measureWork(run.node.pid, () => runRound(run, requests.measured))
+    works.push(work)
+    const restMs = (work.cpuMs + work.loadCpuMs) / coreShare - work.wallMs
+    await systemClock.sleep(Math.max(0, Math.min(restMs, restMsMax)))
+    run.readings.push({ ...(await usageOf(run.node)), atMs: systemClock.monotonic() })
   } while (systemClock.monotonic() < endMs)
-  const work = sumOf(ours)
+  const work = sumOf(works)
+  const readings = run.readings.slice(-works.length)
   return [
     String(work.requests),
     cpuUsOf(work).toFixed(0),
-    (cpuUsOf(work) / cpuUsOf(sumOf(theirs))).toFixed(2),
-    ...Object.values(gauges).map((read) => Math.min(...readings.map(read)).toFixed(0)),
+    (work.cpuMs / work.loadCpuMs).toFixed(2),
+    ...measures.map(({ key }) => median(readings.map((reading) => reading[key])).toFixed(0)),
   ]
 }
 
 /** Resolves with the number of responses. */
-async function visit({ port, traffic, lasting }: Target): Promise<number> {
-  const onLasting = await lasting.pace(requestsPerS, visitMs)
-  const passing = await Client.connect(port, traffic)
-  const onPassing = await passing.pace(requestsPerS, visitMs).finally(() => passing.close())
-  return onLasting.length + onPassing.length
+async function runRound({ node, load, writer, tally }: Run, requestsOfKind: number): Promise<number> {
+  const [startMs, requestsBefore] = [systemClock.monotonic(), tally.requests]
+  const hang = Promise.withResolvers<never>()
+  const timer = systemClock.after(roundMsMax, () => hang.reject(new Error('a request hangs')))
+  const round = Promise.all([load.sendRound(requestsOfKind), writer.writeRound()])
+  await Promise.race([round, hang.promise]).finally(() => timer.cancel())
+  tally.endRound(systemClock.monotonic() - startMs)
+  if (!runningNodes.has(node)) throw new Error('the node has ended')
+  // The log would fill the disk.
+  await truncate(logOf(node))
+  return tally.requests - requestsBefore
 }

@@ -13,13 +13,11 @@ export interface Trend {
   readonly perHour: number
 }
 
-/** A quarter of the time: caches fill, code is compiled, and heaps find their size. */
-const warmUpShare = 1 / 4
-
 /**
  * The slope is the median of all slopes between two samples (Theil and Sen), which no single outlier moves.
+ * @param warmUpShare  of the samples, in which caches fill, code is compiled, and heaps find their size
  */
-export function trendOf(samples: readonly Sample[]): Trend {
+export function trendOf(samples: readonly Sample[], warmUpShare = 1 / 4): Trend {
   const steady = samples.slice(Math.floor(samples.length * warmUpShare))
   const third = Math.max(1, Math.floor(steady.length / 3))
   const values = (some: readonly Sample[]) => some.map(({ value }) => value)

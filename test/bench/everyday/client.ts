@@ -32,6 +32,10 @@ export class Client {
     return new Client(connections.flatMap((connection) => Array(streams).fill(connection)))
   }
 
+  get atOnce(): number {
+    return this.#slots.length
+  }
+
   /** Asks without a pause, and resolves with the number of responses. */
   async saturate(durationMs: number): Promise<number> {
     const endMs = systemClock.monotonic() + durationMs

@@ -12,6 +12,16 @@ export interface Connection {
   close(): void
 }
 
+export class UnexpectedResponse extends Error {
+  /** Undefined for an error over HTTP/2, whose headers the load does not decode. */
+  readonly status: number | undefined
+
+  constructor(received: string, status: number | undefined) {
+    super(`unexpected response: ${received}`)
+    this.status = status
+  }
+}
+
 /** Left to themselves, the proxies choose ciphers and key exchanges whose costs differ. */
 const secureContext = createSecureContext({
   minVersion: 'TLSv1.3',

@@ -1,7 +1,7 @@
 // An HTTP/1.1 client for one request, which it repeats, or for one message on a WebSocket. It must cost less
 // than the proxies that it keeps busy.
 import type { Socket } from 'node:net'
-import type { Connection } from './connection.ts'
+import { type Connection, UnexpectedResponse } from './connection.ts'
 import { ExpectedBytes } from './expected-bytes.ts'
 import { contentLengthOf, HeadReader, headEnd } from './head-reader.ts'
 import type { Exchange } from './traffic.ts'
@@ -81,19 +81,19 @@ export class Http1Connection implements Connection {
     } else if (this.#state === 'head' && head.startsWith('HTTP/1.1 200 ') && hasLength) {
       this.#state = 'body'
       this.#readBody(rest)
-    } else this.#fail(head + headEnd + rest.toString('latin1', 0, 200))
+    } else this.#fail(head + headEnd + rest.toString('latin1', 0, 200), Number(head.split(' ')[1]))
   }
 
   #readBody(piece: Buffer): void {
     const outcome = this.#body.take(piece)
-    if (outcome === 'wrong') this.#fail('the body has other bytes')
+    if (outcome === 'wrong') this.#fail('the body has other bytes', 200)
     if (outcome !== 'complete') return
     if (this.#state === 'body') this.#state = 'head'
     this.#response?.resolve()
   }
 
-  #fail(received: string): void {
-    this.#response?.reject(new Error(`unexpected response: ${received}`))
+  #fail(received: string, status: number): void {
+    this.#response?.reject(new UnexpectedResponse(received, status))
     this.close()
   }
 }

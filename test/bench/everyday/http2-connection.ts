@@ -12,7 +12,7 @@ import {
   text,
   types,
 } from '../../support/proxy/http2-frames.ts'
-import type { Connection } from './connection.ts'
+import { type Connection, UnexpectedResponse } from './connection.ts'
 import {
   ack,
   indexed,
@@ -95,17 +95,19 @@ export class Http2Connection implements Connection {
     const { responseBody } = this.#exchange
     if (type === types.data) {
       const expected = responseBody.subarray(stream.bodyBytes, stream.bodyBytes + payload.length)
-      if (!payload.equals(expected)) stream.reject(new Error(`unexpected response:\n${payload}`))
+      if (!payload.equals(expected)) stream.reject(new UnexpectedResponse(String(payload), 200))
       stream.bodyBytes += payload.length
       this.#useWindow(payload.length)
     } else if (!stream.hasHead) {
       stream.hasHead = true
-      if (payload[0] !== status200) stream.reject(new Error('unexpected response: the status is not 200'))
+      if (payload[0] !== status200) stream.reject(new UnexpectedResponse('the status is not 200', undefined))
     }
     if ((flags & endStream) === 0) return
     this.#streams.delete(id)
     if (stream.bodyBytes === responseBody.length) stream.resolve()
-    else stream.reject(new Error(`unexpected response: the body has ${stream.bodyBytes} bytes`))
+    // A gRPC call fails with the status 200 and no body.
+    else if (stream.bodyBytes === 0) stream.reject(new UnexpectedResponse('there is no body', undefined))
+    else stream.reject(new UnexpectedResponse(`the body has ${stream.bodyBytes} bytes`, 200))
   }
 
   #useWindow(bytes: number): void {

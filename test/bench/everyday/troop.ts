@@ -12,6 +12,7 @@ export interface TroopOptions extends Launch {
   readonly traffics: readonly Traffic[]
   /** Default: 1. */
   readonly workers?: number
+  readonly settings?: JsonObject
 }
 
 /** Requests per year. No run reaches this limit. */
@@ -19,7 +20,7 @@ export const rateLimit = 1_000_000_000
 
 export async function startTroop(
   stage: Stage,
-  { traffics, workers = 1, ...how }: TroopOptions,
+  { traffics, workers = 1, settings: more, ...how }: TroopOptions,
   releases: AsyncDisposableStack,
 ): Promise<NodeProcess> {
   const database = await testDatabase()
@@ -27,7 +28,7 @@ export async function startTroop(
   if (traffics.some(({ hasTokens }) => hasTokens)) await addCallers(database)
   const { certificate, key } = stage.files
   const settings = { workers, admin_listen: '127.0.0.1:0', ssl_cert_path: certificate, ssl_key_path: key }
-  const node = await NodeProcess.prepare(database, settings, how)
+  const node = await NodeProcess.prepare(database, { ...settings, ...more }, how)
   releases.defer(() => node.remove())
   await node.launch()
   for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
