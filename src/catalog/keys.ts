@@ -1,6 +1,5 @@
 // How cache keys are spelled. Events find the entries that they change by these keys, and /cache shows them.
 
-import { detachText } from '../base/detach-text.ts'
 import type { Row } from '../base/json.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 
@@ -23,43 +22,9 @@ export function cacheKey(lookup: Lookup, values: KeyValues): string {
   return key
 }
 
-/**
- * Caches recent keys that consist of one value. V8 takes longer to hash a new string than the rest of a
- * lookup takes, and these strings are hashed already.
- */
-const recentKeys = new WeakMap<Lookup, Map<string, string>>()
-/**
- * Bounds the keys of each lookup, to 800 kB: clients choose some of the values. Beyond it, all are forgotten.
- */
-const recentKeysMax = 2000
-
 /** Does the same as `cacheKey`, but returns undefined for values that no row can have. */
 export function findableKey(lookup: Lookup, values: KeyValues): string | undefined {
-  const value = singleValueOf(values)
-  const recent = value === undefined ? undefined : recentKeys.get(lookup)?.get(value)
-  if (recent !== undefined) return recent
-  if (!isStorableKey(values)) return undefined
-  const key = cacheKey(lookup, values)
-  if (value !== undefined) remember(lookup, value, key)
-  return key
-}
-
-/** Returns the first value if all others are null. */
-function singleValueOf(values: KeyValues): string | undefined {
-  for (let i = 1; i < values.length; i++) if (values[i] !== null) return undefined
-  return values[0] ?? undefined
-}
-
-function remember(lookup: Lookup, value: string, key: string): void {
-  // `value` may be a slice of a request's head, and would keep the whole head in memory. A slice of the key
-  // does not.
-  const detached = key.slice(lookup.prefix.length + 1)
-  if (detached !== value) return
-  const keys = recentKeys.get(lookup) ?? new Map<string, string>()
-  recentKeys.set(lookup, keys)
-  if (keys.size >= recentKeysMax) keys.clear()
-  // The map gets a flat copy of the text, since V8 needs a slow runtime call to compare a sliced string.
-  keys.set(detachText(detached), key)
+  return isStorableKey(values) ? cacheKey(lookup, values) : undefined
 }
 
 /** The inverse of `cacheKey`. Returns undefined for a text that is no key of this lookup. */

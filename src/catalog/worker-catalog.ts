@@ -1,6 +1,7 @@
 // The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the
 // worker applies all of them before it returns anything.
 import type { Clock } from '../base/clock.ts'
+import { detachText } from '../base/detach-text.ts'
 import { TroopError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
@@ -152,7 +153,8 @@ export class WorkerCatalog implements Catalog {
     this.#catchUp()
     const entry = this.#cache.get(key)
     if (entry) return entry
-    if (!this.#isAbsent(query)) return this.#flights.load(key, query)
+    // The key can be made of a slice of a request's head, which the cache would keep in memory with it.
+    if (!this.#isAbsent(query)) return this.#flights.load(detachText(key), query)
     this.#cache.countAbsence()
     return { value: null, position: this.#state.position }
   }
