@@ -45,6 +45,14 @@ export function integer(value: number | Buffer): Buffer {
   return element(tags.integer, Buffer.from(bytes))
 }
 
+/** @param bytes  of a number without a sign, the highest first; they may begin with zeros */
+export function unsignedInteger(bytes: Buffer): Buffer {
+  let from = 0
+  while (from < bytes.length - 1 && bytes[from] === 0) from++
+  const sign = (bytes[from] as number) < 0x80 ? [] : [Buffer.of(0)]
+  return element(tags.integer, ...sign, bytes.subarray(from))
+}
+
 export function text(value: string): Buffer {
   return element(tags.octets, Buffer.from(value))
 }

@@ -105,5 +105,6 @@ function parts(query: string | undefined): string[] {
 }
 
 function decode(bytes: string): string {
-  return decodeParameter(Buffer.from(bytes, 'latin1').toString('utf8'))
+  const isAscii = !/[\u0080-\uffff]/.test(bytes)
+  return decodeParameter(isAscii ? bytes : Buffer.from(bytes, 'latin1').toString('utf8'))
 }

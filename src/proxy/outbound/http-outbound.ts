@@ -68,8 +68,8 @@ export interface HttpOutboundOptions {
    */
   readonly requestsMax?: number
   /**
-   * Idle connections that this thread keeps, since each takes a file descriptor of the process. Connections in
-   * use do not count: a service that hangs would take the kept connections from all others. Default 8,192.
+   * Idle connections that this thread keeps, since each takes a file descriptor of the process. Connections
+   * in use do not count: a service that hangs would take the kept connections from all others. Default 8,192.
    */
   readonly keptMax?: number
   /**

@@ -7,6 +7,7 @@ import {
   sign,
   verify as verifySignature,
 } from 'node:crypto'
+import { sequence, unsignedInteger } from '../../../base/net/der.ts'
 import { verifyHmac } from './mac.ts'
 import { readPublicKey } from './public-key.ts'
 
@@ -15,6 +16,8 @@ interface Family {
   /** Type or curve of the public key; undefined for shared secrets. */
   readonly key?: 'rsa' | 'prime256v1' | 'secp384r1' | 'secp521r1' | 'edwards'
   readonly isPss?: true
+  /** The size of each of the two numbers of an ECDSA signature. */
+  readonly numberBytes?: number
 }
 
 /** The algorithm `none` is never accepted. */
@@ -25,9 +28,9 @@ const algorithms = {
   RS256: { digest: 'sha256', key: 'rsa' },
   RS384: { digest: 'sha384', key: 'rsa' },
   RS512: { digest: 'sha512', key: 'rsa' },
-  ES256: { digest: 'sha256', key: 'prime256v1' },
-  ES384: { digest: 'sha384', key: 'secp384r1' },
-  ES512: { digest: 'sha512', key: 'secp521r1' },
+  ES256: { digest: 'sha256', key: 'prime256v1', numberBytes: 32 },
+  ES384: { digest: 'sha384', key: 'secp384r1', numberBytes: 48 },
+  ES512: { digest: 'sha512', key: 'secp521r1', numberBytes: 66 },
   PS256: { digest: 'sha256', key: 'rsa', isPss: true },
   PS384: { digest: 'sha384', key: 'rsa', isPss: true },
   PS512: { digest: 'sha512', key: 'rsa', isPss: true },
@@ -84,12 +87,23 @@ function sharedSecret({ digest }: Family, secret: Buffer): Verify {
   return (signed, signature) => verifyHmac(digest, key, signed, signature)
 }
 
-function signatureBy({ digest, key: kind, isPss }: Family, key: KeyObject): Verify {
-  if (kind === 'edwards')
-    return (signed, signature) => verifySignature(null, Buffer.from(signed), key, signature)
+/**
+ * Passes the bare key wherever it can. For a key with options, Node 24 throws and catches two errors, which
+ * takes as long as verifying an RSA signature.
+ */
+function signatureBy({ digest, key: kind, isPss, numberBytes }: Family, key: KeyObject): Verify {
   // Some signers use the longest salt, which is OpenSSL's default, and Kong accepts it.
-  const how = isPss ? { key, ...pss, saltLength: constants.RSA_PSS_SALTLEN_AUTO } : { key, ...joseNumbers }
-  return (signed, signature) => verifySignature(digest, Buffer.from(signed), how, signature)
+  const how = isPss ? { key, ...pss, saltLength: constants.RSA_PSS_SALTLEN_AUTO } : key
+  const verify: Verify = (signed, signature) =>
+    verifySignature(kind === 'edwards' ? null : digest, Buffer.from(signed), how, signature)
+  if (numberBytes === undefined) return verify
+  return (signed, signature) => signature.length === 2 * numberBytes && verify(signed, toDer(signature))
+}
+
+/** @param signature  the two numbers of ECDSA in a row */
+function toDer(signature: Buffer): Buffer {
+  const half = signature.length / 2
+  return sequence(unsignedInteger(signature.subarray(0, half)), unsignedInteger(signature.subarray(half)))
 }
 
 const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
