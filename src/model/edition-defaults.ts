@@ -11,8 +11,13 @@ type IsHarmless = (value: Json, record: JsonObject) => boolean
 /** Tells whether a list can do without one of its elements. */
 type IsSpare = (name: Json, list: readonly Json[]) => boolean
 
-/** By entity or plugin, and then by the path of a field. */
-type ByField<Rule> = Readonly<Record<string, Readonly<Record<string, Rule>>>>
+interface FieldRule<Rule> {
+  readonly path: readonly string[]
+  readonly rule: Rule
+}
+
+/** The rules by entity or plugin. */
+type ByField<Rule> = ReadonlyMap<string, readonly FieldRule<Rule>[]>
 
 const onlyUnset: IsHarmless = () => false
 const anyValue: IsHarmless = () => true
@@ -26,7 +31,7 @@ const websocketPhases = {
 }
 
 /** Each of these fields is also dropped while it is null or empty. */
-const harmlessValues: ByField<IsHarmless> = {
+const harmlessValues = byField<IsHarmless>({
   // Other types are the logins of administrators and developers, which must not become callers.
   consumers: { type: equals(0), username_lower: anyValue },
   consumer_group_consumers: { updated_at: anyValue },
@@ -82,10 +87,10 @@ const harmlessValues: ByField<IsHarmless> = {
     'config.store_metadata': equals(false),
   },
   'tcp-log': { 'config.ssl_verify': (value, { tls }) => value === false || !tls },
-}
+})
 
 /** An element with an `effect` is dropped with a warning. */
-const spareElements: ByField<{ readonly isSpare: IsSpare; readonly effect?: string }> = {
+const spareElements = byField<{ readonly isSpare: IsSpare; readonly effect?: string }>({
   plugins: {
     // A WebSocket begins as a request of `http` or `https`, so the plugin still sees it.
     protocols: {
@@ -105,7 +110,7 @@ const spareElements: ByField<{ readonly isSpare: IsSpare; readonly effect?: stri
       effect: 'Troop does not send',
     },
   },
-}
+})
 
 export interface ReducedInput {
   readonly input: JsonObject
@@ -114,37 +119,47 @@ export interface ReducedInput {
 
 /** Keeps each value that `shape` declares, since a custom plugin can have the name of a shipped one. */
 export function withoutEditionDefaults(entity: Entity, shape: Shape, given: JsonObject): ReducedInput {
-  const owners = entity.name === 'plugins' ? [entity.name, String(given.name)] : [entity.name]
-  const rulesIn = <Rule>(table: ByField<Rule>) =>
-    owners.flatMap((owner) => Object.entries(table[owner] ?? {}))
+  const rulesIn = <Rule>(table: ByField<Rule>) => {
+    const own = table.get(entity.name) ?? []
+    return entity.name === 'plugins' ? own.concat(table.get(String(given.name)) ?? []) : own
+  }
   const warnings: Warning[] = []
   let input = given
-  for (const [path, isHarmless] of rulesIn(harmlessValues)) {
-    input = changeAt(input, shape.fields, path.split('.'), (value, field, record) => {
+  for (const { path, rule: isHarmless } of rulesIn(harmlessValues)) {
+    input = changeAt(input, shape.fields, path, (value, field, record) => {
       if (field) return value === null && field.required ? undefined : value
       return isUnset(value) || isHarmless(value, record) ? undefined : value
     })
   }
-  for (const [path, { isSpare, effect }] of rulesIn(spareElements)) {
-    input = changeAt(input, shape.fields, path.split('.'), (list, field) => {
+  for (const { path, rule } of rulesIn(spareElements)) {
+    const { isSpare, effect } = rule
+    input = changeAt(input, shape.fields, path, (list, field) => {
       if (!Array.isArray(list)) return list
       const spare = list.map(nameOf).filter((name) => isSpare(name, list) && refusesElement(field, name))
-      if (effect && spare.length > 0)
-        warnings.push({ path: path.split('.'), message: `${effect} ${spare.join(' and ')}` })
+      if (effect && spare.length > 0) warnings.push({ path, message: `${effect} ${spare.join(' and ')}` })
       return list.filter((element) => !spare.includes(nameOf(element)))
     })
   }
   return { input, warnings }
 }
 
+/** Splits the paths once, since a file has thousands of entities. */
+function byField<Rule>(table: Record<string, Record<string, Rule>>): ByField<Rule> {
+  const split = (rules: Record<string, Rule>) =>
+    Object.entries(rules).map(([path, rule]) => ({ path: path.split('.'), rule }))
+  return new Map(Object.entries(table).map(([owner, rules]) => [owner, split(rules)]))
+}
+
 /** @param change  returns undefined to drop the value; it is not called for an absent one */
 function changeAt(
   record: JsonObject,
   fields: Fields | undefined,
-  [name = '', ...rest]: readonly string[],
+  path: readonly string[],
   change: (value: Json, field: Field | undefined, record: JsonObject) => Json | undefined,
 ): JsonObject {
+  const name = path[0] as string
   if (!Object.hasOwn(record, name)) return record
+  const rest = path.slice(1)
   const field = fields?.[name]
   return mapObject(record, (value, member) => {
     if (member !== name) return value

@@ -113,8 +113,6 @@ function usualValue(field: Field, given: null | undefined, generate: Generate): 
 
 function fillValue(field: Field, value: Json, generate: Generate): Json {
   if (typeof value !== 'object' || value === null) return value
-  const fill = (inner: Field | undefined) => (element: Json) =>
-    inner ? fillValue(inner, element, generate) : element
   switch (field.type) {
     case 'record':
       return isObject(value) || isEmptyList(value)
@@ -122,18 +120,22 @@ function fillValue(field: Field, value: Json, generate: Generate): Json {
         : value
     case 'map':
       if (isEmptyList(value)) return {}
-      return isObject(value) ? mapObject(value, fill(field.values)) : value
+      return isObject(value) ? mapObject(value, fillerOf(field.values, generate)) : value
     case 'array':
     case 'set': {
       // Lua has one empty table, so `{}` is an empty list as well.
       if (isObject(value) && Object.keys(value).length === 0) return []
       if (!Array.isArray(value)) return value
-      const filled = value.map(fill(field.elements))
+      const filled = value.map(fillerOf(field.elements, generate))
       return field.type === 'set' ? [...new Set(filled)] : filled
     }
     default:
       return value
   }
+}
+
+function fillerOf(field: Field | undefined, generate: Generate): (value: Json) => Json {
+  return (value) => (field ? fillValue(field, value, generate) : value)
 }
 
 function isEmptyList(value: Json): boolean {

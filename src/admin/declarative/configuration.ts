@@ -319,20 +319,24 @@ export class GatewayConfiguration {
     const isEmpty = entries.length === 0 && !(isImport && otherRows.size > 0)
     if (isEmpty && isImport) return [noEntities(first?.name)]
 
-    const selections = new Set(entries.map(({ header }) => [...header.tags].sort().join()))
+    const headers = [...new Set(entries.map(({ header }) => header))]
+    const selections = new Set(headers.map(({ tags }) => tags.toSorted().join()))
     if (selections.size > 1) {
       const message = 'files with different select_tags cannot be applied at once'
       return [errorOf({ code: 'file-invalid', message, hint: 'apply one after the other' })]
     }
 
-    const unstorable = entries.find(({ fields }) => !isStorableValue(fields))
+    // Entries of the same plugin often share their fields.
+    const distinct = new Set(entries.map(({ fields }) => fields))
+    const refused = distinct.values().find((fields) => !isStorableValue(fields))
+    const unstorable = refused && entries.find(({ fields }) => fields === refused)
     if (unstorable) {
       const message = 'a text holds a character that cannot be stored: NUL or half a surrogate pair'
       return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
     }
 
     const { stored, position } = await this.#read(isMasked, at)
-    const selected = isEmpty ? read.selectedTags : entries.flatMap(({ header }) => header.tags)
+    const selected = isEmpty ? read.selectedTags : headers.flatMap(({ tags }) => tags)
     const tags = [...new Set([...request.tags, ...selected])]
     const scope = { prune: request.prune, tags, created }
     const startMs = clock.monotonic()

@@ -1,7 +1,7 @@
 // Reads and validates configuration files in the dialects of Kong and decK, without access to a datastore.
 
 import { nextTurn } from '../../base/event-loop.ts'
-import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { isObject, type Json } from '../../base/json.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import { configuredKinds } from '../../model/stored.ts'
 import { findDuplicates } from './checks/duplicates.ts'
@@ -18,7 +18,7 @@ import { type OtherRows, readOtherRows } from './reading/other-rows.ts'
 import { type Environment, Placeholders } from './reading/placeholders.ts'
 import { Report } from './reading/report.ts'
 import { type FileLimits, type InputFile, nodeLimits, readValues } from './reading/values.ts'
-import { type Member, membersOf, merge } from './yaml/source-locations.ts'
+import { type Content, type Member, membersOf, merge } from './yaml/source-locations.ts'
 
 /**
  * Completing this many entries takes about 20 ms. Reading then yields to the event loop, so the node stays
@@ -63,13 +63,12 @@ export async function readGateway(
   const roots = files.flatMap((file) => readRoot(file, allKinds, placeholders, report, limits))
 
   const collector = new EntryCollector(model, report, limits)
-  const shared = roots.reduce<JsonObject>((all, { value }) => merge(all, value as JsonObject, true), {})
+  const shared = roots.reduce<Content>((all, root) => merge(all, root, true), { value: {} })
   const selectedTags: string[] = []
   for (const root of roots) {
-    const value = merge(root.value as JsonObject, shared, true)
-    const header = readHeader({ ...root, value }, allKinds, report)
+    const header = readHeader({ ...root, ...merge(root, shared, true) }, allKinds, report)
     selectedTags.push(...header.tags)
-    for (const [name, list] of membersOf(root.value))
+    for (const [name, list] of membersOf(root))
       if (allKinds.includes(name as string)) collector.add(name as string, list, header)
   }
 

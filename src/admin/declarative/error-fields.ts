@@ -7,7 +7,7 @@ import { FileInvalid } from './errors.ts'
 import { Placeholders } from './reading/placeholders.ts'
 import { Report } from './reading/report.ts'
 import { readValues } from './reading/values.ts'
-import { membersOf, placeOf } from './yaml/source-locations.ts'
+import { type Content, membersOf, placeOf } from './yaml/source-locations.ts'
 
 type Path = readonly (string | number)[]
 type Fields = { [name: string | number]: Fields | string | null }
@@ -15,7 +15,7 @@ type Fields = { [name: string | number]: Fields | string | null }
 /** A place in the file, with the innermost entity around it. */
 interface Position {
   readonly path: Path
-  readonly entity?: { readonly path: Path; readonly value: JsonObject } | undefined
+  readonly entity?: { readonly path: Path; readonly content: Content } | undefined
 }
 
 type Located = Position & { readonly error: ReportedError }
@@ -47,11 +47,11 @@ export function errorFields(
   return { fields: nest(root, byEntity.get(undefined) ?? []), flattened_errors: flattened }
 }
 
-function rootOf(text: string): Json {
+function rootOf(text: string): Content {
   try {
-    return readValues({ name: '', bytes: Buffer.from(text) }, new Placeholders({}, false), new Report()).value
+    return readValues({ name: '', bytes: Buffer.from(text) }, new Placeholders({}, false), new Report())
   } catch (error) {
-    if (error instanceof FileInvalid) return null
+    if (error instanceof FileInvalid) return { value: null }
     throw error
   }
 }
@@ -60,17 +60,17 @@ function rootOf(text: string): Json {
  * Finds the path of each error by line and column. The line alone is not enough, since programs send JSON on
  * one line.
  */
-function locate(kinds: Kinds, root: Json, errors: readonly ReportedError[]): Located[] {
+function locate(kinds: Kinds, root: Content, errors: readonly ReportedError[]): Located[] {
   const keyOf = ({ line, column }: Pick<ReportedError, 'line' | 'column'>) => `${line}:${column}`
   const positions = new Map<string, Position | undefined>(errors.map((error) => [keyOf(error), undefined]))
-  const visit = (container: Json, outer: Position): void => {
+  const visit = (container: Content, outer: Position): void => {
     for (const [name, member] of membersOf(container)) {
-      const position = positionIn(kinds, outer, name, member.value)
+      const position = positionIn(kinds, outer, name, member)
       const key = keyOf(placeOf(member))
       // Aliases share the place of their anchor, which may lie outside any entity. A use inside an entity
       // wins.
       if (positions.has(key) && !positions.get(key)?.entity) positions.set(key, position)
-      visit(member.value, position)
+      visit(member, position)
     }
   }
   visit(root, { path: [] })
@@ -84,18 +84,19 @@ function positionIn(
   kinds: Kinds,
   { path: outer, entity }: Position,
   name: string | number,
-  value: Json,
+  content: Content,
 ): Position {
   const path = [...outer, name]
   const isListed = outer.length === (entity?.path.length ?? 0) + 1 && kinds.includes(String(outer.at(-1)))
-  return { path, entity: isListed && typeof name === 'number' && isObject(value) ? { path, value } : entity }
+  const isEntity = isListed && typeof name === 'number' && isObject(content.value)
+  return { path, entity: isEntity ? { path, content } : entity }
 }
 
-function nest(root: Json, located: readonly Located[]): JsonObject {
+function nest(root: Content, located: readonly Located[]): JsonObject {
   const fields: Fields = {}
   for (const { path, entity, error } of located) {
     const names = error.field?.match(/[^.[\]]+/g)?.slice(0, stepsMax)
-    const steps = names ? stepsTo(names, entity?.value ?? root) : ['@entity', 0]
+    const steps = names ? stepsTo(names, entity?.content ?? root) : ['@entity', 0]
     const start = entity?.path ?? (names ? [] : path)
     put(fields, [...start, ...steps], messageOf(error))
   }
@@ -106,20 +107,21 @@ function nest(root: Json, located: readonly Located[]): JsonObject {
  * Turns a field's name into a path. Digits count as an index only if the file has that element: `put` pads a
  * list up to the index, so a huge number would exhaust memory.
  */
-function stepsTo([name, ...others]: readonly string[], value: Json): Path {
+function stepsTo([name, ...others]: readonly string[], container: Content | undefined): Path {
   if (name === undefined) return []
-  const members = membersOf(value)
+  const members = membersOf(container)
   const step = members.has(Number(name)) ? Number(name) : name
-  return [step, ...stepsTo(others, members.get(step)?.value ?? null)]
+  return [step, ...stepsTo(others, members.get(step))]
 }
 
 function flatten(
   kinds: Kinds,
-  { path, value }: NonNullable<Position['entity']>,
+  { path, content }: NonNullable<Position['entity']>,
   located: readonly Located[],
 ): JsonObject {
   const holdsEntities = (name: string, list: Json) =>
     kinds.includes(name) && Array.isArray(list) && list.some(isObject)
+  const value = content.value as JsonObject
   const { name, id, tags } = value
   return {
     entity_type: String(path.at(-2)).replace(/s$/, ''),

@@ -14,21 +14,25 @@ export interface Warning {
 /** @param row  valid by `fields` */
 export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[] {
   const warnings: Warning[] = []
-  const visit = (field: Field | undefined, value: Json, path: Warning['path']): void => {
+  // Few values have a warning, so only these get a copy of the path.
+  const path: (string | number)[] = []
+  const visit = (field: Field | undefined, value: Json, step: string | number): void => {
     if (!field || value === null) return
-    if (field.referenceable && isVaultReference(value)) return
+    const isReference = isVaultReference(value)
+    if (isReference && field.referenceable) return
+    path.push(step)
     // Code can name a reference, as in `kong.vault.get`. The field's own finding then says more.
-    const own = isVaultReference(value) ? undefined : field.warn?.(value, nowMs)
+    const own = isReference ? undefined : field.warn?.(value, nowMs)
     const message = own ?? warnOfReference(field, value)
-    if (message !== undefined) warnings.push({ path, message })
+    if (message !== undefined) warnings.push({ path: [...path], message })
     if (Array.isArray(value)) {
-      for (const [index, element] of value.entries()) visit(field.elements, element, [...path, index])
+      for (let index = 0; index < value.length; index++) visit(field.elements, value[index], index)
     } else if (isObject(value)) {
-      for (const [name, inner] of Object.entries(value))
-        visit(field.values ?? field.fields?.[name], inner, [...path, name])
+      for (const name in value) visit(field.values ?? field.fields?.[name], value[name] as Json, name)
     }
+    path.pop()
   }
-  visit({ type: 'record', fields }, row, [])
+  for (const name in row) visit(fields[name], row[name] as Json, name)
   return warnings
 }
 

@@ -215,6 +215,10 @@ const groups: readonly { readonly protocols: readonly string[]; readonly shape: 
   ),
 ]
 
+const shapes = new Map<Json, Shape>(
+  groups.flatMap(({ protocols, shape }) => protocols.map((protocol) => [protocol, shape] as const)),
+)
+
 export const routes: Entity = {
   name: 'routes',
   description:
@@ -234,10 +238,11 @@ function warnOfUdp(protocols: readonly string[]): string | undefined {
 /** By the first protocol that is known: the others are checked with the field. */
 function shapeOf(value: Json): Shape | Fault {
   const given = Array.isArray(value) ? value : [value]
-  const found = given
-    .map((protocol) => groups.find(({ protocols }) => protocols.includes(protocol)))
-    .find((group) => group !== undefined)
-  return found?.shape ?? new Fault('protocol', given[0] ?? null)
+  for (const protocol of given) {
+    const shape = shapes.get(protocol)
+    if (shape) return shape
+  }
+  return new Fault('protocol', given[0] ?? null)
 }
 
 function group(

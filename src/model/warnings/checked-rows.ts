@@ -33,7 +33,7 @@ export class CheckedRows {
   readonly routes: readonly RouteRow[]
   readonly plugins: readonly PluginRow[]
   /** Each route is listed under its own id and under the id of its service. */
-  readonly #routesByOwner: ReadonlyMap<unknown, readonly RouteRow[]>
+  #routesByOwner: ReadonlyMap<unknown, readonly RouteRow[]> | undefined
   #enabledPlugins: ReadonlyMap<string, readonly PluginRow[]> | undefined
 
   constructor(source: RowSource) {
@@ -46,15 +46,15 @@ export class CheckedRows {
     this.routes = (source.rowsOf('routes') as readonly RouteRow[]).filter(
       ({ service }) => !disabled.has(service),
     )
-    this.#routesByOwner = new Map([
-      ...Map.groupBy(this.routes, ({ id }) => `route ${id}`),
-      ...Map.groupBy(this.routes, ({ service }) => `service ${service}`),
-    ])
   }
 
   /** Returns the routes in the scope of a plugin. */
   routesOf({ route, service }: PluginRow): readonly RouteRow[] {
     if (!route && !service) return this.routes
+    this.#routesByOwner ??= new Map([
+      ...Map.groupBy(this.routes, ({ id }) => `route ${id}`),
+      ...Map.groupBy(this.routes, ({ service }) => `service ${service}`),
+    ])
     const routes = this.#routesByOwner.get(route ? `route ${route}` : `service ${service}`) ?? []
     return service ? routes.filter((one) => one.service === service) : routes
   }

@@ -16,12 +16,14 @@ export const routeConditions = [
 
 /** Reports the later route of each pair that also shares a protocol. */
 export function* checkEqualRoutes(rows: CheckedRows): Generator<EntityWarning> {
-  const firsts = new Map<string, Row>()
+  const byConditions = new Map<string, Map<string, Row>>()
   for (const row of rows.routes) {
     const values = routeConditions.map((name) => comparable(row[name] ?? null))
-    const keys = row.protocols.map((protocol) => [protocol, ...values].join('\n'))
-    const earlier = keys.map((key) => firsts.get(key)).find((route) => route !== undefined)
-    for (const key of keys) if (!firsts.has(key)) firsts.set(key, row)
+    const key = values.join('\n')
+    const firsts = byConditions.get(key) ?? new Map<string, Row>()
+    byConditions.set(key, firsts)
+    const earlier = row.protocols.map((protocol) => firsts.get(protocol)).find((route) => route !== undefined)
+    for (const protocol of row.protocols) if (!firsts.has(protocol)) firsts.set(protocol, row)
     if (earlier && rows.source.isWritten(row))
       yield {
         row,

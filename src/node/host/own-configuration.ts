@@ -37,7 +37,7 @@ function hasPlainList(text: string): boolean {
   const root = parsePlainYaml(text)
   if (root?.kind !== 'map') return false
   return root.pairs.some(
-    ([key, value]) =>
+    ({ key, value }) =>
       key.kind === 'scalar' && /^[a-z]/.test(key.text) && value.kind === 'list' && value.items.length > 0,
   )
 }

@@ -137,7 +137,7 @@ export function entriesOf(lists: Readonly<Record<string, readonly Draft[]>>): En
   return [...made.values()].flat()
 }
 
-const header = { version: '3.0', tags: [], defaults: {}, pluginConfigs: {} }
+const header = { version: '3.0', tags: [], defaults: new Map(), pluginConfigs: new Map() }
 
 const file = {
   name: 'kong.yml',

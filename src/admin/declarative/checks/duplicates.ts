@@ -1,6 +1,8 @@
 // Reports entries that share an id or a unique value. The datastore would refuse them too, but could not name
 // the line.
 import type { Json } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import type { Entity } from '../../../model/schema.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { FileInvalid } from '../errors.ts'
 import { keyOf, uniqueKeys } from '../planning/matching.ts'
@@ -9,9 +11,9 @@ import { placeOf } from '../yaml/source-locations.ts'
 
 export function findDuplicates(entries: readonly Entry[], report: Report): void {
   const numbers = new Map<Entry, number>(entries.map((entry, number) => [entry, number]))
-  const entities = new Set(entries.map(({ entity }) => entity))
-  const groups = new Map([...entities].map((entity) => [entity, [['id'], ...uniqueKeys(entity)]]))
-  const seen = new Map<string, Entry>()
+  const groupsOf = memoize((entity: Entity) =>
+    [['id'], ...uniqueKeys(entity)].map((group) => ({ group, seen: new Map<string, Entry>() })),
+  )
   for (const entry of entries) {
     const { entity, fields, references, source } = entry
     const identify = (name: string): Json => {
@@ -19,10 +21,9 @@ export function findDuplicates(entries: readonly Entry[], report: Report): void 
       if (!other) return fields[name] ?? null
       return 'entity' in other ? (numbers.get(other) as number) : { ...other }
     }
-    for (const group of groups.get(entity) ?? []) {
-      const values = keyOf(group.map(identify))
-      if (values === undefined) continue
-      const key = `${entity.name} ${group} ${values}`
+    for (const { group, seen } of groupsOf(entity)) {
+      const key = keyOf(group.map(identify))
+      if (key === undefined) continue
       const earlier = seen.get(key)
       if (!earlier) seen.set(key, entry)
       else {

@@ -44,7 +44,7 @@ export class EntryWarnings {
   #place({ row, path, message, hint, code }: EntityWarning): FileWarning {
     const entry = this.#entries.get(row) as Entry
     const { source } = entry
-    const member = findMember(source.value, ['url']) ?? findMember(source.value, path) ?? source
+    const member = findMember(source, ['url']) ?? findMember(source, path) ?? source
     const place = { ...placeOf(member), entity: labelOf(entry), field: printPath(path) }
     return new (code ? warningClasses[code] : ValueDoubtful)(message, place, hint)
   }

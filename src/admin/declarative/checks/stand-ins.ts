@@ -46,8 +46,8 @@ export function checkStandIns(entries: readonly Entry[], report: Report): void {
   const plugins = entries.filter(({ entity }) => entity.name === 'plugins')
   const withPlugins = new Set<unknown>(plugins.flatMap(({ references }) => [...references.values()]))
   for (const entry of entries) {
-    const hasPlugins = withPlugins.has(entry) || withPlugins.has(entry.references.get('service'))
     for (const value of suspectValuesOf(entry)) {
+      const hasPlugins = withPlugins.has(entry) || withPlugins.has(entry.references.get('service'))
       const place = { ...placeOf(value.member), entity: labelOf(entry), field: printPath(value.path) }
       const fault = isUnknownTag(value.member.tag)
         ? tagFault(entry, value, hasPlugins, place)
@@ -85,19 +85,26 @@ function suspectValuesOf({ entity, fields, source }: Entry): Value[] {
   const shape = chooseShape(entity, fields, undefined)
   if (shape instanceof RecordFaults) return []
   const found: Value[] = []
-  const visit = (field: Field | undefined, { path, member, isSecret }: Value): void => {
-    if (isSuspect(member, isSecret)) found.push({ path, member, isSecret })
-    for (const [name, inner] of membersOf(member.value)) {
+  // Few values are suspect, so only these get a copy of the path.
+  const path: (string | number)[] = []
+  const visit = (
+    field: Field | undefined,
+    step: string | number,
+    member: Member,
+    isSecret: boolean,
+  ): void => {
+    path.push(step)
+    if (isSuspect(member, isSecret)) found.push({ path: [...path], member, isSecret })
+    membersOf(member).forEach((inner, name) => {
       const part = partOf(field, name)
-      const holdsSecret = isSecret || part?.encrypted === true
-      visit(part, { path: [...path, name], member: inner, isSecret: holdsSecret })
-    }
+      visit(part, name, inner, isSecret || part?.encrypted === true)
+    })
+    path.pop()
   }
-  for (const [name, member] of membersOf(source.value)) {
+  membersOf(source).forEach((member, name) => {
     const field = shape.fields[name]
-    const isSecret = field?.encrypted ?? entity.secrets?.includes(String(name)) ?? false
-    if (field) visit(field, { path: [name], member, isSecret })
-  }
+    if (field) visit(field, name, member, field.encrypted ?? entity.secrets?.includes(String(name)) ?? false)
+  })
   return found
 }
 

@@ -7,9 +7,13 @@ import type { Entity, Field, Fields } from '../../../model/schema.ts'
 /** Returns the columns in which two rows differ, ignoring `updated_at`. */
 export function differingFields(entity: Entity, before: Row, after: Row): readonly string[] {
   const fields = fieldsOf(entity, after)
-  return Object.keys(after).filter(
-    (name) => name !== 'updated_at' && !isSameValue(fields[name], before[name], after[name]),
-  )
+  const differing: string[] = []
+  for (const name in after) {
+    const old = before[name]
+    const next = after[name]
+    if (old !== next && name !== 'updated_at' && !isSameValue(fields[name], old, next)) differing.push(name)
+  }
+  return differing
 }
 
 export function isSameValue(field: Field | undefined, one: Json = null, other: Json = null): boolean {

@@ -84,7 +84,7 @@ export class Matching {
 
   /** Returns the id that a stored row will have after the apply. */
   finalId(kind: string, storedId: string): string {
-    return this.#movedIds.get(`${kind} ${storedId}`) ?? storedId
+    return (this.hasMovedIds && this.#movedIds.get(`${kind} ${storedId}`)) || storedId
   }
 
   /** Returns the id that the referenced entity will have; undefined without a reference. */
@@ -102,14 +102,16 @@ export class Matching {
     for (const entry of entries) take(entry, free.get(requiredIdOf(entry) ?? ''))
     for (const fields of uniqueKeys(this.#entity(kind))) {
       if (free.size === 0) break
-      const rows = new Map(free.values().map((row) => [keyOf(fields.map((field) => row[field])), row]))
+      const rows = new Map<string | undefined, Row>()
+      for (const row of free.values()) rows.set(keyOf(fields.map((field) => row[field])), row)
       for (const entry of entries) {
         const key = keyOf(fields.map((field) => this.#valueOf(entry, field)))
         if (key !== undefined) take(entry, rows.get(key))
       }
     }
     for (const entry of entries) take(entry, free.get(entry.fields.id as string))
-    const derived = this.#deriveIds(entries, found)
+    // Only an entry that has no row yet needs a derived id.
+    const derived = found.size < entries.length ? this.#deriveIds(entries, found) : new Map<Entry, string>()
     if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
     this.#matchMaskedKeys(kind, entries, derived, free, take)
     this.#chooseIds(kind, entries, derived, free, found)
@@ -315,7 +317,10 @@ export function uniqueKeys({ fields, uniqueTogether = [] }: Entity): readonly (r
  */
 export function keyOf(values: readonly (Json | undefined)[]): string | undefined {
   if (values.includes(mask)) return undefined
-  return values.length === 1 && values[0] == null ? undefined : JSON.stringify(values)
+  if (values.length > 1) return JSON.stringify(values)
+  const only = values[0] ?? undefined
+  // Most keys are one name or id, which is its own key unless it looks like a serialized list.
+  return only === undefined || (typeof only === 'string' && only[0] !== '[') ? only : JSON.stringify(values)
 }
 
 function byId(a: Row, b: Row): number {

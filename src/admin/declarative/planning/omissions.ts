@@ -95,8 +95,8 @@ class RouteFinder {
   /** Returns the routes whose requests the omitted entity would have affected. */
   routesOf({ group, name, source, parent }: Omission): readonly FinalRow[] {
     if (group === 'plugins') return this.#within(this.#scopeOf(source, parent))
-    if (group === 'vaults') return this.#referringTo(textOf(membersOf(source.value).get('prefix')))
-    const items = [...membersOf(source.value).values()].filter(({ value }) => isObject(value))
+    if (group === 'vaults') return this.#referringTo(textOf(membersOf(source).get('prefix')))
+    const items = [...membersOf(source).values()].filter(({ value }) => isObject(value))
     switch (name) {
       case 'filter_chains':
         return items.flatMap((chain) => this.#within(this.#scopeOf(chain, parent)))
@@ -110,8 +110,8 @@ class RouteFinder {
   /**
    * Returns a plugin's `enabled`, `route` and `service`, or undefined if its route or service does not exist.
    */
-  #scopeOf({ value }: Member, parent: Entry | undefined): JsonObject | undefined {
-    const members = membersOf(value)
+  #scopeOf(source: Member, parent: Entry | undefined): JsonObject | undefined {
+    const members = membersOf(source)
     const scope: Record<string, Json> = { enabled: members.get('enabled')?.value ?? true }
     for (const field of ['route', 'service']) {
       const kind = `${field}s`
@@ -138,7 +138,7 @@ class RouteFinder {
 }
 
 function referenceKey(kind: string, member: Member | undefined): string | undefined {
-  const inner = membersOf(member?.value ?? null)
+  const inner = membersOf(member)
   const text = textOf(inner.get('id') ?? inner.get('name') ?? member)
   return text === undefined ? undefined : `${kind} ${text}`
 }

@@ -143,8 +143,7 @@ class Planner {
   }
 
   #planKind(kind: string, entries: readonly Entry[]): void {
-    const rows = new Map<Entry, Row>()
-    for (const entry of entries) rows.set(entry, this.#rowOf(entry))
+    const declared = entries.map((entry) => ({ entry, row: this.#rowOf(entry) }))
     const matched = new Set(entries.map((entry) => this.#matching.of(entry).stored))
     const others = (this.#options.stored.get(kind) ?? []).filter((row) => !matched.has(row))
     const listing = this.#consumersThatList(kind)
@@ -153,12 +152,9 @@ class Planner {
     )
     const followed = kept.map((row) => this.#follow(kind, row))
     // Rows outside the file come first, so that a conflict is reported for the entry.
-    this.#final.set(kind, [
-      ...followed.map((row) => ({ row })),
-      ...entries.map((entry) => ({ entry, row: rows.get(entry) as Row })),
-    ])
+    this.#final.set(kind, [...followed.map((row) => ({ row })), ...declared])
 
-    for (const [entry, after] of rows) this.#planEntry(entry, after)
+    for (const { entry, row } of declared) this.#planEntry(entry, row)
     for (const [at, before] of kept.entries()) {
       const after = followed[at] as Row
       if (after !== before) this.#followers.push(this.#update(kind, before, after))

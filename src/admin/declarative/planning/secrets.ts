@@ -12,7 +12,8 @@ export async function hashSecrets(
   hasher: SecretHasher,
 ): Promise<number> {
   const rowOf = rowFinder(stored)
-  const hashed = entries.map(async (entry): Promise<boolean> => {
+  const withSecrets = entries.filter(({ entity }) => entity.hashed)
+  const hashed = withSecrets.map(async (entry): Promise<boolean> => {
     const { entity, fields, header } = entry
     const field = entity.hashed
     const text = field && fields[field.name]
@@ -34,8 +35,8 @@ export async function hashSecrets(
  */
 function rowFinder(stored: StoredRows): (entry: Entry) => Row | undefined {
   const rows = new Map<string, Row>()
-  return ({ entity: { name, key = 'id', hashed }, fields }) => {
-    if (hashed && !rows.has(name)) {
+  return ({ entity: { name, key = 'id' }, fields }) => {
+    if (!rows.has(name)) {
       rows.set(name, {})
       for (const row of stored.get(name) ?? [])
         for (const field of ['id', key]) rows.set(`${name} ${field} ${row[field]}`, row)

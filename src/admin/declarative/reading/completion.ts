@@ -40,7 +40,7 @@ export class Completion {
     for (const entry of entries) {
       const { entity, source } = entry
       for (const field of ['id', entity.key ?? 'id']) {
-        const value = textOf(membersOf(source.value).get(field))
+        const value = textOf(membersOf(source).get(field))
         if (value !== undefined) this.#known.set(nameOf({ kind: entity.name, by: field, value }), entry)
       }
     }
@@ -54,11 +54,13 @@ export class Completion {
     const shape = chooseShape(entity, fields, undefined)
     if (shape instanceof RecordFaults)
       return this.#refuse(entry, withUnknown(shape, entity, fields), entity.fields)
-    const texts = keepTexts(shape.fields, fields, source.value as JsonObject)
+    const texts = keepTexts(shape.fields, fields, source)
     const reduced = withoutEditionDefaults(entity, shape, texts)
     if (reduced.warnings.length > 0) this.#report.addWarnings(reduced.warnings, source, labelOf(entry))
     const given = adapters[entity.name]?.(reduced.input, shape.fields) ?? reduced.input
-    const { ttl, ...rest } = tags.length === 0 ? given : withTags(given, tags)
+    const { ttl } = given
+    const tagged = tags.length === 0 ? given : withTags(given, tags)
+    const rest = ttl === undefined ? tagged : withoutTtl(tagged)
     const input: JsonObject = entity.expires || ttl === undefined ? rest : { ...rest, ttl }
     const key = entity.name === 'plugins' ? JSON.stringify(input) : undefined
     const known = key && this.#plugins.get(key)
@@ -102,7 +104,7 @@ export class Completion {
     const { entity, fields, references, source } = entry
     const resolved: Record<string, Json> = { ...fields }
     for (const [name, kind] of foreignFields(entity)) {
-      const member = membersOf(source.value).get(name)
+      const member = membersOf(source).get(name)
       const found = references.get(name) ?? (member && this.#find(kind, member))
       if (!found) continue
       if (!('entity' in found)) this.#warn(entry, name, found, member as Member)
@@ -115,7 +117,7 @@ export class Completion {
   /** Finds the target of a reference. A file gives its id or name, either as a string or inside a map. */
   #find(kind: string, member: Member): Entry | Outside | undefined {
     const key = this.#model.entities.get(kind)?.key ?? 'id'
-    const inner = membersOf(member.value)
+    const inner = membersOf(member)
     const value = textOf(inner.get('id') ?? inner.get(key) ?? member)
     if (value === undefined) return undefined
     const id = { kind, by: 'id', value }
@@ -155,6 +157,10 @@ function withUnknown(faults: RecordFaults, { fields }: Entity, given: JsonObject
 function withTags(fields: JsonObject, tags: readonly string[]): JsonObject {
   const own = fields.tags ?? []
   return Array.isArray(own) ? { ...fields, tags: [...own, ...tags] } : fields
+}
+
+function withoutTtl({ ttl: _, ...fields }: JsonObject): JsonObject {
+  return fields
 }
 
 /** Validates `ttl` separately, because it is an option of the write and not a field of the entity. */

@@ -1,7 +1,7 @@
 // Flattens the top-level and nested lists of files into one list of entries, which has the same form for
 // every dialect.
 
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject, setMember } from '../../../base/json.ts'
 import { misspelt } from '../../../base/text.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { GatewayModel } from '../../../model/model.ts'
@@ -44,7 +44,7 @@ export class EntryCollector {
   readonly #entities: ReadonlyMap<string, Entity>
   /** By kind: the kinds that can be nested in it, each with its field that refers to the parent. */
   readonly #children: ReadonlyMap<string, ReadonlyMap<string, string>>
-  readonly #linkLists: ReadonlyMap<string, LinkList>
+  readonly #linkLists: ReadonlyMap<string, ReadonlyMap<string, LinkList>>
 
   constructor(model: GatewayModel, report: Report, { entitiesMax }: FileLimits) {
     this.#report = report
@@ -60,7 +60,7 @@ export class EntryCollector {
     else if (list.value !== null && !Array.isArray(list.value))
       this.#report.add(list, `${kind} must be a list`, 'begin each entity with -')
     if (!entity || !Array.isArray(list.value)) return
-    for (const item of membersOf(list.value).values()) {
+    for (const item of membersOf(list).values()) {
       if (isObject(item.value)) this.#addEntry(entity, item, header, parent)
       else this.#report.add(item, `each of the ${kind} must have fields, such as "${entity.key ?? 'id'}: …"`)
     }
@@ -77,31 +77,33 @@ export class EntryCollector {
     if (this.entries.length > this.#entitiesMax) return
     if (this.entries.length === this.#entitiesMax)
       this.#report.add(item, `more than ${this.#entitiesMax} entities`, importHint)
-    const source = { ...item, value: this.#withDefaults(entity.name, item.value as JsonObject, header) }
-    const { name } = source.value
+    const source = this.#withDefaults(entity.name, item, header)
+    const { name } = source.value as JsonObject
     const isNamed = entity.variants?.by === 'name' && typeof name === 'string'
     if (isNamed && entity.variants?.shapeOf(name) instanceof Fault) {
       const meant = misspelt(name, entity.variants.names ?? [])
-      const member = membersOf(source.value).get('name') ?? source
+      const member = membersOf(source).get('name') ?? source
       const group = entity.name as 'plugins' | 'vaults'
       // `--skip-unknown` must not skip a misspelt plugin, or a typo could remove a route's authentication.
       if (meant) this.#report.add(member, `no plugin is called ${name}`, `did you mean ${meant}?`)
       else this.omissions.push({ group, name, source, parent: parent?.[1] })
       return
     }
-    const entry: Entry = { entity, fields: {}, references: new Map(parent && [parent]), source, header }
+    const fields: Record<string, Json> = {}
+    const entry: Entry = { entity, fields, references: new Map(), source, header }
+    if (parent) entry.references.set(...parent)
     this.entries.push(entry)
-    const fields: [string, Json][] = []
-    for (const [name, member] of membersOf(source.value)) {
-      const field = this.#children.get(entity.name)?.get(name as string)
-      const links = this.#linkLists.get(`${entity.name} ${name}`)
+    const children = this.#children.get(entity.name)
+    const linkLists = this.#linkLists.get(entity.name)
+    membersOf(source).forEach((member, name) => {
+      const field = children?.get(name as string)
+      const links = linkLists?.get(name as string)
       if (field !== undefined) this.add(name as string, member, header, [field, entry])
       else if (links) this.#addLinks(links, member, entry)
       else if (otherKinds.includes(name as string) && !Object.hasOwn(entity.fields, name))
         this.omissions.push({ group: 'lists', name: name as string, source: member, parent: entry })
-      else if (!remarks.includes(name as string)) fields.push([name as string, member.value])
-    }
-    entry.fields = Object.fromEntries(fields)
+      else if (!remarks.includes(name as string)) setMember(fields, name as string, member.value)
+    })
   }
 
   /**
@@ -118,35 +120,34 @@ export class EntryCollector {
       this.#report.add(list, `the ${kind} must be a list`, `begin each with "- ${key}:"`)
       return
     }
-    for (const item of membersOf(list.value).values()) {
+    for (const item of membersOf(list).values()) {
       if (isObject(item.value) && (item.value.id ?? item.value[key ?? 'id']) == null) {
         this.#report.add(item, `each of these ${kind} needs its ${key} or id`)
         continue
       }
-      for (const [name, member] of membersOf(item.value))
+      for (const [name, member] of membersOf(item))
         if (!Object.hasOwn(fields, name) && !remarks.includes(name as string))
           this.#report.add(
             member,
             `${name} cannot stand here`,
             `this list only names ${kind}, by ${key} or id`,
           )
-      this.#addEntry(entity, { ...item, value: mapOf(new Map([[other, item]])) }, parent.header, [
-        own,
-        parent,
-      ])
+      this.#addEntry(entity, { ...item, ...mapOf(new Map([[other, item]])) }, parent.header, [own, parent])
     }
   }
 
   /**
    * Merges in decK's shared fields: `_plugin_configs` by name, then `_info.defaults` by kind. Own fields win.
    */
-  #withDefaults(kind: string, own: JsonObject, { defaults, pluginConfigs }: Header): JsonObject {
+  #withDefaults(kind: string, own: Member, { defaults, pluginConfigs }: Header): Member {
     const name = membersOf(own).get('_config')
-    const config = name && membersOf(pluginConfigs).get(name.value as string)
+    const config = name && pluginConfigs.get(name.value as string)
     if (name && !config) this.#report.add(name, `_plugin_configs does not have ${name.value}`)
     const shared = config && mapOf(new Map([['config', config]]))
-    const usual = defaults[kind.replace(/s$/, '')]
-    return [shared, usual].filter(isObject).reduce((all, base) => merge(all, base, true), own)
+    let source = own
+    for (const base of [shared, defaults.get(kind.replace(/s$/, ''))])
+      if (base && isObject(base.value)) source = { ...own, ...merge(source, base, true) }
+    return source
   }
 }
 

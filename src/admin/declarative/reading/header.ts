@@ -6,7 +6,7 @@ import { Fault } from '../../../model/fault.ts'
 import { flag, record, required, set, text } from '../../../model/fields.ts'
 import { fillRow } from '../../../model/row.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
-import type { Member } from '../yaml/source-locations.ts'
+import { type Member, type Members, membersOf } from '../yaml/source-locations.ts'
 import type { Report } from './report.ts'
 import { keepTexts } from './texts.ts'
 
@@ -16,8 +16,8 @@ export interface Header {
   readonly tags: readonly string[]
   /** Whether the file already has hashes for the secrets that are stored hashed (`_transform: false`). */
   readonly isHashed?: boolean
-  readonly defaults: JsonObject
-  readonly pluginConfigs: JsonObject
+  readonly defaults: Members
+  readonly pluginConfigs: Members
 }
 
 const map: Field = { type: 'map' }
@@ -52,16 +52,21 @@ export const headerFields: Fields = {
 export function readHeader(root: Member, kinds: readonly string[], report: Report): Header {
   const own = root.value as JsonObject
   const given = Object.fromEntries(Object.entries(own).filter(([name]) => !kinds.includes(name)))
-  const row = fillRow(headerFields, keepTexts(headerFields, given, own), () => null)
+  const row = fillRow(headerFields, keepTexts(headerFields, given, root), () => null)
   const faults = checkRecord({ fields: headerFields }, row, { isUpdate: false })
   if (faults) report.addFaults(faults, headerFields, root, undefined, kinds)
   const { select_tags: tags } = row._info as JsonObject
-  const info = given._info as JsonObject | undefined
   return {
     version: String(row._format_version),
     tags: Array.isArray(tags) ? tags : [],
     isHashed: row._transform === false,
-    defaults: isObject(info?.defaults) ? info.defaults : {},
-    pluginConfigs: isObject(given._plugin_configs) ? given._plugin_configs : {},
+    defaults: mapIn(membersOf(root).get('_info'), 'defaults'),
+    pluginConfigs: mapIn(root, '_plugin_configs'),
   }
+}
+
+/** Returns the members of the map under `name`, or none if the value there is no map. */
+function mapIn(container: Member | undefined, name: string): Members {
+  const member = membersOf(container).get(name)
+  return membersOf(isObject(member?.value) ? member : undefined)
 }

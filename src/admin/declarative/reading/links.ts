@@ -11,12 +11,14 @@ export interface LinkList {
   readonly other: string
 }
 
-/** Returns the lists by the kind that has them and their name, such as `consumers groups`. */
-export function linkListsOf(entities: Iterable<Entity>): ReadonlyMap<string, LinkList> {
-  const lists = new Map<string, LinkList>()
+/** Returns the lists by the kind that has them and then by their name, such as `consumers` and `groups`. */
+export function linkListsOf(entities: Iterable<Entity>): ReadonlyMap<string, ReadonlyMap<string, LinkList>> {
+  const lists = new Map<string, Map<string, LinkList>>()
   for (const entity of entities)
-    for (const [own, { list, other }] of Object.entries(entity.links ?? {}))
-      lists.set(`${entity.fields[own]?.reference} ${list}`, { entity, own, other })
+    for (const [own, { list, other }] of Object.entries(entity.links ?? {})) {
+      const kind = entity.fields[own]?.reference as string
+      lists.set(kind, new Map(lists.get(kind)).set(list, { entity, own, other }))
+    }
   return lists
 }
 

@@ -30,9 +30,9 @@ export function countOtherRows(rows: OtherRows): string {
 export function readOtherRows(roots: readonly Member[], report: Report): OtherRows {
   const all = new Map<string, readonly Row[]>()
   for (const root of roots) {
-    const section = membersOf(root.value).get('_rows')
+    const section = membersOf(root).get('_rows')
     if (!section || !isObject(section.value)) continue
-    const lists = [...membersOf(section.value)].map(
+    const lists = [...membersOf(section)].map(
       ([table, list]) => [String(table), readList(list, report)] as const,
     )
     const own = new Map(lists.filter(([, rows]) => rows.length > 0))
@@ -47,7 +47,7 @@ function readList(list: Member, report: Report): readonly Row[] {
     if (list.value !== null) report.add(list, 'expected a list of rows')
     return []
   }
-  return [...membersOf(list.value).values()].flatMap((line) => {
+  return [...membersOf(list).values()].flatMap((line) => {
     const row = parseRow(line.value)
     if (!row) report.add(line, 'expected a row with an id, as a text of JSON')
     return row ? [row] : []

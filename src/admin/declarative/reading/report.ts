@@ -56,7 +56,7 @@ export class Report {
 
   addWarnings(warnings: readonly Warning[], source: Member, entity: string): void {
     for (const { path, message } of warnings) {
-      const place = { ...placeOf(findMember(source.value, path) ?? source), entity, field: printPath(path) }
+      const place = { ...placeOf(findMember(source, path) ?? source), entity, field: printPath(path) }
       this.addFault(new ValueDoubtful(message, place))
     }
   }
@@ -74,14 +74,14 @@ export class Report {
     names: readonly string[] = [],
   ): void {
     for (const [path, fault] of leavesOf(faults)) {
-      const url = urlParts.includes(path[0]) && findMember(source.value, ['url'])
+      const url = urlParts.includes(path[0]) && findMember(source, ['url'])
       if (url) {
         const place = { ...placeOf(url), ...(entity && { entity }), field: 'url' }
         const hint = hintFor(fault, path, url.value, [])
         this.addFault(new FileInvalid('must be like http://host:port/path', place, hint))
         continue
       }
-      const member = findMember(source.value, path) ?? source
+      const member = findMember(source, path) ?? source
       const value = valueAt(source.value, path)
       const got = rulesWithoutValue.includes(fault.rule) && value !== undefined
       const text = faultText(fault) + (got ? `, got ${JSON.stringify(value)}` : '')

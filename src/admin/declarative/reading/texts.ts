@@ -9,13 +9,13 @@ import { type Member, membersOf } from '../yaml/source-locations.ts'
  * rare numbers.
  * @param source  the map that the values of `given` were read from
  */
-export function keepTexts(fields: Fields, given: JsonObject, source: JsonObject = given): JsonObject {
+export function keepTexts(fields: Fields, given: JsonObject, source: Member): JsonObject {
   return keepMembers(given, source, (name) => fields[name])
 }
 
 function keepMembers(
   given: JsonObject,
-  source: JsonObject,
+  source: Member | undefined,
   fieldOf: (name: string) => Field | undefined,
 ): JsonObject {
   const members = membersOf(source)
@@ -27,11 +27,13 @@ function keepText(field: Field | undefined, value: Json, member: Member | undefi
     return typeof value === 'string' || value === null ? value : (member?.written ?? value)
   if ((field?.type === 'integer' || field?.type === 'number') && typeof value === 'string' && member?.isPlain)
     return parseRareNumber(value) ?? value
+  // A value that has been replaced, such as a converted list of paths, has no places.
+  const source = member?.value === value ? member : undefined
   if (Array.isArray(value) && field?.elements)
-    return value.map((element, at) => keepText(field.elements, element, membersOf(value).get(at)))
+    return value.map((element, at) => keepText(field.elements, element, membersOf(source).get(at)))
   const { values, fields, shorthand_fields } = field ?? {}
   if (!isObject(value) || !(values ?? fields)) return value
-  return keepMembers(value, value, (name) => values ?? fields?.[name] ?? shorthand_fields?.[name])
+  return keepMembers(value, source, (name) => values ?? fields?.[name] ?? shorthand_fields?.[name])
 }
 
 /**

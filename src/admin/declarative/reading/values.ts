@@ -1,17 +1,19 @@
 // Reads a YAML or JSON file into values with their places. The YAML library's own conversion is not used: it
 // loses the places, and refuses harmless files that use a key or an anchor many times.
 
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { isObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import { FileInvalid, NotFilled, ValueDoubtful } from '../errors.ts'
 import { parseLibraryYaml, quoteStars } from '../yaml/library-yaml.ts'
 import { LineIndex } from '../yaml/line-index.ts'
 import { parsePlainYaml } from '../yaml/plain-yaml.ts'
 import {
+  type Content,
   isSame,
   listOf,
   type Member,
   mapOf,
+  membersOf,
   merge,
   placeOf,
   type TextFile,
@@ -138,14 +140,13 @@ class ValueReader {
       this.#count(anchor?.values ?? 1, anchor?.characters ?? 0, offset)
       return { value: text, ...anchor?.member, file, offset }
     }
-    const [values, characters] = [this.#values, this.#characters]
+    const values = this.#values
+    const characters = this.#characters
     this.#count(1, node.kind === 'scalar' ? node.text.length : 0, offset)
     const { anchor, tag } = node
     if (isUnknownTag(tag)) this.#warn(offset, `the tag ${tag} is unknown, and has no effect`)
     const member =
-      node.kind === 'scalar'
-        ? this.#readScalar(node, offset)
-        : { value: this.#readCollection(node), file, offset, tag }
+      node.kind === 'scalar' ? this.#readScalar(node, offset) : this.#readCollection(node, offset)
     if (anchor)
       this.#anchors.set(anchor, {
         member,
@@ -155,14 +156,16 @@ class ValueReader {
     return member
   }
 
-  #readCollection(node: ListNode | MapNode): Json {
-    return node.kind === 'map' ? this.#readMap(node) : listOf(node.items.map((item) => this.read(item)))
+  #readCollection(node: ListNode | MapNode, offset: number): Member {
+    const { value, members } =
+      node.kind === 'map' ? this.#readMap(node) : listOf(node.items.map((item) => this.read(item)))
+    return { value, members, file: this.#file, offset, tag: node.tag }
   }
 
-  #readMap({ pairs }: MapNode): JsonObject {
+  #readMap({ pairs }: MapNode): Required<Content> {
     const members = new Map<string, Member>()
-    const merged: JsonObject[] = []
-    for (const [key, value] of pairs) {
+    const merged: Member[] = []
+    for (const { key, value } of pairs) {
       const { offset } = key
       const member = this.read(value, offset)
       if (key.kind !== 'scalar')
@@ -174,11 +177,12 @@ class ValueReader {
     return merged.reduce((own, base) => merge(own, base), mapOf(members))
   }
 
-  #mapsToMerge({ value, offset }: Member): JsonObject[] {
-    const all = [value].flat()
-    if (!all.every(isObject))
-      this.#warn(offset, '<< merges only maps, as in "<<: *name", and ignores other values')
-    return all.filter(isObject)
+  #mapsToMerge(member: Member): Member[] {
+    const all = Array.isArray(member.value) ? [...membersOf(member).values()] : [member]
+    const maps = all.filter(({ value }) => isObject(value))
+    if (maps.length < all.length)
+      this.#warn(member.offset, '<< merges only maps, as in "<<: *name", and ignores other values')
+    return maps
   }
 
   /** Refuses a repeated key, because one value would be lost. If both values are the same, it only warns. */

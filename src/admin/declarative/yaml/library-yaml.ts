@@ -93,7 +93,9 @@ function convert(node: unknown, text: string): SyntaxNode {
     const isPlain = tag === undefined ? node.type === 'PLAIN' : typeTags.includes(tag)
     return { kind: 'scalar', offset, anchor, tag, text: contentOf(node, tag, text), isPlain }
   }
-  const pairs = node.items.map(({ key, value }): Pair => [convert(key, text), convert(value, text)])
+  const pairs = node.items.map(
+    ({ key, value }): Pair => ({ key: convert(key, text), value: convert(value, text) }),
+  )
   return { kind: 'map', offset, anchor, tag, pairs }
 }
 

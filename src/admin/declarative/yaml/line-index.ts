@@ -1,15 +1,17 @@
 // Finds the line and the column of an offset in a text.
 
 export class LineIndex {
-  /** The offsets at which lines begin, in ascending order. */
-  readonly #starts = [0]
+  readonly #text: string
+  /** The offsets at which lines begin, in ascending order. Only a file with a fault needs them. */
+  #starts: readonly number[] | undefined
 
   constructor(text: string) {
-    for (const { index } of text.matchAll(/\n/g)) this.#starts.push(index + 1)
+    this.#text = text
   }
 
   /** Lines and columns count from 1. */
   find(offset: number): { line: number; column: number } {
+    this.#starts ??= [0, ...this.#text.matchAll(/\n/g).map(({ index }) => index + 1)]
     let [low, high] = [0, this.#starts.length - 1]
     while (low < high) {
       const middle = (low + high + 1) >> 1

@@ -98,7 +98,7 @@ class PlainParser {
         if (pairs.length === 0) return undefined
         throw new OtherSyntax()
       }
-      pairs.push([key, this.#valueIn(column)])
+      pairs.push({ key, value: this.#valueIn(column) })
       if (this.#column > column) throw new OtherSyntax()
     }
     return { kind: 'map', offset, pairs }
@@ -178,7 +178,7 @@ class PlainParser {
     const key = this.#scalar(plainInFlow)
     this.#expect(':', blanks)
     if (!key || (key.isPlain && this.#text[this.#at - 1] !== ' ')) throw new OtherSyntax()
-    return [key, this.#flow(blanks)]
+    return { key, value: this.#flow(blanks) }
   }
 
   #scalar(unquoted: RegExp): ScalarNode | undefined {

@@ -1,6 +1,6 @@
 // Records where each member of a map or list was written, so errors can name a line after the syntax tree is
 // freed.
-import { isObject, type Json, type JsonObject, setMember } from '../../../base/json.ts'
+import { isObject, type Json, setMember } from '../../../base/json.ts'
 import type { LineIndex } from './line-index.ts'
 
 export interface TextFile {
@@ -14,9 +14,14 @@ export interface SourceLocation {
   readonly column: number
 }
 
-/** A value with its place in a file. */
-export interface Member {
+/** A plain JSON value. A map or a list also has its members, with their places. */
+export interface Content {
   readonly value: Json
+  readonly members?: Members
+}
+
+/** A value with its place in a file. */
+export interface Member extends Content {
   readonly file: TextFile
   readonly offset: number
   /**
@@ -34,48 +39,45 @@ export interface Member {
   readonly tag?: string | undefined
 }
 
-type Members = ReadonlyMap<string | number, Member>
+export type Members = ReadonlyMap<string | number, Member>
 
 const noMembers: Members = new Map()
 
-/** The places are kept outside the maps and lists, so that these remain plain JSON values. */
-const membersByContainer = new WeakMap<object, Members>()
-
-/** Builds a plain object from `members`, and records their places for `membersOf`. */
-export function mapOf(members: Members): JsonObject {
+export function mapOf(members: Members): Required<Content> {
   const map: Record<string, Json> = {}
-  for (const [name, { value }] of members) setMember(map, String(name), value)
-  membersByContainer.set(map, members)
-  return map
+  members.forEach(({ value }, name) => {
+    setMember(map, String(name), value)
+  })
+  return { value: map, members }
 }
 
-export function listOf(members: readonly Member[]): readonly Json[] {
-  const list = members.map(({ value }) => value)
-  membersByContainer.set(list, new Map(members.entries()))
-  return list
+export function listOf(items: readonly Member[]): Required<Content> {
+  const members = new Map<number, Member>()
+  for (const item of items) members.set(members.size, item)
+  return { value: items.map(({ value }) => value), members }
 }
 
-export function membersOf(container: Json): Members {
-  return (typeof container === 'object' && container && membersByContainer.get(container)) || noMembers
+export function membersOf(container: Content | undefined): Members {
+  return container?.members ?? noMembers
 }
 
-/** Adds the members of `base` that `own` lacks, also in nested maps if `isDeep`. */
-export function merge(own: JsonObject, base: JsonObject, isDeep = false): JsonObject {
+/** Adds the members of the map `base` that the map `own` lacks, also in nested maps if `isDeep`. */
+export function merge(own: Content, base: Content, isDeep = false): Required<Content> {
   const members = new Map(membersOf(own))
   for (const [name, member] of membersOf(base)) {
     const present = members.get(name)
     if (!present) members.set(name, member)
     else if (isDeep && isObject(present.value) && isObject(member.value))
-      members.set(name, { ...present, value: merge(present.value, member.value, true) })
+      members.set(name, { ...present, ...merge(present, member, true) })
   }
   return mapOf(members)
 }
 
 /** Returns the member at `path`, or its deepest ancestor if the path does not exist. */
-export function findMember(container: Json, path: readonly (string | number)[]): Member | undefined {
+export function findMember(container: Content, path: readonly (string | number)[]): Member | undefined {
   const [name, ...rest] = path
   const member = name === undefined ? undefined : membersOf(container).get(name)
-  return member && (findMember(member.value, rest) ?? member)
+  return member && (findMember(member, rest) ?? member)
 }
 
 /** Returns a string, number or boolean as it was written, and undefined for any other value. */
@@ -92,7 +94,7 @@ export function isSame(one: Member, other: Member | undefined): boolean {
   if (!other || one.tag !== other.tag || one.written !== other.written) return false
   if (typeof one.value !== 'object' || one.value === null) return one.value === other.value
   if (typeof other.value !== 'object' || Array.isArray(one.value) !== Array.isArray(other.value)) return false
-  const [own, others] = [membersOf(one.value), membersOf(other.value)]
+  const [own, others] = [membersOf(one), membersOf(other)]
   return own.size === others.size && [...own].every(([name, member]) => isSame(member, others.get(name)))
 }
 

@@ -35,7 +35,10 @@ export interface AliasNode extends Placed {
 
 export type SyntaxNode = ScalarNode | ListNode | MapNode | AliasNode
 
-export type Pair = readonly [key: SyntaxNode, value: SyntaxNode]
+export interface Pair {
+  readonly key: SyntaxNode
+  readonly value: SyntaxNode
+}
 
 export function scalarAt(offset: number, text: string, isPlain: boolean): ScalarNode {
   return { kind: 'scalar', offset, text, isPlain }

@@ -430,6 +430,17 @@ plugins:
     ])
   })
 
+  it('do not take a list for a repetition of the text that spells it', async () => {
+    const errors = await errorsOf(`${v3}consumers:\n- username: [a]\n- username: '[["a"]]'\n`)
+    expect(errors).to.have.length(1)
+    expect(errors[0]).to.contain('expected a string')
+  })
+
+  it('call a number among the converted paths of an old format a number', async () => {
+    const errors = await errorsOf('_format_version: "2.1"\nroutes:\n- paths: [123]\n')
+    expect(errors.join()).to.contain('expected a string, got 123')
+  })
+
   it('name all that the gateway does not have at once', async () => {
     expect(
       await errorsOf(`${v3}plugins: [{name: opa}, {name: cors}, {name: saml}]
