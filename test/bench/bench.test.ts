@@ -56,6 +56,10 @@ describe('benchmarks', () => {
         .and.not.match(/^$|nothing was measured/)
   })
 
+  it('measures an unchanged file beside its floor', async () => {
+    expect(await runBenchmark('config-file', { toy: true, only: ['unchanged'] })).match(/\| floor \| \d/)
+  })
+
   it('compares two checkouts', async () => {
     expect(await runBenchmark('proxy', { toy: true, against: [root] })).match(/GET, no plugin/)
   })

@@ -1,14 +1,17 @@
 // What it takes to apply a large file: the time, the memory, and how long requests and other writes wait
-// meanwhile.
+// meanwhile. `--only unchanged` or `--against` measures just a file that changes nothing, without other load.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { systemClock } from '../../src/base/clock.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'
 import { markdownTable, median, quantile } from '../support/measure.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
 import { findProgram } from '../support/programs/program.ts'
+import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
+import { compareUnchanged } from './config-file/unchanged.ts'
 import { startUpstream } from './proxy/answering.ts'
 import { askAtRate } from './proxy/rate.ts'
 
@@ -16,13 +19,28 @@ const requestsPerS = 200
 /** Between the other writes. They take their processor time from the apply. */
 const writePauseMs = 100
 
+const header = '_format_version: "3.0"\n'
+
 const columns = ['s', 'longest other write, s', 'p99 before, ms', 'p99 meanwhile, ms', 'ratio', 'node, MB']
 
-export async function bench({ toy, quick, only, report = () => {} }: BenchOptions): Promise<string> {
-  const nginx = findProgram('nginx')
-  if (!nginx) return 'needs nginx: nothing was measured'
+export async function bench(options: BenchOptions): Promise<string> {
+  const { toy, quick, only, against = [], report = () => {} } = options
   // Each has two routes and two plugins.
   const services = toy ? 10 : 4000
+  if (against.length === 0 && !only?.includes('unchanged')) return measureUnderLoad(services, options)
+  return compareUnchanged({
+    text: `${header}${fileOf(services, 81)}`,
+    entities: services * 5,
+    checkouts: [...against.map((checkout) => resolve(checkout)), root],
+    rounds: toy ? 1 : quick ? 5 : 15,
+    report,
+  })
+}
+
+async function measureUnderLoad(services: number, options: BenchOptions): Promise<string> {
+  const { toy, quick, only, report = () => {} } = options
+  const nginx = findProgram('nginx')
+  if (!nginx) return 'needs nginx: nothing was measured'
   const quietMs = toy ? 300 : 6000
   await using releases = new AsyncDisposableStack()
   // The default of Postgres. Tests have less.
@@ -122,7 +140,7 @@ function format(value: number): string {
 }
 
 async function apply(node: NodeProcess, text: string, options: object = {}): Promise<void> {
-  const body = { files: [{ name: 'kong.yml', text: `_format_version: "3.0"\n${text}` }], ...options }
+  const body = { files: [{ name: 'kong.yml', text: `${header}${text}` }], ...options }
   const { status, text: reply } = await node.askGateway('POST', '/config/apply', body)
   if (status !== 200) throw new Error(`${status} ${reply.slice(0, 1000)}`)
 }

@@ -16,13 +16,15 @@ export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
 
 /**
- * Builds the program in the empty directory `dir`, in the layout of the package.
+ * Builds the program of a checkout in the empty directory `dir`, in the layout of the package.
  * @returns  environment variables for the processes that are to use it
  */
-export async function bundleProgram(dir: string): Promise<Record<string, string>> {
-  const { writeBundle } = await import('../../../build/bundle.ts')
+export async function bundleProgram(dir: string, checkout = root): Promise<Record<string, string>> {
+  const { writeBundle }: typeof import('../../../build/bundle.ts') = await import(
+    join(checkout, 'build', 'bundle.ts')
+  )
   await writeBundle(join(dir, 'dist'))
-  await copyFile(join(root, 'package.json'), join(dir, 'package.json'))
-  for (const path of ['node_modules', 'dist/page']) await symlink(join(root, path), join(dir, path))
+  await copyFile(join(checkout, 'package.json'), join(dir, 'package.json'))
+  for (const path of ['node_modules', 'dist/page']) await symlink(join(checkout, path), join(dir, path))
   return { [bundleVariable]: join(dir, 'dist', 'src', 'bin.js') }
 }
