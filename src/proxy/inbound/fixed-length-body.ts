@@ -50,8 +50,9 @@ export class FixedLengthBody extends Readable implements RequestStream {
     this.#bytesLeft -= end - from
     if (this.destroyed) return end
     const own = chunk.subarray(from, end)
-    // A copy as a buffer takes memory outside the heap, and makes long garbage collections frequent.
-    if (isLent && !this.#isRead && own.length === this.#bytes && own.length <= textMax) {
+    // A text goes upstream in one piece with the head, passes no stream, and takes no memory outside the
+    // heap.
+    if (!this.#isRead && own.length === this.#bytes && own.length <= textMax) {
       this.#text = latin1(own)
       return end
     }
