@@ -14,7 +14,7 @@ import type { CopySource } from '../catalog-copy.ts'
 import { cacheKey, type Query } from '../keys.ts'
 import { CommitQueue } from './commit-queue.ts'
 import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
-import type { CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
+import type { CopiedEntity, CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { TableCopy } from './table-copy.ts'
 
@@ -57,6 +57,8 @@ export class CopyContent {
   readonly #queue: CommitQueue
   #stamp: Stamp
   #rows: number
+  /** The entities of the last commit. */
+  #entities: readonly CopiedEntity[] = []
   /** True if the last commit has stored all tables as complete. */
   #isStoredComplete: boolean
   /** The digests that were applied since the read of the current page was sent. */
@@ -221,7 +223,9 @@ export class CopyContent {
   }
 
   #state(): StoredCopy {
-    const entities = [...this.#tables.values()].map(({ state }) => state)
+    const current = [...this.#tables.values()].map(({ state }) => state)
+    if (current.some((entity, i) => entity !== this.#entities[i])) this.#entities = current
+    const entities = this.#entities
     return { id: this.id, keyId: this.#keyId, stamp: this.#stamp, rows: Math.max(0, this.#rows), entities }
   }
 

@@ -25,6 +25,7 @@ export interface StoredCopy {
   readonly stamp: Stamp
   /** An estimate of the number of rows. */
   readonly rows: number
+  /** The list is far larger than a usual change, so a storage does less if it gets the same array again. */
   readonly entities: readonly CopiedEntity[]
 }
 

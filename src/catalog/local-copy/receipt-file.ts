@@ -1,6 +1,6 @@
 // The receipt on a disk: one line with a checksum, overwritten in place, so that a flush writes a single
 // block. With an active key, the cluster's secret in it is sealed.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { constants, type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
@@ -116,5 +116,5 @@ function encode(receipt: Receipt): Buffer {
 }
 
 function withChecksum(text: string): string {
-  return `${createHash('sha256').update(text).digest('hex')} ${text}`
+  return `${hash('sha256', text)} ${text}`
 }

@@ -10,6 +10,7 @@ import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { crc32 } from 'node:zlib'
 import type { SealingKey } from '../../base/keyring.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import { CopySealing } from './copy-sealing.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
@@ -29,6 +30,21 @@ const settings = `
   pragma synchronous = full;
   pragma journal_size_limit = ${16 * 2 ** 20};
   create table if not exists state (id integer primary key, stamp text not null, state text not null);`
+
+/** Unlike `replace`, an update writes only the pages that change. The list of entities fills several. */
+const storeState = `
+  insert into state values (0, ?, ?)
+  on conflict do update set stamp = excluded.stamp, state = excluded.state`
+
+/** Returns what a commit needs to know of its entities. */
+const layoutOf = memoize((entities: readonly CopiedEntity[]) => {
+  const complete = entities.filter(({ isComplete }) => isComplete)
+  return {
+    tables: entities.map(tableOf),
+    indexes: complete.map(indexesOf),
+    complete: new Set(complete.map(({ name }) => name)),
+  }
+})
 
 export class SqliteFile {
   readonly path: string
@@ -77,8 +93,8 @@ export class SqliteFile {
     try {
       assert.equal(this.#sealing(state).keyId, state.keyId, 'a copy has one key for life')
       database.exec('begin')
-      for (const entity of state.entities) this.#define(tableOf(entity))
-      const complete = new Set(state.entities.filter(({ isComplete }) => isComplete).map(({ name }) => name))
+      const { tables, indexes, complete } = layoutOf(state.entities)
+      for (const table of tables) this.#define(table)
       for (const write of writes) {
         // This read throws if the index is damaged. The write could then miss the old row, whose keys would
         // stay valid. Tables that are being filled have no old rows, and skip the check.
@@ -86,11 +102,8 @@ export class SqliteFile {
         this.#write(write)
       }
       // Sorting all keys at the end is several times faster than inserting each into an index.
-      for (const entity of state.entities) if (entity.isComplete) this.#define(indexesOf(entity))
-      this.#prepare('replace into state values (0, ?, ?)').run(
-        JSON.stringify(state.stamp),
-        JSON.stringify(state),
-      )
+      for (const index of indexes) this.#define(index)
+      this.#prepare(storeState).run(JSON.stringify(state.stamp), JSON.stringify(state))
       database.exec('commit')
     } catch (error) {
       // Closing rolls back.

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import type { SealingKey } from '../../base/keyring.ts'
 import { flushSync } from '../../base/os/sync-folder.ts'
 import type { Stamped } from '../../base/stamp.ts'
-import type { RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { setAside } from './set-aside.ts'
 import { SqliteFile } from './sqlite-file.ts'
@@ -15,11 +15,15 @@ import { SqliteFile } from './sqlite-file.ts'
 /** Both mean the same file while there is no successor. */
 export type Generation = 'former' | 'newest'
 
+/** Without `entities`, those of the commit before count, whichever file that went to. */
+type SentState = Omit<StoredCopy, 'entities'> & { readonly entities: StoredCopy['entities'] | undefined }
+
 export class SqliteFolder {
   readonly #keys = new Map<string, SealingKey>()
   readonly #copy: SqliteFile
   readonly #successor: SqliteFile
   #newest: SqliteFile
+  #entities: readonly CopiedEntity[] = []
 
   /** @param path  of the copy's main file */
   constructor(path: string) {
@@ -66,8 +70,9 @@ export class SqliteFolder {
     return folder
   }
 
-  commit(generation: Generation, state: StoredCopy, writes: readonly RowWrite[]): void {
-    this.#file(generation).commit(state, writes)
+  commit(generation: Generation, state: SentState, writes: readonly RowWrite[]): void {
+    this.#entities = state.entities ?? this.#entities
+    this.#file(generation).commit({ ...state, entities: this.#entities }, writes)
   }
 
   find(

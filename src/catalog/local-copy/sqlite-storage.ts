@@ -8,7 +8,7 @@ import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
-import type { SqliteFolder } from './sqlite-folder.ts'
+import type { Generation, SqliteFolder } from './sqlite-folder.ts'
 
 interface Thread {
   readonly worker: Worker
@@ -16,6 +16,8 @@ interface Thread {
   rpc: Promise<ThreadRpc<SqliteFolder>>
   /** The keys that were sent to the thread. */
   readonly keyIds: Set<string>
+  /** The entities of the last commit, which the thread remembers. */
+  entities?: StoredCopy['entities']
 }
 
 export const rowsFile = 'rows.db'
@@ -25,7 +27,7 @@ const closeLimitMs = 2000
 
 export class SqliteStorage implements CopyStorage {
   readonly former: CopyRows = {
-    commit: async (...commit) => (await this.#rpc()).call('commit', 'former', ...commit),
+    commit: (...commit) => this.#commit('former', ...commit),
     find: async (...query) => (await this.#rpc()).call('find', 'former', ...query),
     page: async (...range) => (await this.#rpc()).call('page', 'former', ...range),
   }
@@ -59,8 +61,8 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now())
   }
 
-  async commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
-    return (await this.#rpc()).call('commit', 'newest', state, writes)
+  commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+    return this.#commit('newest', state, writes)
   }
 
   async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
@@ -83,12 +85,23 @@ export class SqliteStorage implements CopyStorage {
     void worker.terminate()
   }
 
+  async #commit(generation: Generation, state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+    const thread = this.#runningThread()
+    const entities = state.entities === thread.entities ? undefined : state.entities
+    thread.entities = state.entities
+    return (await thread.rpc).call('commit', generation, { ...state, entities }, writes)
+  }
+
   #rpc(): Thread['rpc'] {
+    return this.#runningThread().rpc
+  }
+
+  #runningThread(): Thread {
     if (this.#isStopped) throw new CopyUnusable('the local copy is closed')
     if (this.#hasLostThread) throw new CopyUnusable('the thread of the local copy ended')
     this.#thread ??= this.#startThread()
     if (!this.#keyring.isEmpty) this.#sendNewKeys(this.#thread)
-    return this.#thread.rpc
+    return this.#thread
   }
 
   #sendNewKeys(thread: Thread): void {
@@ -106,7 +119,7 @@ export class SqliteStorage implements CopyStorage {
       name: 'troop local copy',
       // Node 24.9 calls its SQLite experimental.
       execArgv: ['--disable-warning=ExperimentalWarning'],
-      // The thread keeps nothing between calls, so a larger heap would hold only garbage.
+      // The thread keeps little between calls, so a larger heap would hold only garbage.
       resourceLimits: { maxYoungGenerationSizeMb: 4 },
     })
     const rpc = new ThreadRpc<SqliteFolder>(

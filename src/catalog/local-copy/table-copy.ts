@@ -37,18 +37,18 @@ export interface Pass {
 export class TableCopy {
   readonly entity: Table
   readonly shape: EntityShape
-  #isComplete: boolean
+  #state: CopiedEntity
   #isConfirmed = false
   #pass: Pass | undefined
 
   constructor(entity: Table, isComplete: boolean) {
     this.entity = entity
     this.shape = shapeOf(entity)
-    this.#isComplete = isComplete
+    this.#state = { ...this.shape, isComplete }
   }
 
   get isComplete(): boolean {
-    return this.#isComplete
+    return this.#state.isComplete
   }
 
   /** True if all rows were read from Postgres after the last purge. */
@@ -56,8 +56,9 @@ export class TableCopy {
     return this.#isConfirmed
   }
 
+  /** Returns the same object until the state changes. */
   get state(): CopiedEntity {
-    return { ...this.shape, isComplete: this.#isComplete }
+    return this.#state
   }
 
   /**
@@ -72,7 +73,7 @@ export class TableCopy {
   /** Returns the writes of an event. An image without a column of its keys makes the table incomplete. */
   apply({ old, new: row }: RowChange): readonly RowWrite[] {
     if ([old, row].some((image) => image && findMissingColumn(this.entity, image))) {
-      this.#isComplete = false
+      this.#state = { ...this.shape, isComplete: false }
       this.#isConfirmed = false
       this.#pass = undefined
       return []
@@ -109,7 +110,7 @@ export class TableCopy {
     const added = read.length - stored.size
     // All rows of an incomplete table are written, even if their images are equal: their stored keys may stem
     // from an earlier definition of the lookups.
-    const writes = read.filter(({ id, row }) => !this.#isComplete || row?.image !== stored.get(id))
+    const writes = read.filter(({ id, row }) => !this.isComplete || row?.image !== stored.get(id))
     for (const { id } of read) stored.delete(id)
     for (const id of stored.keys()) writes.push(toDeletion(this.entity, id))
     pass.after = end
@@ -118,7 +119,7 @@ export class TableCopy {
   }
 
   #finish({ mustRepeat }: Pass): void {
-    this.#isComplete = true
+    this.#state = { ...this.shape, isComplete: true }
     this.#isConfirmed = !mustRepeat
     this.#pass = undefined
   }

@@ -11,7 +11,7 @@ import { Keyring } from '../../../../src/base/keyring.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
-import type { CopyStorage } from '../../../../src/catalog/local-copy/copy-storage.ts'
+import type { CopyStorage, StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
 import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
 import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
 import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
@@ -36,6 +36,7 @@ class Disk implements CopyStorage {
   readonly file: SqliteFolder
   commitFails: Error | undefined
   commits = 0
+  lastState: StoredCopy | undefined
   #stall: Promise<void> | undefined
 
   constructor(path: string) {
@@ -64,6 +65,7 @@ class Disk implements CopyStorage {
   page: CopyStorage['page'] = async (...query) => this.file.page('newest', ...query)
   commit: CopyStorage['commit'] = async (state, writes) => {
     this.commits++
+    this.lastState = state
     await this.#stall
     const error = this.commitFails
     this.commitFails = undefined
@@ -186,6 +188,15 @@ describe('the local copy', () => {
     datastore.isAway = false
     datastore.answers = () => undefined
   }
+
+  it('commits the same list of entities again while no table changes its state', async () => {
+    const node = await filledNode()
+    const before = disk.lastState
+    node.write(create(credential, key(6)))
+    await settle()
+    expect(disk.lastState?.rows).to.equal(6)
+    expect(disk.lastState?.entities).to.equal(before?.entities)
+  })
 
   describe('beside its successor', () => {
     const isSetAside = () => existsSync(`${folder}-set-aside`)

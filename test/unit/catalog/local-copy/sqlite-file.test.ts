@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -101,6 +101,19 @@ describe('SQLite file of the local copy', () => {
       file.commit(state, deletions)
       return rowsByKey.keys().every((key) => file.find('keys', 0, [key]).value.length === 0)
     })
+  })
+
+  it('writes only the page with the stamp for a commit that leaves many entities as they are', () => {
+    const columns = Array.from({ length: 2000 }, (_, i) => `column ${i}`)
+    const entities = state.entities.map((entity) => ({ ...entity, columns }))
+    const file = new SqliteFile(join(folder, 'wide.db'))
+    const [before, after] = [1, 2].map((position) => {
+      file.commit({ ...state, entities, stamp: { position, digest: 'a' } }, [])
+      return statSync(`${file.path}-wal`).size
+    }) as [number, number]
+    expect(file.readState()).to.deep.equal({ ...state, entities, stamp: { position: 2, digest: 'a' } })
+    file.close()
+    expect(after - before).to.be.below(2 * pageBytes)
   })
 
   it('refuses to open if a page has lost a row', () => {
