@@ -83,14 +83,16 @@ export class SubjectSeries implements ChangeListener {
   }
 
   #fill(rows: readonly Row[]): void {
-    const free = Array.from({ length: this.#slots.count }, (_, i) => i + 1).filter(
-      (i) => !this.#measured.has(i),
-    )
+    const freeSlots = this.#slots.count - this.#measured.size
     const oldest: Row[] = []
     for (const row of rows) {
-      if (!this.#slotOf.has(idOf(row))) insertOldest(oldest, row, free.length)
+      if (!this.#slotOf.has(idOf(row))) insertOldest(oldest, row, freeSlots)
     }
-    for (const [i, row] of oldest.entries()) this.#assign(free[i] as number, row)
+    let slot = 1
+    for (const row of oldest) {
+      while (this.#measured.has(slot)) slot++
+      this.#assign(slot, row)
+    }
   }
 
   #assign(slot: number, row: Row): void {
