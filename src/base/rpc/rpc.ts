@@ -57,7 +57,9 @@ const urgentAnswerBytesMax = 16 << 10
  * a notice.
  */
 const id = z.int().nonnegative()
-const call = z.object({ id: id.optional(), method: z.string().max(64), params: z.unknown().optional() })
+const call = z.compile(
+  z.object({ id: id.optional(), method: z.string().max(64), params: z.unknown().optional() }),
+)
 const failure = z.object({
   id,
   error: z.object({ code: z.string(), message: z.string(), hint: z.string().optional() }),

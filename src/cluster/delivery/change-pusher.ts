@@ -56,7 +56,7 @@ export const loggedEvent = z.object({
   body: z.string(),
 })
 /** Wire format: fields may only be added. If `events` is empty, the receiver must read them from the log. */
-const pushMessage = z.object({ to: z.int().positive(), events: z.array(loggedEvent) })
+const pushMessage = z.compile(z.object({ to: z.int().positive(), events: z.array(loggedEvent) }))
 const acknowledgement = z.object({ life: z.int().nonnegative(), position: z.int(), digest: z.string() })
 
 /** A push may fill half of `frameBytesMax`. Receivers read larger transactions from the log instead. */

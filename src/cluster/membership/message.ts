@@ -37,7 +37,7 @@ const head = {
   rumours: z.array(rumour).max(rumoursMax).exactOptional(),
 }
 
-export const membershipMessage = z.discriminatedUnion('kind', [
+const anyMessage = z.discriminatedUnion('kind', [
   z.object({ ...head, kind: z.literal('probe'), sequence: count }),
   /** Sent by the target, or passed on by a helper. */
   z.object({ ...head, kind: z.literal('ack'), sequence: count, progress: progress.exactOptional() }),
@@ -54,6 +54,8 @@ export const membershipMessage = z.discriminatedUnion('kind', [
   /** Carries the whole member table. `answer` requests the receiver's table. */
   z.object({ ...head, kind: z.literal('sync'), answer: z.boolean() }),
 ])
+/** Compiled, it takes a fraction of the time, and checking these messages is much of an idle node's work. */
+export const membershipMessage = z.compile(anyMessage)
 export type MembershipMessage = z.infer<typeof membershipMessage>
 
 /** A message without the common fields. */
