@@ -34,6 +34,7 @@ export type DetectorAction =
 export interface MemberSource {
   size(): number
   probeTargets(): readonly string[]
+  isProbeTarget(name: string): boolean
   /** Returns the members that are connected to this node and not suspected. */
   helpers(): readonly string[]
 }
@@ -307,21 +308,16 @@ export class FailureDetector {
   }
 
   #nextTarget(): string | undefined {
-    const targets = new Set(this.#members.probeTargets())
-    for (;;) {
-      const target = this.#round.pop()
-      if (target !== undefined && targets.has(target)) return target
-      if (target !== undefined) continue
-      if (targets.size === 0) return undefined
-      this.#round = shuffle([...targets], this.#random)
-    }
+    for (let target = this.#round.pop(); target !== undefined; target = this.#round.pop())
+      if (this.#members.isProbeTarget(target)) return target
+    this.#round = shuffle(this.#members.probeTargets(), this.#random)
+    return this.#round.pop()
   }
 
   #checkProbes(now: number): DetectorAction[] {
     const actions: DetectorAction[] = []
-    const targets = new Set(this.#members.probeTargets())
     for (const [sequence, probe] of this.#probes) {
-      if (!targets.has(probe.target)) this.#probes.delete(sequence)
+      if (!this.#members.isProbeTarget(probe.target)) this.#probes.delete(sequence)
       else if (probe.helpers === undefined) {
         if (probe.indirectAt <= now) actions.push(...this.#probeIndirectly(sequence, probe))
       } else if (probe.deadlineAt <= now) {

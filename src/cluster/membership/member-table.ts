@@ -17,12 +17,16 @@ export class MemberTable {
   readonly #entries = new Map<string, MemberEntry>()
   /** Sums the hashes of all entries. A sum is independent of their order, and is updated in constant time. */
   #sum: Lanes = [0, 0]
+  /** These three are kept until an entry changes, since each message or each receipt needs them. */
+  #hash: string | undefined
+  #present: ReadonlySet<string> | undefined
+  #members: readonly Member[] | undefined
 
   get(name: string): MemberEntry | undefined {
     return this.#entries.get(name)
   }
 
-  all(): IterableIterator<MemberEntry> {
+  all(): MapIterator<MemberEntry> {
     return this.#entries.values()
   }
 
@@ -63,7 +67,23 @@ export class MemberTable {
    * times.
    */
   get hash(): string {
-    return this.#sum.map((lane) => (lane >>> 0).toString(36)).join('.')
+    this.#hash ??= this.#sum.map((lane) => (lane >>> 0).toString(36)).join('.')
+    return this.#hash
+  }
+
+  /** The names of the members that are present. */
+  get present(): ReadonlySet<string> {
+    this.#present ??= new Set(this.all().flatMap(({ name, state }) => (isPresent(state) ? [name] : [])))
+    return this.#present
+  }
+
+  /** Sorted by name, without pruned members. */
+  get members(): readonly Member[] {
+    this.#members ??= [...this.all()]
+      .filter(({ state }) => state !== 'pruned')
+      .map(memberOf)
+      .sort((one, other) => (one.name < other.name ? -1 : 1))
+    return this.#members
   }
 
   #put(before: MemberEntry | undefined, after: MemberEntry): MemberChange {
@@ -78,6 +98,7 @@ export class MemberTable {
     const minus = hashEntry(before)
     const plus = hashEntry(after)
     this.#sum = [(this.#sum[0] - minus[0] + plus[0]) | 0, (this.#sum[1] - minus[1] + plus[1]) | 0]
+    this.#hash = this.#present = this.#members = undefined
   }
 }
 

@@ -135,11 +135,8 @@ export class MembershipState {
   }
 
   /** Sorted by name, with this node and without pruned members. */
-  list(): Member[] {
-    return [...this.#table.all()]
-      .filter(({ state }) => state !== 'pruned')
-      .map(memberOf)
-      .sort((one, other) => (one.name < other.name ? -1 : 1))
+  list(): readonly Member[] {
+    return this.#table.members
   }
 
   get(name: string): Member | undefined {
@@ -300,16 +297,17 @@ export class MembershipState {
   }
 
   #memberSource() {
-    const others = (): MemberEntry[] =>
-      [...this.#table.all()].filter(({ name, state }) => isPresent(state) && name !== this.#name)
+    const isProbeTarget = (name: string) => name !== this.#name && this.#table.present.has(name)
+    const probeTargets = () => [...this.#table.present].filter(isProbeTarget)
     return {
       // An inactive node still counts, since it takes part in decisions.
       size: () => this.#size + (this.#isActive ? 0 : 1),
-      probeTargets: () => others().map(({ name }) => name),
+      probeTargets,
+      isProbeTarget,
       helpers: () =>
-        others()
-          .filter(({ name, state }) => state !== 'suspect' && this.#connected.has(name))
-          .map(({ name }) => name),
+        probeTargets().filter(
+          (name) => this.#table.get(name)?.state !== 'suspect' && this.#connected.has(name),
+        ),
     }
   }
 
@@ -644,9 +642,7 @@ export class MembershipState {
   }
 
   get #size(): number {
-    let present = 0
-    for (const { state } of this.#table.all()) if (isPresent(state)) present++
-    return present
+    return this.#table.present.size
   }
 }
 

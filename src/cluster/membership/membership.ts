@@ -62,7 +62,7 @@ export class Membership {
   /** Holds both clocks' readings for each recent probe, keyed by the monotonic time (`ProbeAck.sentAt`). */
   readonly #probedAt = new Map<number, ClockReading>()
   #state: MembershipState | undefined
-  #timer: Timer | undefined
+  #tick: { readonly dueAt: number; readonly timer: Timer } | undefined
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps
@@ -135,8 +135,8 @@ export class Membership {
    */
   stop(departure: Departure = 'left'): void {
     if (departure === 'left') this.#act((members, now) => members.left(now))
-    this.#timer?.cancel()
     this.#state = undefined
+    this.#schedule()
   }
 
   /** Called by the transport for each new peer. */
@@ -243,11 +243,15 @@ export class Membership {
 
   #schedule(): void {
     const { clock } = this.#deps
-    this.#timer?.cancel()
-    const due = this.#state?.nextDueAt ?? Number.POSITIVE_INFINITY
-    if (!Number.isFinite(due)) return
-    this.#timer = clock.after(Math.max(0, due - clock.monotonic()), () => {
+    const dueAt = this.#state?.nextDueAt ?? Number.POSITIVE_INFINITY
+    if (dueAt === this.#tick?.dueAt) return
+    this.#tick?.timer.cancel()
+    this.#tick = undefined
+    if (!Number.isFinite(dueAt)) return
+    const timer = clock.after(Math.max(0, dueAt - clock.monotonic()), () => {
+      this.#tick = undefined
       this.#act((members, now) => members.tick(now))
     })
+    this.#tick = { dueAt, timer }
   }
 }

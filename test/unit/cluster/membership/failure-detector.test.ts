@@ -205,7 +205,12 @@ describe('the failure detector', () => {
 
 /** With `others` around who can help, of whom `watched` are probed. */
 function make(others: readonly string[], watched = others): FailureDetector {
-  const surroundings = { size: () => others.length + 1, probeTargets: () => watched, helpers: () => others }
+  const surroundings = {
+    size: () => others.length + 1,
+    probeTargets: () => watched,
+    isProbeTarget: (name: string) => watched.includes(name),
+    helpers: () => others,
+  }
   return new FailureDetector({ profile: lan, random: seededRandom(1), members: surroundings, now: 0 })
 }
 

@@ -45,6 +45,19 @@ describe('membership', () => {
     return { membership, clock, said, hear, closings, dialTimeoutsMs }
   }
 
+  it('probes once per interval, however many messages come between, and not after its stop', () => {
+    const { membership, clock, said, hear } = make()
+    const probes = () => said.filter((message) => message.kind === 'probe')
+    while (probes().length === 0) clock.advance(1)
+    for (let ms = 0; ms < 4 * profiles.lan.probeIntervalMs; ms += 10) {
+      hear({ kind: 'ack', sequence: probes().at(-1)?.sequence })
+      clock.advance(10)
+    }
+    expect(probes().length).to.equal(5)
+    membership.stop('paused')
+    expect(clock.pending).to.equal(0)
+  })
+
   it('measures the round trips of its probes only', () => {
     const { membership, clock, said, hear } = make()
     const probe = () => said.find((message) => message.kind === 'probe')
