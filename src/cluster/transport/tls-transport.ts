@@ -1,13 +1,11 @@
 // Connects nodes by TCP and TLS, with the cluster's key.
-import { createServer, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
-import { listen } from '../../base/os/port.ts'
 import { NothingListens, PeerUnreachable, PeerUntrusted } from '../errors.ts'
+import { HandshakePort } from './handshake-port.ts'
 import { type ClusterKey, type ClusterKeys, parseKeys } from './keys.ts'
 import {
   type KeyState,
@@ -41,8 +39,7 @@ export class TlsTransport extends MeshTransport {
 class TlsStreamLayer implements StreamLayer {
   readonly #options: TlsStreamLayerOptions
   readonly #pending: PendingHandshakes
-  readonly #handshakes: TlsServer
-  readonly #server: Server
+  readonly #port: HandshakePort
   readonly #dialContext = createDialContext()
   /** The id of the key with which each stream was opened. */
   readonly #keyIds = new WeakMap<Duplex, string>()
@@ -55,7 +52,7 @@ class TlsStreamLayer implements StreamLayer {
     this.#pending = new PendingHandshakes(options.clock, (reason, from) =>
       this.#handlers?.onRefused(reason, from),
     )
-    this.#handshakes = createPskServer(() => this.#keys, {
+    const handshakes = createPskServer(() => this.#keys, {
       onTrusted: (socket, key) => {
         this.#keyIds.set(socket, key.id)
         this.#handlers?.onStream(socket, addressOf(socket))
@@ -66,7 +63,8 @@ class TlsStreamLayer implements StreamLayer {
         if (this.#pending.remove(from)) this.#handlers?.onRefused(reason, from)
       },
     })
-    this.#server = createServer((socket) => this.#onConnection(socket))
+    const keepAlive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
+    this.#port = new HandshakePort(handshakes, this.#pending, keepAlive)
   }
 
   rekey(secrets: readonly string[]): void {
@@ -89,7 +87,7 @@ class TlsStreamLayer implements StreamLayer {
 
   async listen(handlers: Parameters<StreamLayer['listen']>[0]): Promise<Address> {
     this.#handlers = handlers
-    return await listen(this.#server, { ...this.#options.listen, exclusive: true }, this.#options.logger)
+    return await this.#port.listen(this.#options.listen, this.#options.logger)
   }
 
   connect(
@@ -112,20 +110,8 @@ class TlsStreamLayer implements StreamLayer {
     return this.#pending.remove(from)
   }
 
-  async stop(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#pending.close()
-    await closed
-  }
-
-  #onConnection(socket: Socket): void {
-    // Errors before the end of the handshake are reported by the TLS server.
-    socket.on('error', () => {})
-    // Already closed, so its remote address is lost.
-    if (socket.remoteAddress === undefined) return void socket.destroy()
-    socket.setNoDelay(true).setKeepAlive(true, keepAliveMs)
-    this.#pending.add(socket)
-    this.#handshakes.emit('connection', socket)
+  stop(): Promise<void> {
+    return this.#port.stop()
   }
 }
 

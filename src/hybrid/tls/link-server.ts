@@ -1,5 +1,4 @@
 // The port of a control plane for data planes: mutual TLS 1.3, and a reason for each refusal.
-import { createServer, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
@@ -8,7 +7,7 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
 import { parentOf } from '../../base/node-internals/tls-socket.ts'
-import { listen } from '../../base/os/port.ts'
+import { HandshakePort } from '../../cluster/transport/handshake-port.ts'
 import { addressOf, PendingHandshakes } from '../../cluster/transport/pending-handshakes.ts'
 import type { LinkListener } from '../carrier.ts'
 import { greetingOf, linkProtocol } from './greeting.ts'
@@ -33,7 +32,7 @@ export class LinkServer implements LinkListener {
   readonly #options: LinkServerOptions
   readonly #pending: PendingHandshakes
   readonly #handshakes: TlsServer
-  readonly #server: Server
+  readonly #port: HandshakePort
   readonly #open = new OpenSockets()
   readonly #throttle: LogThrottle
   #trust: Trust
@@ -58,13 +57,12 @@ export class LinkServer implements LinkListener {
     })
       .on('secureConnection', (socket) => this.#admit(socket))
       .on('tlsClientError', (error, socket) => this.#onFailed(error, socket))
-    this.#server = createServer((socket) => this.#onConnection(socket))
+    this.#port = new HandshakePort(this.#handshakes, this.#pending)
   }
 
   listen({ onStream }: Parameters<LinkListener['listen']>[0]): Promise<Address> {
     this.#onStream = onStream
-    const options = { ...this.#options.listen, exclusive: true, backlog: handshakesMax }
-    return listen(this.#server, options, this.#options.logger)
+    return this.#port.listen({ ...this.#options.listen, backlog: handshakesMax }, this.#options.logger)
   }
 
   markAuthenticated(from: string): boolean {
@@ -85,18 +83,8 @@ export class LinkServer implements LinkListener {
     )
   }
 
-  async stop(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#pending.close()
-    await closed
-  }
-
-  #onConnection(socket: Socket): void {
-    // The TLS server reports errors before the end of the handshake.
-    socket.on('error', () => {})
-    if (socket.remoteAddress === undefined) return void socket.destroy()
-    this.#pending.add(socket.setNoDelay(true))
-    this.#handshakes.emit('connection', socket)
+  stop(): Promise<void> {
+    return this.#port.stop()
   }
 
   #admit(socket: TLSSocket): void {
