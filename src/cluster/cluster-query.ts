@@ -127,19 +127,29 @@ export class ClusterQuery {
         return report ? [[name, report] as const] : []
       }),
     )
+    const rowByName = new Map(rows.map((row) => [row.name, row]))
+    const listed = this.#deps.members()
+    const lastPositions = new Map(listed.map(({ name }) => [name, this.#deps.lastPosition(name)]))
+    const positionOf = (name: string) =>
+      reportByName.get(name)?.position ??
+      Math.max(rowByName.get(name)?.applied ?? -1, lastPositions.get(name) ?? -1)
+    const present = listed.filter(({ status }) => status !== 'left')
+    const isAnyAhead = head !== noHead && present.some(({ name }) => positionOf(name) > head.position)
+    // A member may be ahead because of a write since the read. One that is ahead of a later read too is on
+    // another history, as after a restore. All positions must be from before that read.
+    const later = isAnyAhead ? await this.#deps.head().catch(() => undefined) : undefined
+    const isBeyondLog = (name: string) => later !== undefined && positionOf(name) > later.position
     // A data plane that claims a later position must not make all other nodes seem to lag.
     const newest = [...reportByName]
-      .filter(([name]) => !isDataPlane(name) || name === this.#deps.self())
+      .filter(([name]) => (!isDataPlane(name) || name === this.#deps.self()) && !isBeyondLog(name))
       .reduce<Stamp>((most, [, report]) => (report.position > most.position ? report : most), head)
     const isNewestKnown = head !== noHead || this.#deps.assumesNoLag === true
-    const rowByName = new Map(rows.map((row) => [row.name, row]))
-    const members = this.#deps.members().map(({ name, address, status }): MemberPosition => {
+    const members = listed.map(({ name, address, status }): MemberPosition => {
       const report = reportByName.get(name)
       const row = rowByName.get(name)
       // Nodes before 0.5.0 report no role.
       const role = isDataPlane(name) ? 'data_plane' : report && (report.role ?? 'traditional')
-      const known = [row?.applied, this.#deps.lastPosition(name)].filter((position) => position != null)
-      const position = report?.position ?? Math.max(...known)
+      const position = positionOf(name)
       // A node has the position -1 until its first load.
       const applied = position < 0 ? null : position
       return {
@@ -147,7 +157,7 @@ export class ClusterQuery {
         address,
         status,
         applied,
-        lag: lagOf(applied, newest.position, isNewestKnown, report?.freshnessMs),
+        lag: isBeyondLog(name) ? null : lagOf(applied, newest.position, isNewestKnown, report?.freshnessMs),
         freshnessMs: report?.freshnessMs ?? null,
         silentMs: row?.silentMs ?? null,
         propagationMs: report?.propagationMs ?? {},

@@ -21,7 +21,7 @@ const memberPosition = z.object({
   status: z.string(),
   /** Reported by the member, else from its last heartbeat; null if neither is known. */
   applied: z.int().nullable(),
-  /** See `lagOf`. */
+  /** See `lagOf`. Null also for a member on another history, which is longer than the log. */
   lag: z.int().nullable(),
   /** Time since the member last confirmed that it misses no change; null if unknown. */
   freshnessMs: z.number().nullable(),

@@ -16,14 +16,19 @@ export const namedMax = 10
 
 export function agreementOf(members: readonly MemberPosition[]): Agreement {
   const present = members.filter(({ status }) => status !== 'left')
+  const head = present.find(({ lag }) => lag === 0)?.applied ?? Number.POSITIVE_INFINITY
+  const isBeyondLog = ({ applied, lag }: MemberPosition) => lag === null && (applied ?? 0) > head
+  const unconfirmed = new Set(present.filter((member) => isUnconfirmed(member) && !isBeyondLog(member)))
   const others = present.filter(
-    (member) => member.status !== 'alive' || (member.lag !== 0 && !isUnconfirmed(member)),
+    (member) => member.status !== 'alive' || (member.lag !== 0 && !unconfirmed.has(member)),
   )
   const names = shortNames(members)
-  const states = others.slice(0, namedMax).map((member) => `${names.get(member.name)} ${stateOf(member)}`)
+  const states = others
+    .slice(0, namedMax)
+    .map((member) => `${names.get(member.name)} ${stateOf(member, isBeyondLog(member))}`)
   if (others.length > namedMax) states.push(`and ${others.length - namedMax} more`)
   const count = `${present.length - others.length} of ${present.length} nodes agree.`
-  const warnings = warningsOf(present, names)
+  const warnings = warningsOf(present, [...unconfirmed], names)
   const sentences = [count, ...(states.length > 0 ? [`${states.join(', ')}.`] : []), ...warnings]
   return { sentence: sentences.join(' '), others, hasWarnings: warnings.length > 0 }
 }
@@ -33,21 +38,25 @@ function isUnconfirmed({ lag, uptimeMs, freshnessMs }: MemberPosition): boolean 
   return lag === null && (uptimeMs ?? freshnessMs) != null
 }
 
-function warningsOf(members: readonly MemberPosition[], names: ReadonlyMap<string, string>): string[] {
+function warningsOf(
+  members: readonly MemberPosition[],
+  unconfirmed: readonly MemberPosition[],
+  names: ReadonlyMap<string, string>,
+): string[] {
   const ofCopies = members.flatMap(({ name, copy }) => [
     ...(copy?.resumedMs === undefined ? [] : [`${names.get(name)} runs from its local copy.`]),
     ...(copy?.state === 'failed' ? [`The copy of ${names.get(name)} has failed: ${copy.reason}.`] : []),
   ])
-  const unconfirmed = members.filter(isUnconfirmed)
   if (unconfirmed.length === 0) return ofCopies
   const ages = unconfirmed.flatMap(({ freshnessMs }) => freshnessMs ?? [])
   const freshness = describeFreshness(ages.length > 0 ? Math.max(...ages) : null)
   return [`Whether there are newer changes is not known (${freshness}).`, ...ofCopies]
 }
 
-function stateOf({ status, lag, silentMs }: MemberPosition): string {
+function stateOf({ status, lag, silentMs }: MemberPosition, isBeyondLog: boolean): string {
   if (status === 'failed') return `has failed${silentMs === null ? '' : `, last seen ${agoCell(silentMs)}`}`
   if (status !== 'alive') return 'is stopping'
+  if (isBeyondLog) return 'has changes that the datastore lacks'
   return lag === null ? 'does not tell its position' : `lacks ${lag} change${lag === 1 ? '' : 's'}`
 }
 

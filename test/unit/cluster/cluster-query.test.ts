@@ -187,6 +187,27 @@ describe('the cluster query', () => {
     expect(await Promise.all([500, 45_000, null].map(lagWithout))).to.deep.equal([0, null, null])
   })
 
+  /** This node is at position 1 and the other one at 5. The reads of the head return `heads` in turn. */
+  const positionsAfter = async (heads: number[]) => {
+    const both = () => [member('self', 'alive'), member('other', 'alive')]
+    const { head, members } = await new ClusterQuery({
+      ...deps,
+      members: both,
+      roster: rosterWith({ members: both, rows: async () => [] }),
+      peer: () => ({ life: 1, call: async () => ({ ...deps.report(), position: 5 }) }),
+      head: async () => ({ position: heads.shift() as number, digest: 'a' }),
+    }).positions()
+    return { head, lags: members.map(({ lag }) => lag) }
+  }
+
+  it('reports no lag for a node on a longer history than the log, and blames no other node', async () => {
+    expect(await positionsAfter([1, 1])).to.deep.equal({ head: 1, lags: [0, null] })
+  })
+
+  it('counts the position of a node that has a write from after the read of the head', async () => {
+    expect(await positionsAfter([1, 5])).to.deep.equal({ head: 5, lags: [4, 0] })
+  })
+
   it('reports that lag of 0 all the same if it is told to assume it', async () => {
     const query = new ClusterQuery({
       ...deps,

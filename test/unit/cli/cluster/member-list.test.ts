@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { findName } from '../../../../src/cli/cluster/convergence.ts'
+import { agreementOf, findName } from '../../../../src/cli/cluster/convergence.ts'
 import { MemberDiff, memberLines, memberReport } from '../../../../src/cli/cluster/member-list.ts'
 import { positionLines } from '../../../../src/cli/cluster/position-list.ts'
 import type { MemberPosition } from '../../../../src/reports/node-reports.ts'
@@ -27,6 +27,13 @@ describe('the member list', () => {
       'gw-1   10.0.0.1:7946  alive   12  0  3 s ago',
       'gw-22  10.0.0.1:7946  failed   -  -  -',
     ])
+  })
+
+  it('does not count a node on a longer history than the log among those that agree', () => {
+    const members = [member('gw-1'), member('gw-2', { applied: 40, lag: null })]
+    expect(agreementOf(members).sentence).to.equal(
+      '1 of 2 nodes agree. gw-2 has changes that the datastore lacks.',
+    )
   })
 
   it('shows roles, and stays short when hundreds of data planes on one host fail', () => {
