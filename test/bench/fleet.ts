@@ -1,32 +1,30 @@
 // What up to a hundred real nodes cost on a small Postgres, and whether they keep their promise through
 // faults. README.md describes the method.
+import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { describeError } from '../../src/base/errors.ts'
 import { table } from '../support/measure.ts'
 import { bundleProgram } from '../support/node/bundle.ts'
-import type { Launch } from '../support/node/node-process.ts'
 import type { BenchOptions } from './bench.ts'
 import { type CostsPlan, type CostsTable, costsTables, measureCosts } from './fleet/costs.ts'
+import { compareCpu } from './fleet/cpu.ts'
 import { type FaultsPlan, faultsHead, runFaults } from './fleet/faults.ts'
 import { compareWithMesh } from './fleet/hybrid.ts'
-import { withStage } from './fleet/stage.ts'
+import { type Version, withStage } from './fleet/stage.ts'
 
 interface Plan extends CostsPlan, FaultsPlan {
   readonly sizes: readonly number[]
+  readonly cpuSize: number
   readonly faultsSize: number
-}
-
-interface Version {
-  readonly name: string
-  readonly how: Launch
 }
 
 type Report = (line: string) => void
 
 const full: Plan = {
   sizes: [3, 20, 60, 100],
+  cpuSize: 20,
   faultsSize: 60,
   settleMs: 65_000,
   idleMs: 60_000,
@@ -37,6 +35,7 @@ const full: Plan = {
 const quickly: Plan = { ...full, idleMs: 20_000, writes: 60, calmMs: 8000, outageMs: 5000 }
 const toySize: Plan = {
   sizes: [3],
+  cpuSize: 3,
   faultsSize: 3,
   settleMs: 0,
   idleMs: 2000,
@@ -46,7 +45,7 @@ const toySize: Plan = {
 }
 
 const usualParts = ['costs', 'faults']
-const parts = [...usualParts, 'hybrid']
+const parts = [...usualParts, 'cpu', 'hybrid']
 
 /** @throws if a gate of `faults` or `hybrid` is not met; the message has all tables */
 export async function bench(options: BenchOptions): Promise<string> {
@@ -54,8 +53,8 @@ export async function bench(options: BenchOptions): Promise<string> {
   const unknown = only.find((part) => !parts.includes(part))
   if (unknown !== undefined) throw new Error(`--only: expected ${parts.join(', ')}, got "${unknown}"`)
   const usual = toy ? toySize : quick ? quickly : full
-  const plan = nodes === undefined ? usual : { ...usual, sizes: [nodes], faultsSize: nodes }
-  const fewest = only.every((part) => part === 'costs') ? 2 : 3
+  const plan = nodes === undefined ? usual : { ...usual, sizes: [nodes], cpuSize: nodes, faultsSize: nodes }
+  const fewest = only.every((part) => part === 'costs' || part === 'cpu') ? 2 : 3
   if (plan.faultsSize < fewest) throw new Error(`--nodes: expected at least ${fewest}, got ${nodes}`)
 
   const sections = [`${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`]
@@ -63,11 +62,9 @@ export async function bench(options: BenchOptions): Promise<string> {
   try {
     const [program] = Object.values(await bundleProgram(dir))
     const own = { name: 'this', how: { program: program as string } }
-    const others = against.map((path) => ({
-      name: basename(resolve(path)),
-      how: { checkout: resolve(path) },
-    }))
+    const others = await Promise.all(against.map((path) => versionAt(resolve(path), dir)))
     if (only.includes('costs')) sections.push(...(await compareCosts([own, ...others], plan, report)))
+    if (only.includes('cpu')) sections.push(await compareCpu([own, ...others], plan.cpuSize, plan))
     for (const [part, check] of Object.entries({ faults: checkFaults, hybrid: checkHybrid })) {
       if (!only.includes(part)) continue
       const { text, isPassed } = await check(own, plan, report)
@@ -78,6 +75,14 @@ export async function bench(options: BenchOptions): Promise<string> {
   } finally {
     await rm(dir, { recursive: true, force: true })
   }
+}
+
+/** Bundles another checkout in a new folder of `dir`. One from before the bundle runs its sources. */
+async function versionAt(checkout: string, dir: string): Promise<Version> {
+  const name = basename(checkout)
+  if (!existsSync(join(checkout, 'build', 'bundle.ts'))) return { name, how: { checkout } }
+  const [program] = Object.values(await bundleProgram(await mkdtemp(join(dir, 'other-')), checkout))
+  return { name, how: { checkout, program: program as string } }
 }
 
 /** Returns the tables, and a line for each size that a version did not reach. */

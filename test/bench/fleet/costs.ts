@@ -36,9 +36,9 @@ export const costsTables = {
 export type CostsTable = keyof typeof costsTables
 
 /** The first writes load code and make connections, and are not counted. */
-const warmUps = 10
+export const warmUps = 10
 /** Between two writes, so that nodes do not handle several as one. */
-const pauseMs = 50
+export const pauseMs = 50
 /** After the last write, so that the work which nodes have put off is counted. */
 const tailMs = 1500
 

@@ -14,6 +14,11 @@ import { usageOf } from '../../support/usage.ts'
 import { PostgresMonitor } from './postgres-monitor.ts'
 import { Verdicts } from './verdicts.ts'
 
+export interface Version {
+  readonly name: string
+  readonly how: Launch
+}
+
 export interface StageOptions {
   readonly size: number
   readonly how: Launch
