@@ -43,10 +43,10 @@ export const traffics: readonly Traffic[] = [
     atOnce: 8,
     weight: 10,
   },
-  { id: 'post', name: 'A POST of 10 kB', protocol: 'https', requestBytes: 10_000, weight: 2 },
+  { id: 'post', name: 'A POST of 10 kB', protocol: 'https', requestBytes: 10_000 },
   { id: 'download', name: 'A download of 10 MB', ...large, responseBytes: largeBytes },
   { id: 'upload', name: 'An upload of 10 MB', ...large, requestBytes: largeBytes },
-  { id: 'websocket', name: 'A WebSocket message', protocol: 'websocket', weight: 2 },
+  { id: 'websocket', name: 'A WebSocket message', protocol: 'websocket' },
   { id: 'jwt', name: 'jwt, 10,000 callers', protocol: 'https', hasTokens: true },
 ]
 
