@@ -1,5 +1,7 @@
 // Builds the Go modules of test/clients/programs.
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from '../sources.ts'
@@ -13,6 +15,9 @@ import { root } from '../sources.ts'
  */
 export async function buildGoProgram(go: string, name: string, folder: string): Promise<string> {
   const program = join(folder, name)
+  // .ci/run has built the program there. Go does not link again if it finds a copy that is up to date.
+  const built = join(root, 'node_modules', '.cache', 'programs', 'go', name)
+  if (existsSync(built) && !existsSync(program)) await copyFile(built, program)
   await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {
     cwd: join(root, 'test', 'clients', 'programs', name),
     env: { ...process.env, CGO_ENABLED: '0' },
