@@ -488,22 +488,30 @@ describe('decK', () => {
       })
     }
 
-    // Each kind of entity fills more than one page of a list. The 15,000 rows of all consumers would take
-    // minutes.
-    for (const [list, { lines, rows }] of Object.entries({
-      routes: { lines: undefined, rows: 2200 },
-      consumers: { lines: 2 + 3 * 1100, rows: 3300 },
-    })) {
-      it(`syncs ${rows} rows of a long list of ${list}`, async function () {
-        const script = requireShared(this, join(samples, 'long-lists.mjs'))
-        const whole = await runProgram(process.execPath, script, list)
-        const file = whole.split('\n').slice(0, lines).join('\n')
-        expect(await deck.sync(file)).length.least(rows)
-        await expectNoDifference(file)
-        // The next reset would delete these rows one by one.
-        const config = fileOf({ consumers: [{ username: 'last' }] })
-        expect((await first.askGateway('POST', '/config', { config })).status).equal(201)
+    describe('with long lists', () => {
+      // These tests come last and ask one node. The other one would apply thousands of writes for nothing.
+      before(async () => {
+        second.signal('SIGTERM')
+        await second.ended()
       })
-    }
+
+      // Each kind of entity fills more than one page of a list. The 15,000 rows of all consumers would take
+      // minutes.
+      for (const [list, { lines, rows }] of Object.entries({
+        routes: { lines: undefined, rows: 2200 },
+        consumers: { lines: 2 + 3 * 1100, rows: 3300 },
+      })) {
+        it(`syncs ${rows} rows of a long list of ${list}`, async function () {
+          const script = requireShared(this, join(samples, 'long-lists.mjs'))
+          const whole = await runProgram(process.execPath, script, list)
+          const file = whole.split('\n').slice(0, lines).join('\n')
+          expect(await deck.sync(file)).length.least(rows)
+          await expectNoDifference(file)
+          // The next reset would delete these rows one by one.
+          const config = fileOf({ consumers: [{ username: 'last' }] })
+          expect((await first.askGateway('POST', '/config', { config })).status).equal(201)
+        })
+      }
+    })
   })
 })

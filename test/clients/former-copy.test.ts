@@ -2,7 +2,7 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
+import { callers, expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { eventually } from '../support/wait.ts'
 
@@ -48,20 +48,20 @@ describe('the former local copy', () => {
       `select current_setting('data_directory') || '/' || pg_relation_filepath('${keys}')`,
     )
     await restart(async () => {
-      await cluster.sql(`delete from ${keys} where key = 'key-998'`)
+      await cluster.sql(`delete from ${keys} where key = 'key-398'`)
       await cluster.sql('checkpoint')
       await rename(file, `${file}.away`)
     })
     expectRight(await cluster.visit(node))
-    expect(await statusOf('key-998')).to.equal(401)
+    expect(await statusOf('key-398')).to.equal(401)
     await eventually(async () =>
       expect((await node.askGateway('GET', '/health')).body.copy).to.equal('failed'),
     )
     await restart()
     expectRight(await cluster.visit(node))
     expect(await exported())
-      .to.include('key-996')
-      .and.not.include('key-998')
+      .to.include('key-396')
+      .and.not.include('key-398')
     await rename(`${file}.away`, file)
     await cluster.settled()
     expect(await readdir(join(node.dir, 'work'))).to.not.include('copy-set-aside')
@@ -70,7 +70,7 @@ describe('the former local copy', () => {
   it('shows a revocation that a restore has undone, although the node has restarted since', async () => {
     await restore()
     await cluster.settled()
-    expect(await statusOf('key-998')).to.equal(200)
+    expect(await statusOf('key-398')).to.equal(200)
     expect(await problems())
       .to.include('has lost changes')
       .and.not.include('incomplete')
@@ -84,10 +84,10 @@ describe('the former local copy', () => {
   it('is set aside and reported if a table has lost its rows without events', async () => {
     await restart(() => cluster.sql(withoutEvents(`delete from ${keys}`)))
     await cluster.settled()
-    expect((await takeReport(node)).differences).to.have.length(1000)
+    expect((await takeReport(node)).differences).to.have.length(callers)
     const aside = join(node.dir, 'work', 'copy-set-aside')
     const newest = join(aside, ...(await readdir(aside)).sort().slice(-1))
-    expect((await cluster.troop(node, 'config', 'export', '--copy-dir', newest)).stdout).to.include('key-996')
+    expect((await cluster.troop(node, 'config', 'export', '--copy-dir', newest)).stdout).to.include('key-396')
   })
 
   it('is missed in the report, which then calls itself incomplete', async () => {

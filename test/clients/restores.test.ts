@@ -106,7 +106,7 @@ describe('restores under running nodes', () => {
   it('lets a new node wait for the restore, and reports the changes that the dump lacks until the report is removed', async () => {
     const [writer, stopped] = cluster.nodes as [NodeProcess, NodeProcess]
     await cluster.client('pg_dump', '-F', 'custom', '-f', dump(), 'gateway')
-    expect((await writer.askGateway('DELETE', '/consumers/caller-998/key-auth/key-998')).status).to.equal(204)
+    expect((await writer.askGateway('DELETE', '/consumers/caller-398/key-auth/key-398')).status).to.equal(204)
     await cluster.kill(stopped)
     const before = await copiesSetAside(stopped)
     await cluster.loseDatabase()

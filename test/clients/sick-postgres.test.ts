@@ -3,11 +3,19 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
+import { exportCopy } from '../../src/node/host/copy-export.ts'
+import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import { loadConfig } from '../../src/settings/config.ts'
+import { callers, expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { until } from '../support/wait.ts'
 
 const keys = 'gateway_keyauth_credentials'
+
+function expectAllKeys(exported: string): void {
+  expect(exported.match(/key: key-\d+/g)?.length).to.equal(callers)
+  expect(exported).to.not.include('revoked-')
+}
 
 for (const isPooled of [false, true]) {
   describe(`nodes on a sick Postgres${isPooled ? ' behind PgBouncer' : ''}`, () => {
@@ -61,8 +69,14 @@ for (const isPooled of [false, true]) {
 
     async function expectExport(node: NodeProcess): Promise<void> {
       const { code, stdout } = await cluster.troop(node, 'config', 'export', '--copy')
-      expect([code, stdout.match(/key: key-\d+/g)?.length]).to.deep.equal([0, 1000])
-      expect(stdout).to.not.include('revoked-')
+      expect(code).to.equal(0)
+      expectAllKeys(stdout)
+    }
+
+    /** Calls the code of that command in this process, which costs a fifth. */
+    async function expectWholeCopy({ dir, configPath }: NodeProcess): Promise<void> {
+      const { copyDir } = workingDirAt(join(dir, 'work'))
+      expectAllKeys((await exportCopy(copyDir, await loadConfig({ path: configPath }))).text)
     }
 
     /** Checks every response of the nodes, before, during and after `illness`. */
@@ -72,7 +86,7 @@ for (const isPooled of [false, true]) {
       await Promise.all(nodes.map(expectServing))
       let isOver = false
       const visitors = visited.map(async (node) => {
-        for (; !isOver; await systemClock.sleep(200)) await expectServing(node)
+        for (; !isOver; await systemClock.sleep(500)) await expectServing(node)
       })
       const ended = illness()
         .then(() => cluster.settled())
@@ -81,7 +95,7 @@ for (const isPooled of [false, true]) {
         })
       await Promise.allSettled([ended, ...visitors])
       await Promise.all([ended, ...visitors])
-      await Promise.all(nodes.map(expectExport))
+      for (const node of nodes) await expectWholeCopy(node)
     }
 
     /** Waits until a lookup of each node has failed in Postgres for `reason`. */
@@ -170,9 +184,11 @@ for (const isPooled of [false, true]) {
     it('names a changed password, and serves every caller once the connections have ended', () =>
       underTraffic(async () => {
         const status = async () => (await cluster.troop(nodes[0], 'status')).stdout
+        // Each call starts a process.
+        const seldom = { pause: () => systemClock.sleep(2000) }
         await cluster.changePassword('other')
         try {
-          await until(async () => (await status()).includes('refused the login'))
+          await until(async () => (await status()).includes('refused the login'), seldom)
           await nodes[0].logged(/the datastore refuses new logins/)
           await cluster.sql(
             `select pg_terminate_backend(pid) from pg_stat_activity where usename = 'gateway'`,
@@ -181,7 +197,7 @@ for (const isPooled of [false, true]) {
         } finally {
           await cluster.changePassword('secret')
         }
-        await until(async () => !(await status()).includes('refused the login'))
+        await until(async () => !(await status()).includes('refused the login'), seldom)
       }))
 
     it('takes writes after a dump, and serves that dump after its restore under writes', () =>

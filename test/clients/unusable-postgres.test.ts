@@ -159,7 +159,7 @@ describe('nodes on a Postgres that cannot be used', () => {
     const aside = join(node.dir, 'work', 'copy-set-aside')
     const [folder = ''] = await readdir(aside)
     const { stdout } = await cluster.troop(node, 'config', 'export', '--copy-dir', join(aside, folder))
-    expect(stdout).to.include('key-999').and.include('/shop')
+    expect(stdout).to.include('key-399').and.include('/shop')
   })
 
   it('starts on a datastore that a person has reset', async () => {

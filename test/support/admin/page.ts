@@ -24,6 +24,8 @@ export const tokenSetting = {
 /** Only a hang takes so long. */
 const waitMs = 60_000
 
+const colourRules = ['color-contrast', 'link-in-text-block']
+
 const desktop = { width: 1440, height: 900 }
 const phone = { width: 390, height: 800 }
 
@@ -166,8 +168,11 @@ export async function inspect(page: Page, name: string): Promise<void> {
   ] as const) {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize(size)
+    // The dark page differs from the light one only in its colours.
+    const rules = colorScheme === 'dark' && { runOnly: colourRules }
     const { violations } = await page.evaluate(
-      (): Promise<axe.AxeResults> => window.axe.run({ resultTypes: ['violations'] }),
+      (options): Promise<axe.AxeResults> => window.axe.run(options),
+      { resultTypes: ['violations'], ...rules },
     )
     const found = violations.flatMap(({ id, nodes }) =>
       nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),

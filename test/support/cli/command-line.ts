@@ -1,6 +1,7 @@
 // Runs `troop` as a process, with its own configuration and working directory.
 
 import { spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -150,7 +151,7 @@ export class CommandLine {
   /** Ends the node, if one runs, and removes the directory. */
   async remove(): Promise<void> {
     await this.configure({})
-    await this.troop('stop', '--timeout', '5s')
+    if (existsSync(this.workingDir)) await this.troop('stop', '--timeout', '5s')
     await rm(this.dir, { recursive: true, force: true })
   }
 }

@@ -15,8 +15,14 @@ import { PgBouncer } from '../programs/pgbouncer.ts'
 import { requireProgram } from '../programs/program.ts'
 import { inTime, until } from '../wait.ts'
 
-/** Callers with odd numbers are banned by a plugin of their own. */
-const callers = 1000
+/**
+ * Callers with odd numbers are banned by a plugin of their own. Under traffic, a node meets new callers for
+ * 50 s.
+ */
+export const callers = 400
+
+/** The states that these tests look at last for seconds, and each visit costs three lookups. */
+const visitPauseMs = 250
 
 /** By the kind of caller, the number of responses with each status. */
 export type Statuses = Record<string, Record<number, number>>
@@ -187,7 +193,7 @@ export class KeyedCluster {
     const statuses: Statuses = {}
     let isOver = false
     const loops = nodes.map(async (node) => {
-      for (; !isOver; await systemClock.sleep(50)) await this.visit(node, statuses)
+      for (; !isOver; await systemClock.sleep(visitPauseMs)) await this.visit(node, statuses)
     })
     await during().finally(() => {
       isOver = true

@@ -1,5 +1,6 @@
 // The program that the tests start. suite.ts builds the bundle of the package once per run. A test file that
 // runs by itself starts the sources.
+import { existsSync } from 'node:fs'
 import { copyFile, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { root } from '../sources.ts'
@@ -14,6 +15,12 @@ export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 
 /** The file that `node` runs as `kong`. */
 export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
+
+/** Returns the file that `node` runs as the `troop` of another checkout, which may have only a bundle. */
+export function programOf(checkout: string): string {
+  const source = join(checkout, 'src', 'bin.ts')
+  return existsSync(source) ? source : join(checkout, 'dist', 'src', 'bin.js')
+}
 
 /**
  * Builds the program of a checkout in the empty directory `dir`, in the layout of the package.

@@ -10,7 +10,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../network/free-port.ts'
 import { root } from '../sources.ts'
 import { inTime, lastLines, runningNodes, until } from '../wait.ts'
-import { troopProgram } from './bundle.ts'
+import { programOf, troopProgram } from './bundle.ts'
 import { NodePauses } from './node-pauses.ts'
 
 /** Connection settings, e.g. a TestDatabase. */
@@ -170,7 +170,7 @@ export class NodeProcess {
   /** @param openFilesMax  limit of open files; default: that of the tests */
   async launch(openFilesMax?: number): Promise<void> {
     const { checkout } = this.how
-    const program = checkout === undefined ? troopProgram : join(checkout, 'src', 'bin.ts')
+    const program = checkout === undefined ? troopProgram : programOf(checkout)
     const args = [this.how.program ?? program, 'start', '--foreground', '-c', this.configPath]
     const limit = openFilesMax === undefined ? '' : `ulimit -n ${openFilesMax}; `
     // One pipe keeps log lines and messages in order.

@@ -1,4 +1,4 @@
-// The source of a released version, from the history.
+// A released version, from the history.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
@@ -26,11 +26,20 @@ export async function checkOutRelease(context: Mocha.Context, commit: string): P
     return context.skip()
   }
   const dir = await mkdtemp(join(tmpdir(), 'troop-released-'))
-  await git('archive', '--format=tar', '-o', join(dir, 'release.tar'), commit)
+  await git('archive', '--format=tar', '-o', join(dir, 'release.tar'), commit, ':!docs', ':!test')
   await run('tar', ['-xf', 'release.tar'], { cwd: dir })
   const installation = (await hasDependenciesOf(dir)) ? root : await installOnce(commit, dir)
   await symlink(join(installation, 'node_modules'), join(dir, 'node_modules'))
+  if (installation === root) await replaceByBundle(dir)
   return { dir, remove: () => rm(dir, { recursive: true, force: true }) }
+}
+
+/** Releases have a bundle since 0.4.0. It is built and started sooner than the sources start. */
+async function replaceByBundle(dir: string): Promise<void> {
+  const script = join(dir, 'build', 'build.ts')
+  if (!existsSync(script)) return
+  await run(process.execPath, [script], { cwd: dir })
+  await rm(join(dir, 'src'), { recursive: true })
 }
 
 /** Returns a directory with the dependencies of the release in `dir`. It is kept for later runs. */
@@ -54,14 +63,19 @@ async function installOnce(commit: string, dir: string): Promise<string> {
   return kept
 }
 
-/** Tells whether this checkout has each package of the one in `dir`, in the same version. */
+/** Tells whether this checkout has each package that the one in `dir` runs, in the same version. */
 async function hasDependenciesOf(dir: string): Promise<boolean> {
   const [own, released] = await Promise.all([root, dir].map(readPackages))
   return Object.entries(released ?? {}).every(
-    ([path, { version }]) => path === '' || own?.[path]?.version === version,
+    ([path, { version, dev }]) => path === '' || dev || own?.[path]?.version === version,
   )
 }
 
-async function readPackages(dir: string): Promise<Readonly<Record<string, { readonly version: string }>>> {
+interface LockedPackage {
+  readonly version: string
+  readonly dev?: boolean
+}
+
+async function readPackages(dir: string): Promise<Readonly<Record<string, LockedPackage>>> {
   return JSON.parse(await readFile(join(dir, 'package-lock.json'), 'utf8')).packages
 }

@@ -18,7 +18,8 @@ import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
 import { eventually, until } from '../../support/wait.ts'
 
-const keys = Array.from({ length: 10_000 }, (_, i) => `key-${i}`)
+/** The copy reads these in three pages. */
+const keys = Array.from({ length: 3000 }, (_, i) => `key-${i}`)
 
 describe('restarts without Postgres', () => {
   let server: TestServer
@@ -122,13 +123,13 @@ describe('restarts without Postgres', () => {
   }
 
   it('serves every key that was never used and no revoked one after Postgres and all nodes were killed', async () => {
-    const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-9999']))
+    const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-2999']))
     for (let i = 0; i < 30; i++)
       expect(await revoke(nodes[i % 3] as NodeProcess, `key-${i * 7}`)).to.equal('3/3')
     const [{ id }] = await group.database.query(`select id from badges where code = 'revoked'`)
     expect(await write(nodes[1], 'DELETE', `/consumers/bob/badges/${id}`)).to.equal('3/3')
     await server.kill()
-    for (const [i, node] of nodes.entries()) expect(await statusOf(node, `key-${9990 + i}`)).to.equal(200)
+    for (const [i, node] of nodes.entries()) expect(await statusOf(node, `key-${2990 + i}`)).to.equal(200)
     for (const one of traffic)
       expect([...(await one.stop()).values()].map(Object.keys)).to.deep.equal([['200']])
 
@@ -167,7 +168,7 @@ describe('restarts without Postgres', () => {
   })
 
   it('registers all nodes again under their names when Postgres is back, and they agree', async () => {
-    const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-9999']))
+    const traffic = nodes.map((node) => new Traffic(node, ['/keys?apikey=key-2999']))
     await bringPostgresBack(nodes)
     await settled()
     expect(await revoke(nodes[0], 'key-1')).to.equal('3/3')

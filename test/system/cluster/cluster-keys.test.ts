@@ -76,7 +76,7 @@ describe('cluster keys', () => {
     const results = new Set<string>()
     let isOver = false
     const writers = nodes.map(async (node) => {
-      for (; !isOver; await systemClock.sleep(50)) results.add(await cluster.write(node))
+      for (; !isOver; await systemClock.sleep(200)) results.add(await cluster.write(node))
       results.add(await cluster.write(node))
     })
     try {

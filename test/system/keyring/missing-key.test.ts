@@ -117,7 +117,7 @@ describe('nodes with sealed copies', () => {
   }
 
   it('keep later secrets out of a clear copy, and delete it once the sealed one is whole', async () => {
-    expect(await filesWith(one, '"key-998"')).to.not.deep.equal([])
+    expect(await filesWith(one, '"key-398"')).to.not.deep.equal([])
     // This node will find the activation and the secret in the log, behind the stamp of its clear copy.
     await leave(two)
     await activate(first.id)
@@ -127,14 +127,14 @@ describe('nodes with sealed copies', () => {
     await link(join(dirOf(two).copyDir, 'rows.db'), witness)
     await two.launch()
     await settled()
-    expect(await filesWith(two, 'key-998')).to.deep.equal(['witness'])
+    expect(await filesWith(two, 'key-398')).to.deep.equal(['witness'])
     expect(await filesWith(two, 'later-secret')).to.deep.equal([])
     await rm(witness)
     const secret = (await receiptOf(one))?.registration.credentials.secret as string
     expect(secret).to.not.include('$troop$')
     for (const node of cluster.nodes) {
       expect(await statusOf(node, 'later-secret')).to.equal(200)
-      expect(await filesWith(node, 'later-secret', 'key-998', secret, first.text)).to.deep.equal([])
+      expect(await filesWith(node, 'later-secret', 'key-398', secret, first.text)).to.deep.equal([])
     }
   })
 

@@ -1,6 +1,7 @@
 // Credentials of all kinds on three real nodes: what is changed about one through any of them counts at all
-// of them, for each of their workers, at the moment at which the write returns. Clients never stop to ask at
-// each node, and hold every answer against what was true at some moment of the request.
+// of them, for each of their workers, at the moment at which the write returns. Clients keep asking at
+// each node, most often during a change, and hold every answer against what was true at some moment of the
+// request.
 
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -47,6 +48,9 @@ function outcomeIn({ credentials, called }: State, kind: CredentialKind, shown: 
 describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
   let group: NodeGroup
   let nodes: readonly NodeProcess[]
+  const isSealed = keyring_keys.length > 0
+  // A keyring seals nothing of a group, and the keys of its members are those of key-auth.
+  const kinds = credentialKinds.filter(({ plugin }) => !isSealed || plugin !== 'acl')
 
   before(async () => {
     group = await NodeGroup.make()
@@ -56,7 +60,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       expect((await nodes[0]?.ask('GET', '/cluster?status=alive'))?.body.total).equal(3),
     )
     // One after the other: on a busy machine some of dozens at once would not get a connection in time.
-    for (const kind of credentialKinds) for (const name of names) await guard(kind, name)
+    for (const kind of kinds) for (const name of names) await guard(kind, name)
   })
   after(() => group?.remove())
 
@@ -102,7 +106,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
     return status === 200 ? String(body.headers['x-consumer-username']) : String(status)
   }
 
-  for (const kind of credentialKinds) {
+  for (const kind of kinds) {
     const { plugin, isForRoutes } = kind
     const write = writerFor(kind)
     /** All that is ever shown. */
@@ -150,9 +154,12 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
         await truth.change(nothing, async () => {})
       })
 
+      const change = (next: State, act: () => Promise<unknown>) =>
+        truth.change(next, () => clients.hurryDuring(act))
+
       async function removeConsumer(consumer: Consumer): Promise<void> {
         const credentials = truth.newest.credentials.filter(({ of }) => of !== consumer)
-        await truth.change({ ...truth.newest, credentials }, () =>
+        await change({ ...truth.newest, credentials }, () =>
           write('DELETE', `/consumers/${people.get(consumer)}`),
         )
         people.delete(consumer)
@@ -203,22 +210,24 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
        * Whatever was true before is cached everywhere, and nothing is asked for between the write and the
        * nodes.
        */
-      async function becomes(next: State, change: () => Promise<unknown>): Promise<void> {
-        await truth.change(next, change)
+      async function becomes(next: State, act: () => Promise<unknown>): Promise<void> {
+        await change(next, act)
         await expectTruth()
         await expectForgotten()
       }
 
       const made = () => becomes(one, () => make('bob'))
 
-      it('requires a credential, and accepts it as soon as it exists', async () => {
-        for (const node of nodes) {
-          const { status } = await node.call(`/${subjectOf(kind, 'first')}`)
-          expect(status).equal(401)
-        }
-        await expectTruth()
-        await made()
-      })
+      // Each other test begins with a new credential too, and no keyring bears on a request without one.
+      if (!isSealed)
+        it('requires a credential, and accepts it as soon as it exists', async () => {
+          for (const node of nodes) {
+            const { status } = await node.call(`/${subjectOf(kind, 'first')}`)
+            expect(status).equal(401)
+          }
+          await expectTruth()
+          await made()
+        })
 
       it('refuses a deleted credential [contract 175, 200, 238, 256, 336]', async () => {
         await made()
@@ -237,18 +246,20 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
         await expectForgotten()
       })
 
-      it('identifies the new consumer of a moved credential', async () => {
-        await made()
-        await becomes(nothing, remove)
-        await becomes(changed({ of: 'ann' }), () => make('ann'))
-        const renamed = { ...changed({ of: 'ann' }), called: { bob: 'bob', ann: 'anna' } }
-        await becomes(renamed, () => write('PATCH', '/consumers/ann', { username: 'anna' }))
-      })
+      // This is a deletion, a creation and a new name of a consumer, which is not sealed.
+      if (!isSealed)
+        it('identifies the new consumer of a moved credential', async () => {
+          await made()
+          await becomes(nothing, remove)
+          await becomes(changed({ of: 'ann' }), () => make('ann'))
+          const renamed = { ...changed({ of: 'ann' }), called: { bob: 'bob', ann: 'anna' } }
+          await becomes(renamed, () => write('PATCH', '/consumers/ann', { username: 'anna' }))
+        })
 
       it('identifies the new consumer of a credential moved with SQL, for requests with its position', async () => {
         await made()
         const column = kind.collection?.owner ?? (isForRoutes ? 'consumer' : 'consumer_id')
-        await truth.change(changed({ of: 'ann' }), async () => {
+        await change(changed({ of: 'ann' }), async () => {
           await group.database.query(`update ${kind.entity} set ${column} = $1`, [owners.get('ann')])
           const [head] = await group.database.query('select max(position) as position from events')
           await expectTruthOf(changed({ of: 'ann' }), { 'x-troop-min-position': String(head.position) })
@@ -261,7 +272,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
           await made()
           const isRefused = async (node: NodeProcess) =>
             (await outcomeAt(node, kind, showable[0] as Shown)) === String(kind.refused)
-          await truth.change(nothing, async () => {
+          await change(nothing, async () => {
             await patch({ ttl: 1 })
             for (const node of nodes) await until(() => isRefused(node))
           })
@@ -298,9 +309,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
       expect(await statuses('wrong')).deep.equal([refused])
       expect(await password()).length(40)
       expect(await statuses('sesame')).deep.equal([200])
-      await until(async () =>
-        (await password()).startsWith(keyring_keys.length > 0 ? '$troop$' : '$argon2id'),
-      )
+      await until(async () => (await password()).startsWith(isSealed ? '$troop$' : '$argon2id'))
       expect(await statuses('sesame')).deep.equal([200])
       expect(await statuses('wrong')).deep.equal([refused])
       const { data } = (await node.ask('GET', `/cluster/events?entity=${entity}&operation=update`)).body
@@ -317,6 +326,8 @@ class Clients {
   readonly #inChange = new Map<NodeProcess, number>()
   readonly #loops: Promise<void>[]
   #isStopping = false
+  /** Is aborted while the clients hurry. */
+  #calm = new AbortController()
 
   constructor(nodes: readonly NodeProcess[], ask: Ask) {
     this.#loops = nodes.flatMap((node) =>
@@ -334,8 +345,19 @@ class Clients {
     return this.#inChange.get(node) ?? 0
   }
 
+  /** Wakes all clients, and lets them ask almost without a pause until `act` has ended. */
+  async hurryDuring(act: () => Promise<unknown>): Promise<void> {
+    this.#calm.abort()
+    try {
+      await act()
+    } finally {
+      this.#calm = new AbortController()
+    }
+  }
+
   async stop(): Promise<void> {
     this.#isStopping = true
+    this.#calm.abort()
     await Promise.all(this.#loops)
   }
 
@@ -345,6 +367,7 @@ class Clients {
       if (told.isInChange) this.#inChange.set(node, this.inChange(node) + 1)
       if (told.fault !== undefined && this.#found.length < faultsKept) this.#found.push(told.fault)
       await systemClock.sleep(pauseMs)
+      await systemClock.sleep(calmPauseMs, this.#calm.signal)
     }
   }
 }
@@ -360,3 +383,6 @@ const faultsKept = 5
 
 /** Leaves the machine to the nodes: all of it runs on two cores. */
 const pauseMs = 3
+
+/** Between two changes, the test itself asks for everything. A wrong password costs a node 40 ms. */
+const calmPauseMs = 1000
