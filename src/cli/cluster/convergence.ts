@@ -16,7 +16,7 @@ export const namedMax = 10
 
 export function agreementOf(members: readonly MemberPosition[]): Agreement {
   const present = members.filter(({ status }) => status !== 'left')
-  const head = present.find(({ lag }) => lag === 0)?.applied ?? Number.POSITIVE_INFINITY
+  const head = headOf(present)
   const isBeyondLog = ({ applied, lag }: MemberPosition) => lag === null && (applied ?? 0) > head
   const unconfirmed = new Set(present.filter((member) => isUnconfirmed(member) && !isBeyondLog(member)))
   const others = present.filter(
@@ -36,6 +36,12 @@ export function agreementOf(members: readonly MemberPosition[]): Agreement {
 /** The member answers and is not behind the others, but the datastore may have newer changes. */
 function isUnconfirmed({ lag, uptimeMs, freshnessMs }: MemberPosition): boolean {
   return lag === null && (uptimeMs ?? freshnessMs) != null
+}
+
+/** Any known lag tells where the log ends. */
+function headOf(members: readonly MemberPosition[]): number {
+  for (const { applied, lag } of members) if (applied !== null && lag !== null) return applied + lag
+  return Number.POSITIVE_INFINITY
 }
 
 function warningsOf(

@@ -36,6 +36,13 @@ describe('the member list', () => {
     )
   })
 
+  it('names a node on a longer history also while no other node has every change', () => {
+    const members = [member('gw-1', { applied: 10, lag: 2 }), member('gw-2', { applied: 40, lag: null })]
+    expect(agreementOf(members).sentence).to.equal(
+      '0 of 2 nodes agree. gw-1 lacks 2 changes, gw-2 has changes that the datastore lacks.',
+    )
+  })
+
   it('shows roles, and stays short when hundreds of data planes on one host fail', () => {
     const edges = Array.from({ length: 300 }, (_, i) =>
       member(`edge_data-plane_${String(i).padStart(6, '0')}abcdef`, {
