@@ -32,7 +32,7 @@ export class RequestBody {
   readonly #text: string | undefined
   #store: BodyStore | undefined
   #canBeSent = true
-  #keptBytesMax = 0
+  #keptBytesMax = Number.POSITIVE_INFINITY
   #bytes = 0
   #isReceived = false
   #isPaused = true
@@ -47,7 +47,8 @@ export class RequestBody {
     this.#source = source
     this.#request = request
     this.#receiver = receiver
-    this.#text = source.takeText?.()
+    // A source that flows has another reader, which would miss a text.
+    this.#text = source.readableFlowing ? undefined : source.takeText?.()
     if (this.#text !== undefined) {
       this.#bytes = this.#text.length
       this.#isReceived = true
@@ -178,11 +179,14 @@ export class RequestBody {
 
   #onData(chunk: Buffer): void {
     this.#bytes += chunk.length
-    // A plugin that begins to read later listens beside this object, and may keep the chunks.
-    const isOnlyReader = this.#request.isBodyUntouched === true && this.#source.listenerCount('data') === 1
-    const isSpare = isOnlyReader && !this.#canBeSent
+    // A plugin that begins to read later may keep the chunks. It listens beside this object, or it stops the
+    // flow and pulls them.
+    const isOnlyReader = this.#source.readableFlowing === true && this.#source.listenerCount('data') === 1
+    const isSpare = this.#request.isBodyUntouched === true && isOnlyReader && !this.#canBeSent
     if (this.#canBeSent) this.#keep(chunk)
-    this.#sink?.onBodyData(chunk, isSpare)
+    if (this.#sink) this.#sink.onBodyData(chunk, isSpare)
+    // A plugin that does not await the body has begun its flow. The rest waits for the connection.
+    else if (this.#canBeSent) this.pause()
   }
 
   #keep(chunk: Buffer): void {

@@ -42,11 +42,11 @@ forEachProtocol('large bodies', (way) => {
   })
 
   /** Reads more slowly than the gateway writes, so that chunks have to wait. */
-  async function expectEcho(): Promise<void> {
-    const response = await way.begin(gateway, '/', { method: 'POST', body }).answer
+  async function expectEcho(sent = body): Promise<void> {
+    const response = await way.begin(gateway, '/', { method: 'POST', body: sent }).answer
     const chunks: Buffer[] = []
     for await (const chunk of response.body) chunks.push(await nextTurn(chunk))
-    expect(digestOf(Buffer.concat(chunks))).equal(digestOf(body))
+    expect(digestOf(Buffer.concat(chunks))).equal(digestOf(sent))
   }
 
   for (const scheme of ['http', 'https'] as const) {
@@ -64,19 +64,31 @@ forEachProtocol('large bodies', (way) => {
     expect(digestOf(Buffer.concat(chunks))).equal(digestOf(body))
   })
 
-  for (const when of ['at once', 'later']) {
-    it(`leaves the chunks of a request to a plugin that listens to it ${when}`, async () => {
+  for (const sent of [body.subarray(0, 10_000), body]) {
+    it(`gives ${sent.length} bytes to the service and to a plugin that does not await them`, async () => {
+      const read = Promise.withResolvers<Buffer>()
+      await start('http', { access: (request) => void read.resolve(request.readBody()) })
+      await expectEcho(sent)
+      expect(digestOf(await read.promise)).equal(digestOf(sent))
+    })
+  }
+
+  type Listen = (stream: Readable, keep: (chunk: Buffer) => void) => void
+  const listeners: Record<string, Listen> = {
+    'listens to it at once': (stream, keep) => stream.on('data', keep),
+    'listens to it later': (stream, keep) => setImmediate(() => stream.on('data', keep)),
+    'iterates over it later': (stream, keep) =>
+      setImmediate(() => stream.once('data', () => stream.forEach(keep))),
+  }
+
+  for (const [how, listen] of Object.entries(listeners)) {
+    it(`leaves the chunks of a request to a plugin that ${how}`, async () => {
       const kept: [chunk: Buffer, bytes: number][] = []
-      const listen = (stream: Readable) => stream.on('data', (chunk) => kept.push([chunk, chunk.length]))
-      await start('http', {
-        access({ incoming }) {
-          if (when === 'later') setImmediate(listen, incoming.body as Readable)
-          else listen(incoming.body as Readable)
-        },
-      })
+      const keep = (chunk: Buffer) => void kept.push([chunk, chunk.length])
+      await start('http', { access: ({ incoming }) => void listen(incoming.body as Readable, keep) })
       await expectEcho()
       expect(kept.length).above(2)
-      expect(kept.filter(([chunk, bytes]) => chunk.length !== bytes)).deep.equal([])
+      expect(kept.filter(([chunk, bytes]) => chunk.length !== bytes).length).equal(0)
     })
   }
 })
