@@ -2,6 +2,7 @@
 // TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the options.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
@@ -14,10 +15,12 @@ import { type SplitStage, setSplitStage } from './everyday/stage.ts'
 import { detailsOf, tablesOf } from './everyday/tables.ts'
 import { type Traffic, trafficOf, traffics } from './everyday/traffic.ts'
 
+const restMs = quietMs + 500
+
 const plans = {
-  toy: { starts: 1, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 1 },
-  quick: { starts: 1, warmUps: 15_000, batches: 6, turnsPerBatch: 21, pacedRequests: 10_000 },
-  full: { starts: 3, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
+  toy: { starts: 1, restMs: 0, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 1 },
+  quick: { starts: 1, restMs, warmUps: 20_000, batches: 6, turnsPerBatch: 35, pacedRequests: 10_000 },
+  full: { starts: 3, restMs, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
 } satisfies Record<string, Plan>
 
 export async function bench(options: BenchOptions): Promise<string> {

@@ -1,5 +1,6 @@
 // What a request costs each proxy, and how long its slowest requests take. The proxies take short turns on
 // one core, so that a slow moment of the machine hits all of them.
+import { systemClock } from '../../../src/base/clock.ts'
 import { standardError } from '../../support/measure.ts'
 import { type Contender, type Field, startContenders } from './contenders.ts'
 import type { SplitStage } from './stage.ts'
@@ -9,6 +10,8 @@ import { cpuUsOf, rateOf, sumOf, takeTurn, type Work } from './turns.ts'
 export interface Plan {
   /** Two starts of one program differ by several percent, so several starts share the rounds. */
   readonly starts: number
+  /** A node collects the garbage of its start once, in a quiet time. In a turn, that would weigh a tenth. */
+  readonly restMs: number
   /** Requests that a node gets first. By then V8 has compiled the path of a request. */
   readonly warmUps: number
   /** For each start. */
@@ -59,6 +62,7 @@ export async function compareCosts(
     const contenders = await startContenders(stage, field, traffic, releases)
     if (start === 0) results.push(...contenders.map(({ name }) => ({ name, batches: [], tookMs: [] })))
     const entries = contenders.map((contender, i) => ({ ...contender, result: results[i] as Result }))
+    await systemClock.sleep(plan.restMs)
     await warmUp(entries, plan.warmUps / (traffic.weight ?? 1))
     await measureCosts(entries, plan)
     if (!traffic.isPaced) continue
