@@ -69,6 +69,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   readonly #isLogin: boolean
   /** True until the head is written. */
   #isHeadPending = true
+  #isGathering = false
   /** Content-Length of the body; undefined for a chunked one. */
   #length: number | undefined
   #unsizedBody: UnsizedBody | undefined
@@ -235,6 +236,8 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   flush(): void {
     if (this.#waiting !== 'none') this.#sendHead()
+    if (this.#isGathering) this.#connection?.uncork()
+    this.#isGathering = false
   }
 
   onDrain(): void {
@@ -381,12 +384,14 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
       this.#head += chunk
       return
     }
-    connection.cork()
+    const beginsRequest = this.#isHeadPending
+    this.#gatherWrites(connection)
     if (!this.#sendHead()) return
     if (this.#length === undefined) connection.write(`${chunk.length.toString(16)}\r\n`)
     connection.writeBytes(chunk, isSpare)
     if (this.#length === undefined) connection.write('\r\n')
-    connection.uncork()
+    // The head must not wait after its target was checked, since that target could be removed meanwhile.
+    if (beginsRequest || connection.needsDrain) this.flush()
     const more = !connection.needsDrain
     if (!more) this.#body?.pause()
     // Once the response has begun, the body has no timeout.
@@ -408,6 +413,14 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     }
     // The system has the whole request.
     if (this.#waiting === 'client' || (this.#waiting === 'send' && !connection.needsDrain)) this.#wait('read')
+  }
+
+  /** Holds writes back until `flush`. TLS and HTTP/2 deliver several pieces of a body in one turn. */
+  #gatherWrites(connection: UpstreamConnection): void {
+    if (this.#isGathering) return
+    this.#isGathering = true
+    connection.cork()
+    this.#context.writes.add(this)
   }
 
   get #repeatable(): Repeatable {

@@ -159,8 +159,9 @@ export class UpstreamConnection {
     this.#socket.uncork()
   }
 
+  /** False as soon as the system has taken all, which the socket reports only a tick later. */
   get needsDrain(): boolean {
-    return this.#socket.writableNeedDrain
+    return this.#socket.writableNeedDrain && this.#socket.writableLength > 0
   }
 
   pause(): void {
