@@ -13,8 +13,10 @@ export interface Work {
   readonly loadCpuMs: number
 }
 
-/** The last lines of a log are written by then, and so counted with their turn. */
+/** A turn ends when its proxy has been almost idle for this long. */
 const settleMs = 25
+const idleShareMax = 0.1
+const settlingsMax = 40
 
 /** @param ask  resolves with the number of responses */
 export async function measureWork(pid: number, ask: () => Promise<number>): Promise<Work> {
@@ -24,8 +26,19 @@ export async function measureWork(pid: number, ask: () => Promise<number>): Prom
   const requests = await ask()
   const loadCpuMs = ownCpuMs() - loadBeforeMs
   const wallMs = systemClock.monotonic() - startMs
-  await sleep(settleMs)
-  return { requests, wallMs, loadCpuMs, cpuMs: (await threadsCpuMs(pid)) - cpuBeforeMs }
+  return { requests, wallMs, loadCpuMs, cpuMs: (await settledCpuMs(pid)) - cpuBeforeMs }
+}
+
+/** The last lines of a log, and a garbage collection that the requests have begun, count with their turn. */
+async function settledCpuMs(pid: number): Promise<number> {
+  let cpuMs = await threadsCpuMs(pid)
+  for (let i = 0; i < settlingsMax; i++) {
+    const beforeMs = cpuMs
+    await sleep(settleMs)
+    cpuMs = await threadsCpuMs(pid)
+    if (cpuMs - beforeMs < settleMs * idleShareMax) break
+  }
+  return cpuMs
 }
 
 function ownCpuMs(): number {
