@@ -17,7 +17,7 @@ export class MemberTable {
   readonly #entries = new Map<string, MemberEntry>()
   /** Sums the hashes of all entries. A sum is independent of their order, and is updated in constant time. */
   #sum: Lanes = [0, 0]
-  /** These three are kept until an entry changes, since each message or each receipt needs them. */
+  /** The hash and both lists are kept until an entry changes, since messages and receipts need them. */
   #hash: string | undefined
   #present: ReadonlySet<string> | undefined
   #members: readonly Member[] | undefined

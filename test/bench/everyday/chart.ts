@@ -13,7 +13,7 @@ interface Group {
 const colours = { own: '#0969da', other: '#8c959f', text: '#1f2328', line: '#d0d7de' }
 const shown = [ownName, peers.haproxy.name, peers.traefik.name, peers.caddy.name]
 
-// These are pixels.
+// All lengths are in pixels.
 const width = 680
 const margin = 16
 const top = 56

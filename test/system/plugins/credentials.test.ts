@@ -246,7 +246,7 @@ describeWithKeyring('credentials on three nodes under load', (keyring_keys) => {
         await expectForgotten()
       })
 
-      // This is a deletion, a creation and a new name of a consumer, which is not sealed.
+      // A move is a deletion and a creation, and the new name of a consumer is not sealed.
       if (!isSealed)
         it('identifies the new consumer of a moved credential', async () => {
           await made()
