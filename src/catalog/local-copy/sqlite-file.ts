@@ -36,7 +36,7 @@ const storeState = `
   insert into state values (0, ?, ?)
   on conflict do update set stamp = excluded.stamp, state = excluded.state`
 
-/** Returns what a commit needs to know of its entities. */
+/** Returns the SQL for the tables and indexes of these entities, and the names of the complete ones. */
 const layoutOf = memoize((entities: readonly CopiedEntity[]) => {
   const complete = entities.filter(({ isComplete }) => isComplete)
   return {

@@ -15,7 +15,7 @@ import { SqliteFile } from './sqlite-file.ts'
 /** Both mean the same file while there is no successor. */
 export type Generation = 'former' | 'newest'
 
-/** Without `entities`, those of the commit before count, whichever file that went to. */
+/** A state without `entities` keeps the entity list of the previous commit, to either SQLite file. */
 type SentState = Omit<StoredCopy, 'entities'> & { readonly entities: StoredCopy['entities'] | undefined }
 
 export class SqliteFolder {

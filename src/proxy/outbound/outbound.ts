@@ -21,7 +21,7 @@ export interface OutboundRequest {
   /** With `Host`, without hop-by-hop fields. The outbound sets those for framing. */
   readonly headers: Headers
   readonly body: RequestStream | null
-  /** True if `body` comes straight from the client, and nobody has read from it. */
+  /** True if `body` is the client's own request stream, and no plugin has read from that stream. */
   readonly isBodyUntouched?: boolean
   /**
    * True to read a body without a length ahead, and send its length: many servers expect one. Larger ones

@@ -65,7 +65,7 @@ export function readHeader(root: Member, kinds: readonly string[], report: Repor
   }
 }
 
-/** Returns the members of the map under `name`, or none if the value there is no map. */
+/** Returns the members of a YAML map in the header, such as `_plugin_configs`. Other values have none. */
 function mapIn(container: Member | undefined, name: string): Members {
   const member = membersOf(container).get(name)
   return membersOf(isObject(member?.value) ? member : undefined)
