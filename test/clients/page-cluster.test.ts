@@ -18,6 +18,7 @@ import { type TestServer, testServer } from '../support/datastore/postgres.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { Nginx } from '../support/programs/nginx.ts'
 import { requireProgram } from '../support/programs/program.ts'
+import { version } from '../support/sources.ts'
 import { until } from '../support/wait.ts'
 
 describe('page of a cluster', () => {
@@ -164,7 +165,9 @@ describe('page of a cluster', () => {
     for (const node of cluster.nodes) {
       const line = lineOf(page, node)
       await line.locator('td.new').getByText(/\d/).waitFor()
-      expect(await line.innerText()).to.match(/127\.0\.0\.1 · 0\.5\.0 · up \d+/)
+      expect(await line.innerText()).to.match(
+        new RegExp(`${RegExp.escape(`127.0.0.1 · ${version}`)} · up \\d+`),
+      )
       expect(await line.locator('td.new.writer').count()).to.equal(node === cluster.nodes[1] ? 1 : 0)
     }
     await inspect(page, 'cluster')

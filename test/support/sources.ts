@@ -5,6 +5,9 @@ import { dirname, join, normalize, relative } from 'node:path'
 
 export const root = dirname(dirname(import.meta.dirname))
 
+/** The version of this checkout. */
+export const version: string = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version
+
 export interface Source {
   /** From the root, e.g. `src/base/rpc/wire.ts`. */
   readonly path: string

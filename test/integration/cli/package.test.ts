@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { testDatabase } from '../../support/datastore/postgres.ts'
 import { withPlainStart } from '../../support/node/plain-start.ts'
-import { root } from '../../support/sources.ts'
+import { root, version } from '../../support/sources.ts'
 
 const run = promisify(execFile)
 
@@ -35,14 +35,14 @@ describe('npm package', () => {
 
     await run('npm', ['run', 'prepare'], { cwd: checkout })
     await run('npm', ['pack', '--ignore-scripts', '--pack-destination', dir], { cwd: checkout })
-    await run('tar', ['xf', join(dir, 'troop-0.5.0.tgz'), '-C', installed, '--strip-components=1'])
+    await run('tar', ['xf', join(dir, `troop-${version}.tgz`), '-C', installed, '--strip-components=1'])
     await rm(checkout, { recursive: true })
   })
   after(() => rm(dir, { recursive: true, force: true }))
 
   it('contains the page and a program that starts, also if npm builds it from git', async () => {
     const { stdout } = await run(process.execPath, [join(installed, 'dist', 'src', 'bin.js'), 'version'])
-    expect(stdout).to.equal('troop version: 0.5.0\n')
+    expect(stdout).to.equal(`troop version: ${version}\n`)
     expect(await readdir(join(installed, 'dist', 'page'))).to.include.members(['page.js', 'page.css'])
   })
 

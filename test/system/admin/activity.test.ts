@@ -4,6 +4,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
+import { version } from '../../support/sources.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 describe('activity of a cluster', () => {
@@ -72,7 +73,7 @@ describe('activity of a cluster', () => {
     expect((await read(`/cluster/traffic?route=${route}`)).recent).to.include(figures)
     expect((await read('/cluster/traffic/routes')).data[0]).to.include({ id: route, ...figures })
     for (const member of (await read('/cluster')).data)
-      expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version: '0.5.0', lag: 0 })
+      expect(member).to.include({ requests: 4, errors: 1, open_requests: 0, version, lag: 0 })
   })
 
   it('counts the responses of each node since a time, and the requests without a route', async () => {

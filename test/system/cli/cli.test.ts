@@ -12,6 +12,7 @@ import { CommandLine } from '../../support/cli/command-line.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { certificate } from '../../support/network/certificate.ts'
 import { freePort } from '../../support/network/free-port.ts'
+import { version } from '../../support/sources.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('command line', () => {
@@ -82,7 +83,7 @@ describe('command line', () => {
   })
 
   it('prints its version [contract 129]', async () => {
-    const expected = { code: 0, stdout: 'troop version: 0.5.0\n', stderr: '' }
+    const expected = { code: 0, stdout: `troop version: ${version}\n`, stderr: '' }
     expect(await line.run(['version'])).to.deep.equal(expected)
     expect(await line.run(['--version'])).to.deep.equal(expected)
   })
@@ -151,7 +152,9 @@ describe('command line', () => {
     it('returns from start when the node serves, and refuses a second node [contract 122, 124, 128]', async () => {
       const started = await line.troop('start')
       expect(started, started.stdout).to.include({ code: 0 })
-      expect(started.stdout).to.match(/^\[INFO\] troop 0\.5\.0\n\[INFO\] Using configuration: .*troop\.yml\n/)
+      const [first, second] = started.stdout.split('\n')
+      expect(first).to.equal(`[INFO] troop ${version}`)
+      expect(second).to.match(/^\[INFO\] Using configuration: .*troop\.yml$/)
       expect(started.stdout).to.match(/\[OK\] Started\n$/)
       const { status } = await line.status()
       expect((await fetch(`http://${status.listeners.admin_api_listen}/`)).status).to.equal(200)
