@@ -10,7 +10,17 @@ import { root } from '../sources.ts'
 const run = promisify(execFile)
 
 /** The commit of each released version. */
-export const releases = { '0.1.0': '884cca1', '0.2.0': 'b7227b66', '0.3.0': 'db37ed76', '0.4.0': '7fb5500b' }
+export const releases = {
+  '0.1.0': '884cca1',
+  '0.2.0': 'b7227b66',
+  '0.3.0': 'db37ed76',
+  '0.4.0': '7fb5500b',
+  '0.5.0': 'd894d1b7',
+}
+
+const [version, commit] = Object.entries(releases).at(-1) as [string, string]
+
+export const lastRelease = { version, commit }
 
 /** Names the folder in which a run keeps the releases, each under its commit (test/runner/warm-up.ts). */
 export const releasesVariable = 'EXTRACTED_RELEASES'
