@@ -1,7 +1,7 @@
 // Guards the selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that it
 // runs. The guard reads the text of the tests, so it notices a feature whose last test has moved to the full
 // run, not a weak test.
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { commands } from '../commands/index.ts'
@@ -28,14 +28,6 @@ describe('the tests of npm test', () => {
     const files = jobsOf('everyday').flatMap(({ files }) => files)
     tests = textOf(files.filter((file) => join(root, file) !== import.meta.filename))
     systemTests = textOf(files.filter((file) => file.startsWith('test/system/')))
-  })
-
-  it('and those of the full run are all tests, each once', () => {
-    const jobs = [...jobsOf('everyday'), ...jobsOf('full')]
-    for (const file of globSync('test/**/*.test.ts', { cwd: root })) {
-      const selections = jobs.filter(({ files }) => files.includes(file)).map(({ tests }) => tests)
-      expect(selections.join(), file).to.be.oneOf(['all', 'untagged,tagged'])
-    }
   })
 
   it('name each shipped plugin', () => {

@@ -15,10 +15,14 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [run, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      # .ci/run installs packages of Debian 12 as root.
+      # The scripts install packages of Debian 12 as root.
       image: node:24-bookworm
       # The tests make namespaces and run containers, and their servers leave orphans for an init process to collect.
       # runc cannot set a CPU limit below the container's own control group, because that group has processes.
@@ -37,10 +41,11 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: test/clients/programs/deck/go.sum
-      - uses: mamba-org/setup-micromamba@v2
+      - if: matrix.script == 'release'
+        uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/${{ matrix.script }}
 
   image:
     strategy:

@@ -17,6 +17,14 @@ describe('the workflow for GitHub', () => {
     expect(findings).to.equal('')
   })
 
+  it('runs both scripts of .ci', () => {
+    const { strategy, steps } = parse(readFileSync(path, 'utf8')).jobs.test
+    const commands = strategy.matrix.script.map((name: string) =>
+      steps.at(-1).run.replace(/\$\{\{ matrix\.script \}\}/, name),
+    )
+    expect(commands).to.deep.equal(['.ci/run', '.ci/release'])
+  })
+
   it('builds targets that the Dockerfile has', () => {
     const { jobs } = parse(readFileSync(path, 'utf8'))
     expect(imageStages()).to.include.members(jobs.image.strategy.matrix.target)

@@ -1,8 +1,9 @@
-// Which tests run in which command, and which of them share a process. `everyday` and `full` have each test
-// exactly once.
+// Which tests run in which command, and which of them share a process. The suites `everyday` and `ci`
+// and the parts of `.ci/release` together have each test exactly once.
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/sources.ts'
+import { releaseParts } from './release-parts.ts'
 
 /** One mocha process. */
 export interface Job {
@@ -10,7 +11,7 @@ export interface Job {
   readonly tests: 'all' | 'tagged' | 'untagged'
 }
 
-/** In the title of a test or of its `describe`, this moves the test from `npm test` to the full run. */
+/** In the title of a test or of its `describe`, this moves the test from `npm test` to `.ci/run`. */
 export const slowTag = '@slow'
 
 /**
@@ -48,28 +49,45 @@ const longest = [
   'test/system/faults/faults.test.ts',
 ]
 
+const releaseFiles = Object.values(releaseParts).flat()
+
 const suites: Readonly<Record<string, () => Job[]>> = {
   everyday: everydayJobs,
-  full: () => [...slowJobs(), ...eachAlone(testsIn('clients')), ...eachAlone(testsIn('containers'))],
+  ci: () => otherJobs().filter(({ files }) => !files.some((file) => releaseFiles.includes(file))),
+  ...Object.fromEntries(Object.entries(releaseParts).map(([name, files]) => [name, () => eachAlone(files)])),
+  protocols: protocolJobs,
+  full: () => [...otherJobs(), ...everydayJobs()],
   slow: slowJobs,
   clients: () => eachAlone(testsIn('clients')),
   containers: () => eachAlone(testsIn('containers')),
 }
 
-/** Returns the jobs in the order in which they should start. */
-export function jobsOf(suite: string): readonly Job[] {
-  const jobs = suites[suite]?.()
-  if (!jobs) throw new Error(`there is no suite ${suite}, but ${Object.keys(suites).join(', ')}`)
+/** Returns the jobs of these suites in the order in which they should start. */
+export function jobsOf(...names: readonly string[]): readonly Job[] {
+  const jobs = names.flatMap((name) => {
+    if (Object.hasOwn(suites, name)) return suites[name]?.() ?? []
+    throw new Error(`there is no suite ${name}, but ${Object.keys(suites).join(', ')}`)
+  })
   return jobs.toSorted((a, b) => rankOf(a) - rankOf(b))
 }
 
-function rankOf({ files }: Job): number {
-  if (files.length > 1) return longest.length
+/** Tells whether a file of the job imports this file of `test/support`. */
+export function uses({ files }: Pick<Job, 'files'>, module: string): boolean {
+  return files.some((file) => readFileSync(join(root, file), 'utf8').includes(`/support/${module}'`))
+}
+
+function rankOf({ files, tests }: Job): number {
+  if (files.length > 1 || tests !== 'all') return longest.length
   return longest.includes(String(files[0])) ? longest.indexOf(String(files[0])) : longest.length + 1
 }
 
 function everydayJobs(): Job[] {
   return sharingFiles().map((files) => ({ files, tests: 'untagged' }))
+}
+
+/** Returns the jobs of all tests that `npm test` leaves out. */
+function otherJobs(): Job[] {
+  return [...slowJobs(), ...eachAlone(testsIn('clients')), ...eachAlone(testsIn('containers'))]
 }
 
 function slowJobs(): Job[] {
@@ -83,17 +101,35 @@ function slowJobs(): Job[] {
 }
 
 function usesSharedGroup(file: string): boolean {
-  return readFileSync(join(root, file), 'utf8').includes('/support/node/shared-group.ts')
+  return uses({ files: [file] }, 'node/shared-group.ts')
 }
 
-/** Returns the files that `npm test` loads, grouped by the process that they share. */
+/**
+ * Returns the everyday tests that `.ci/release` repeats on a newer Node, whose parser and private parts may
+ * differ (src/base/node-internals/DESIGN.md).
+ */
+function protocolJobs(): Job[] {
+  const files = [
+    'test/integration/proxy/{protocols/*,route-certificates}.test.ts',
+    'test/integration/base/{node-internals,standard-stream}.test.ts',
+    'test/unit/base/node-internals/*.test.ts',
+  ].flatMap(testsOf)
+  return deal(files, 3).map((files) => ({ files, tests: 'untagged' }))
+}
+
+/**
+ * Returns the files that `npm test` loads, grouped by the process that they share. Groups that often wait for
+ * other processes come first. The last ones only compute, so they keep both cores busy until the end.
+ */
 function sharingFiles(): string[][] {
-  const others = ['simulation', 'fuzz', 'soak', 'model', 'bench'].flatMap(testsIn)
+  const system = testsIn('system/everyday')
+  const onCluster = system.filter((file) => uses({ files: [file] }, 'node/shared-cluster.ts'))
+  const others = ['simulation', 'fuzz', 'model', 'bench', 'runner'].flatMap(testsIn)
   return [
-    testsIn('system/everyday'),
-    ...deal(testsIn('integration'), 5),
-    ...deal(testsIn('unit'), 2),
-    [...others, ...testsOf('test/*.test.ts')],
+    onCluster,
+    system.filter((file) => !onCluster.includes(file)),
+    ...deal(testsIn('integration'), 3),
+    ...deal([...testsIn('unit'), ...others, ...testsOf('test/*.test.ts'), ...testsIn('soak')], 2),
   ]
 }
 

@@ -1,12 +1,6 @@
 // Collects the results of a run, and words its progress and its summary.
-import { relative } from 'node:path'
-import { root } from '../support/sources.ts'
 import type { TestResult } from './job-reporter.ts'
-import { slowTag } from './jobs.ts'
 import type { Outcome } from './timed-process.ts'
-
-/** So many tests are named when a run exceeds its budget. */
-const namedMax = 20
 
 export class RunReport {
   readonly results: TestResult[] = []
@@ -23,16 +17,16 @@ export class RunReport {
     return skipped > 0 ? `${counts}, ${skipped} skipped` : counts
   }
 
+  get cpuSeconds(): number {
+    return this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
+  }
+
   addJob(name: string, outcome: Outcome): void {
     this.#jobs.push({ name, ...outcome })
   }
 
-  /**
-   * Returns the times of the jobs, advice if they have used more than `cpuSecondsMax`, the failures, and the
-   * totals.
-   */
-  summary(seconds: number, cpuSecondsMax = Number.POSITIVE_INFINITY): string {
-    const cpuSeconds = this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
+  /** Returns the times of the jobs, the failures, and the totals. */
+  summary(seconds: number): string {
     const failed = this.#jobs.filter(({ code }) => code !== 0)
     return [
       [
@@ -40,23 +34,11 @@ export class RunReport {
         ...this.#jobs
           .toSorted((a, b) => b.seconds - a.seconds)
           .map((job) => row(whole(job.seconds), whole(job.cpuSeconds), job.name)),
-        row(whole(seconds), whole(cpuSeconds), 'in all'),
+        row(whole(seconds), whole(this.cpuSeconds), 'in all'),
       ].join('\n'),
-      ...(cpuSeconds > cpuSecondsMax ? [this.#advice(cpuSecondsMax)] : []),
       ...failed.map(({ name, code, output }) => `${name} ended with ${code}:\n${output.trimEnd()}`),
       failed.length > 0 ? `${this.totals}; failed jobs: ${failed.length}` : this.totals,
     ].join('\n\n')
-  }
-
-  #advice(cpuSecondsMax: number): string {
-    const slowest = this.results.toSorted((a, b) => b.cpuMs - a.cpuMs).slice(0, namedMax)
-    return [
-      `The run has exceeded its budget of ${cpuSecondsMax} s of CPU. Unless one of these tests is the only test of a feature,`,
-      `add ${slowTag} to its title, which moves it to npm run test:full:`,
-      ...slowest.map(({ wallMs, cpuMs, file, title }) =>
-        row(`${wallMs} ms`, `${cpuMs} ms`, `${relative(root, file)}: ${title}`),
-      ),
-    ].join('\n')
   }
 
   #count(state: TestResult['state']): number {
@@ -64,7 +46,7 @@ export class RunReport {
   }
 }
 
-function row(time: string, cpu: string, name: string): string {
+export function row(time: string, cpu: string, name: string): string {
   return `${time.padStart(8)} ${cpu.padStart(8)}  ${name}`
 }
 

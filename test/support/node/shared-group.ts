@@ -1,4 +1,4 @@
-// Three nodes with two workers each, for system tests that need no settings and end no node. The full run
+// Three nodes with two workers each, for system tests that need no settings and end no node. .ci/run
 // gives all files that import this one to one process (test/runner/jobs.ts), so the nodes start once.
 import { expect } from 'chai'
 import { eventually } from '../wait.ts'

@@ -15,7 +15,7 @@ import { root } from '../sources.ts'
  */
 export async function buildGoProgram(go: string, name: string, folder: string): Promise<string> {
   const program = join(folder, name)
-  // .ci/run has built the program there. Go does not link again if it finds a copy that is up to date.
+  // A script of .ci has built it there. Go does not link again if it finds a copy that is up to date.
   const built = join(root, 'node_modules', '.cache', 'programs', 'go', name)
   if (existsSync(built) && !existsSync(program)) await copyFile(built, program)
   await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {

@@ -1,4 +1,4 @@
-// Runs Keycloak on loopback, with its data in memory. A start rewrites its own folder, unless .ci/run has
+// Runs Keycloak on loopback, with its data in memory. A start rewrites its own folder, unless .ci/release has
 // built that for the same database, so a temporary copy runs.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'

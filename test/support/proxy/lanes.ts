@@ -6,7 +6,7 @@ export const lanes = ['fast', 'ordinary'] as const
 export type Lane = (typeof lanes)[number]
 
 /**
- * The ordinary lane belongs to the full run. Even in the fast lane, the node:http path serves unusual
+ * The ordinary lane belongs to `.ci/run`. Even in the fast lane, the node:http path serves unusual
  * requests.
  */
 export function inEachLane(title: string, suite: (lane: Lane) => void): void {

@@ -226,7 +226,7 @@ export function forEachModel(define: (model: Model) => void): void {
   describe('for a route', () => define(route))
 }
 
-/** Defines a suite of the proxy: for routes in `npm test`, and for APIs in the full run. */
+/** Defines a suite of the proxy: for routes in `npm test`, and for APIs in `.ci/run`. */
 export function forRoutesAndApis(title: string, suite: (model: Model) => void): void {
   describe(`${title}, for a route`, () => suite(route))
   describe(`${title}, for an API ${slowTag}`, () => suite(api))

@@ -24,7 +24,7 @@ export interface ProtocolVariant {
   begin(gateway: TestGateway, target: string, asked?: RawRequest): PendingExchange
 }
 
-/** Most requests take these variants, so `npm test` runs them. The rare ones belong to the full run. */
+/** Most requests take these variants, so `npm test` runs them. The rare ones belong to `.ci/run`. */
 const commonVariants = () => [http1('fast'), http2(true)]
 export const rareVariants = () => [http1('ordinary'), http2(false)]
 

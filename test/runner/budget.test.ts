@@ -1,0 +1,47 @@
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { root } from '../support/sources.ts'
+import { Budget } from './budget.ts'
+import type { TestResult } from './job-reporter.ts'
+import { slowTag } from './jobs.ts'
+
+describe('the budget of npm test', () => {
+  const results = [10, 900].map(
+    (cpuMs): TestResult => ({
+      file: join(root, 'a.test.ts'),
+      title: `costs ${cpuMs}`,
+      state: 'passed',
+      wallMs: 1000,
+      cpuMs,
+    }),
+  )
+
+  function budgetAfter(...samplesMs: number[]): Budget {
+    const budget = new Budget(() => samplesMs.shift() as number)
+    while (samplesMs.length > 0) budget.sample()
+    return budget
+  }
+
+  const secondsOf = (budget: Budget) => Number(/budget is (\d+) s/.exec(budget.verdict(0, []))?.[1])
+
+  it('doubles on a machine that is half as fast', () => {
+    expect(secondsOf(budgetAfter(40))).to.be.closeTo(2 * secondsOf(budgetAfter(20)), 1)
+  })
+
+  it('ignores a sample that a pause has spoiled', () => {
+    expect(secondsOf(budgetAfter(500, 20, 20))).to.equal(secondsOf(budgetAfter(20)))
+  })
+
+  it('advises tags only above the budget, and names the costliest test first', () => {
+    const budget = budgetAfter(20)
+    const seconds = secondsOf(budget)
+    expect(budget.verdict(seconds, results)).to.not.include(slowTag)
+    expect(budget.verdict(seconds + 1, results))
+      .to.include(slowTag)
+      .and.match(/a\.test\.ts: costs 900\n.*costs 10$/)
+  })
+
+  it('measures this machine', () => {
+    expect(secondsOf(new Budget())).to.be.above(0)
+  })
+})

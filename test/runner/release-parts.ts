@@ -1,0 +1,41 @@
+// The files that `.ci/release` runs, by part. Few changes bear on them, or they need programs that take long
+// to install. `.ci/run` runs all other files.
+import { globSync } from 'node:fs'
+import { root } from '../support/sources.ts'
+
+interface Part {
+  /** Patterns of paths in `test`, without `.test.ts`. */
+  readonly files: readonly string[]
+  readonly except?: readonly string[]
+}
+
+/** `.ci/release` names the programs that each part needs. */
+const parts: Readonly<Record<string, Part>> = {
+  image: { files: ['containers/{image,compose,kong-hybrid,workflow}'] },
+  chart: { files: ['containers/chart*'] },
+  browser: {
+    files: ['clients/{page-*,browser,admin-api,compression,openid-connect}'],
+    except: ['clients/page-{editing,cluster}'],
+  },
+  identity: { files: ['clients/{keycloak,ldap-auth,oauth2,acme,hybrid-acme,vault-agent}'] },
+  languages: { files: ['clients/{java,python,luajit,grpc-clients,grpc-servers,grpcio}'] },
+  tracing: { files: ['clients/{span-receivers,opentelemetry}'] },
+  upgrades: {
+    files: ['system/upgrades/*', 'system/keyring/released-data', 'system/cli/access-status'],
+    except: ['system/upgrades/last-release'],
+  },
+  models: { files: ['model/model', 'simulation/mutants'] },
+  benchmarks: { files: ['bench/bench'] },
+}
+
+/** The paths of each part's files, from the root. */
+export const releaseParts: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  Object.entries(parts).map(([name, { files, except = [] }]) => [
+    name,
+    globSync(files.map(toPath), { cwd: root, exclude: except.map(toPath) }).sort(),
+  ]),
+)
+
+function toPath(pattern: string): string {
+  return `test/${pattern}.test.ts`
+}
