@@ -21,11 +21,11 @@ describe('a tool of this checkout', () => {
     expect(stderr.endsWith(usage)).to.equal(true)
   })
 
-  it('says how it is used when it is asked', () => {
+  it('says how it is used when it is asked @slow', () => {
     expect(run(mutants, '--help')).to.deep.equal({ status: 0, stdout: usage, stderr: '' })
   })
 
-  it('names the option, and what is no number', () => {
+  it('names the option, and what is no number @slow', () => {
     const { status, stderr } = run('test/fuzz/fuzz.ts', 'lanes', '--cases', '1e3')
     expect(status).to.equal(2)
     expect(stderr).to.match(/^--cases: expected a number, got "1e3"\nusage: npm run fuzz -- /)

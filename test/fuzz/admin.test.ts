@@ -167,7 +167,7 @@ describe('Admin API with random requests', () => {
     )
   })
 
-  it('responds to any parameters of the event log, as page or stream, with events or a reason', async () => {
+  it('responds to any parameters of the event log, as page or stream, with events or a reason @slow', async () => {
     const parameters = fc.dictionary(fieldNames, fc.oneof(likely, fc.string({ maxLength: 6 })), {
       maxKeys: 3,
     })

@@ -80,7 +80,7 @@ describe('random configuration', () => {
     )
   })
 
-  it('loads or refuses any values of settings, naming the setting', async () => {
+  it('loads or refuses any values of settings, naming the setting @slow', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(setting, { minLength: 1, maxLength: 4 }), async (some) => {
         const given = Object.fromEntries(some)

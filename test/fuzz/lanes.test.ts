@@ -41,7 +41,7 @@ describe('HTTP parsers on random requests', () => {
       expect(disagreements).not.deep.equal([])
     })
 
-  it('finds HTTP/1.1 and HTTP/2 to accept the same requests, where both can express them', async () => {
+  it('finds HTTP/1.1 and HTTP/2 to accept the same requests, where both can express them @slow', async () => {
     const seed = newSeed()
     const cases = runs(4000).numRuns
     const report = await compareHttp2({ cases, random: seededRandom(seed), corpus: readCorpus() })
@@ -50,7 +50,7 @@ describe('HTTP parsers on random requests', () => {
     expect(report.refused).greaterThan(report.cases / 10)
   })
 
-  it('gets identical responses from both parsers, byte for byte', async () => {
+  it('gets identical responses from both parsers, byte for byte @slow', async () => {
     const pair = await Promise.all(lanes.map((lane) => new ScriptedInbound(lane).start()))
     const [fast] = pair as [ScriptedInbound, ScriptedInbound]
     try {

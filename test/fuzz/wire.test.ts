@@ -67,7 +67,7 @@ describe('cluster protocol with random input', () => {
     )
   })
 
-  it('completes its own calls whatever cluster messages arrive', async () => {
+  it('completes its own calls whatever cluster messages arrive @slow', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.oneof(almost, anyJson), { minLength: 1, maxLength: 5 }),
@@ -94,7 +94,7 @@ describe('cluster protocol with random input', () => {
     )
   })
 
-  it('validates any value as cluster message without throwing', () => {
+  it('validates any value as cluster message without throwing @slow', () => {
     const schemas = {
       hello,
       farewell,

@@ -17,12 +17,12 @@ async function holds(seed: number, hybrid = false): Promise<void> {
 }
 
 describe('simulated cluster', () => {
-  it('keeps all claims in seeds 1 to 20', async () => {
-    for (let seed = 1; seed <= 20; seed++) await holds(seed)
+  it('keeps all claims in seeds 1 to 10', async () => {
+    for (let seed = 1; seed <= 10; seed++) await holds(seed)
   })
 
-  it('keeps all claims in seeds 21 to 120 @slow', async () => {
-    for (let seed = 21; seed <= 120; seed++) await holds(seed)
+  it('keeps all claims in seeds 11 to 120 @slow', async () => {
+    for (let seed = 11; seed <= 120; seed++) await holds(seed)
   })
 
   it('keeps all claims with data planes in seeds 1 to 5', async () => {
@@ -33,7 +33,7 @@ describe('simulated cluster', () => {
     for (let seed = 6; seed <= 70; seed++) await holds(seed, true)
   })
 
-  it('replays a seed identically', async () => {
+  it('replays a seed identically @slow', async () => {
     for (const seed of [3, 61]) {
       const [one, other] = [await runPlan(planOf({ seed }), 'hash'), await runPlan(planOf({ seed }), 'lines')]
       expect(other.hash).to.equal(one.hash)

@@ -93,14 +93,14 @@ describe('/cluster/events', () => {
       expect(body).not.to.have.any.keys('next', 'pruned')
     })
 
-    it('starts a page of events with the genesis event by default', async () => {
+    it('starts a page of events with the genesis event by default @slow', async () => {
       await start()
       const { body } = await get('?size=1')
       expect(body.data).to.have.length(1)
       expect(body.data[0]).to.include({ position: 0, entity: 'log', operation: 'genesis' })
     })
 
-    it('links to the next page of events with the same filters', async () => {
+    it('links to the next page of events with the same filters @slow', async () => {
       await start()
       await addConsumers('a', 'b', 'c', 'd', 'e')
       await test.query(`update consumers set custom_id = username`)
@@ -120,7 +120,7 @@ describe('/cluster/events', () => {
       )
     })
 
-    it('reports first and last position of the log, and whether requested events were pruned', async () => {
+    it('reports first and last position of the log, and whether requested events were pruned @slow', async () => {
       await start()
       await addConsumers('a', 'b', 'c')
       await test.query('delete from events where position < $1', [base + 2])
@@ -132,7 +132,7 @@ describe('/cluster/events', () => {
       expect((await get()).body).not.to.have.property('pruned')
     })
 
-    it('refuses unknown and malformed event parameters with name and value', async () => {
+    it('refuses unknown and malformed event parameters with name and value @slow', async () => {
       await start()
       for (const [query, body] of [
         ['since=x', { since: 'since is not a whole number from 0: "x"' }],
@@ -150,7 +150,7 @@ describe('/cluster/events', () => {
       )
     })
 
-    it('responds to a request for events with 503 while the datastore is unreachable', async () => {
+    it('responds to a request for events with 503 while the datastore is unreachable @slow', async () => {
       await start()
       const read = () => Promise.reject(new DatastoreAway(new Error('refused')))
       const other = await startEventNode(test, { log: { ...admin().options.log, read } })
@@ -159,7 +159,7 @@ describe('/cluster/events', () => {
       expect(reply.status).to.equal(503)
     })
 
-    it("accepts the event reports of 0.8's agents, and no other methods [contract 71]", async () => {
+    it("accepts the event reports of 0.8's agents, and no other methods [contract 71] @slow", async () => {
       await start()
       const event = await admin().json('POST', '/cluster/events', { type: 'CREATED', collection: 'apis' })
       expect([event.status, event.text]).to.deep.equal([200, ''])
@@ -266,7 +266,7 @@ describe('/cluster/events', () => {
       expect(client.events.map(({ data }) => data)).to.deep.equal(body.data)
     })
 
-    it('resumes an event stream at Last-Event-ID, also if the URL has another position', async () => {
+    it('resumes an event stream at Last-Event-ID, also if the URL has another position @slow', async () => {
       await start()
       await addConsumers('a', 'b', 'c')
       await until(() => running.feed.applied().position === base + 3)
@@ -308,7 +308,7 @@ describe('/cluster/events', () => {
       expect(client.positions()).to.deep.equal(Array.from({ length: 10_000 }, (_, i) => base + 1 + i))
     })
 
-    it('filters streamed events', async () => {
+    it('filters streamed events @slow', async () => {
       await start()
       const client = await listen('?entity=apis&operation=delete')
       await addConsumers('a')
@@ -319,7 +319,7 @@ describe('/cluster/events', () => {
       expect((await listen('?entity=api')).response.statusCode).to.equal(400)
     })
 
-    it('streams a reset when the history has changed, and continues with the new one', async () => {
+    it('streams a reset when the history has changed, and continues with the new one @slow', async () => {
       await start()
       const client = await listen()
       await addConsumers('one')
@@ -339,7 +339,7 @@ describe('/cluster/events', () => {
       expect(client.events[2]?.data.new.username).to.equal('next')
     })
 
-    it('streams a reset when events were pruned, and continues with the oldest one kept', async () => {
+    it('streams a reset when events were pruned, and continues with the oldest one kept @slow', async () => {
       await start()
       await addConsumers('a', 'b', 'c')
       await test.query('delete from events where position < $1', [base + 3])
@@ -352,7 +352,7 @@ describe('/cluster/events', () => {
       ])
     })
 
-    it('streams events that make nodes reload', async () => {
+    it('streams events that make nodes reload @slow', async () => {
       await start()
       const client = await listen()
       await test.query(`select append_event('log', 'reset', null, null, 1)`)
@@ -365,7 +365,7 @@ describe('/cluster/events', () => {
       ])
     })
 
-    it('streams events only if the Accept header asks for it', async () => {
+    it('streams events only if the Accept header asks for it @slow', async () => {
       await start()
       const typeFor = async (accept: string) => {
         const client = await listen('', { accept })
@@ -465,7 +465,7 @@ describe('/cluster/events', () => {
     const open = () => listen('', { authorization: 'Bearer t' }, origin)
     const reload = (tokens: readonly string[]) => server.reload(adminSetup({ ...admin().options, tokens }))
 
-    it('continues an event stream after a reload', async () => {
+    it('continues an event stream after a reload @slow', async () => {
       const client = await open()
       reload(['t'])
       await addConsumers('a')
@@ -474,7 +474,7 @@ describe('/cluster/events', () => {
       await server.stop()
     })
 
-    it('ends event streams after a change of tokens, so that clients have to reconnect', async () => {
+    it('ends event streams after a change of tokens, so that clients have to reconnect @slow', async () => {
       const client = await open()
       reload(['other'])
       await client.ended()

@@ -52,7 +52,7 @@ describe('Admin API over HTTPS', () => {
     expect(await statusAt('Kong-Admin-Token', 't', 'Origin', 'https://evil.com:1')).to.equal(403)
   })
 
-  it('links to the next page with https and without the default port', async () => {
+  it('links to the next page with https and without the default port @slow', async () => {
     for (const request_host of ['a.com', 'b.com']) {
       await plain.json('POST', '/apis', { request_host, upstream_url: 'http://a.com' })
     }

@@ -115,7 +115,7 @@ describe('Admin APIs of a node', () => {
     expect(inspect(logged, { depth: 5 })).not.to.contain('ERR_TLS_HANDSHAKE_TIMEOUT')
   })
 
-  it('serve one model each, and the older one names the other', async () => {
+  it('serve one model each, and the older one names the other @slow', async () => {
     const urls = await start({ admin_listen: [anyPort] })
     const get = async (setting: string, path: string) =>
       (await fetch(urls[setting] + path)).json() as Promise<{ message?: string }>

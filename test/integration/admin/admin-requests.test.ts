@@ -146,7 +146,7 @@ describe('admin requests', () => {
       }
     })
 
-    it('parses JSON with any media type that clients use for it', async () => {
+    it('parses JSON with any media type that clients use for it @slow', async () => {
       const types = ['text/plain', 'text/plain;charset=UTF-8', 'text/json', 'application/merge-patch+json']
       for (const type of types) {
         const reply = await post('/consumers', '{"username":"bob"}', { 'content-type': type })
@@ -251,7 +251,7 @@ describe('admin requests', () => {
       expect((await admin.get('/apis')).status).to.equal(200)
     })
 
-    it('reads a refused body to its end, so that the next request is served', async () => {
+    it('reads a refused body to its end, so that the next request is served @slow', async () => {
       const socket = connect(Number(new URL(admin.origin).port), '127.0.0.1')
       const head = 'Host: localhost\r\nContent-Type: application/json\r\n'
       socket.write(`POST /consumers HTTP/1.1\r\n${head}Transfer-Encoding: chunked\r\n\r\n`)
@@ -356,7 +356,7 @@ describe('admin requests', () => {
   })
 
   describe('concurrent writes', () => {
-    it('creates one row from concurrent writes of a unique value, and responds with 409 to the others', async () => {
+    it('creates one row from concurrent writes of a unique value, and responds with 409 to the others @slow', async () => {
       const create = () => admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
       const replies = await Promise.all(Array.from({ length: 20 }, create))
       const statuses = replies.map(({ status }) => status).sort()
@@ -365,7 +365,7 @@ describe('admin requests', () => {
       for (const { status, body } of replies) if (status === 409) expect(body).to.deep.equal(taken)
     })
 
-    it('creates one row from concurrent writes of one plugin for one API', async () => {
+    it('creates one row from concurrent writes of one plugin for one API @slow', async () => {
       await admin.json('POST', '/apis', { name: 'a', request_host: 'a.com', upstream_url })
       const create = () => admin.json('POST', '/apis/a/plugins', { name: 'key-auth' })
       const replies = await Promise.all(Array.from({ length: 10 }, create))
@@ -373,7 +373,7 @@ describe('admin requests', () => {
       expect(replies.filter(({ status }) => status === 409)).to.have.length(9)
     })
 
-    it('accepts concurrent PUTs with the same id', async () => {
+    it('accepts concurrent PUTs with the same id @slow', async () => {
       const id = '4d924084-1adb-40a5-c042-63b19db421d1'
       const put = () => admin.json('PUT', '/consumers', { id, username: 'bob', created_at: 1 })
       const replies = await Promise.all(Array.from({ length: 10 }, put))

@@ -118,7 +118,7 @@ describe('rights at the Admin API', () => {
       clock.advance(120_000)
     }
 
-    it('ends each at a time limit, in a process of its own, and refuses more than 32 that wait', async () => {
+    it('ends each at a time limit, in a process of its own, and refuses more than 32 that wait @slow', async () => {
       const plans = Array.from({ length: 34 }, plan)
       expect((await Promise.race(plans)).status).to.equal(503)
       for (let count = 1; count <= 33; count++) await timeOut(count)
@@ -190,7 +190,7 @@ describe('rights at the Admin API', () => {
       Promise.all(paths.map(async (path) => (await ask(path, headers)).status))
     const paths = ['/health', '/status/ready', '/status', '/metrics', '/services']
 
-    it("takes a service's name or any address with admin_api_insecure, but no foreign page", async () => {
+    it("takes a service's name or any address with admin_api_insecure, but no foreign page @slow", async () => {
       await start({ ...exposed, insecure: true })
       ends = otherMachine
       for (const host of ['kong:8001', 'Shop_kong-1', '198.51.100.4:18001', '[2001:db8::1]:8001'])

@@ -172,7 +172,7 @@ describe('reads of the local copy', () => {
       await storage.stop()
     })
 
-    it('refuses a damaged or missing copy by its folder', async () => {
+    it('refuses a damaged or missing copy by its folder @slow', async () => {
       const damaged = await duplicate()
       // Closing moves the log into the main file.
       const storage = new SqliteStorage(damaged, parts.clock)
@@ -189,7 +189,7 @@ describe('reads of the local copy', () => {
       )
     })
 
-    it('says that the copy is behind its receipt', async () => {
+    it('says that the copy is behind its receipt @slow', async () => {
       const behind = await duplicate()
       const { id: copyId, stamp } = (await node.storage.readState()) as StoredCopy
       const receipts = new ReceiptFile(
@@ -245,7 +245,7 @@ describe('reads of the local copy', () => {
       expect(warnings.map(({ message }) => message)).to.include('_rows is left out: 1 of consumers')
     })
 
-    it('is imported into a database with entities only by force, and then writes nothing twice', async () => {
+    it('is imported into a database with entities only by force, and then writes nothing twice @slow', async () => {
       const importing = async (isForced: boolean) =>
         (await configuration().import(requestOf(text), 'test', isForced)).report
       expect((await importing(false)).outcome).to.equal('saved')

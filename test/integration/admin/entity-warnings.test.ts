@@ -180,7 +180,7 @@ describe('warnings', () => {
       expect([status, headers.get('x-troop-warning')]).to.deep.equal([201, null])
     })
 
-  it('say that a plan takes a ttl off, and how to keep it', async () => {
+  it('say that a plan takes a ttl off, and how to keep it @slow', async () => {
     const withKey = (fields = {}) => [consumer({ keyauth_credentials: [{ key: 'old-key', ...fields }] })]
     await store(withKey())
     await send('consumers/ann/key-auth/old-key', { ttl: 3600 }, 'PATCH')
@@ -207,7 +207,7 @@ describe('warnings', () => {
       ]),
     )
 
-    it('name the routes that lose requests', async () => {
+    it('name the routes that lose requests @slow', async () => {
       for (const fields of [
         { paths: ['/'], methods: ['GET'] },
         { paths: ['/payments'] },

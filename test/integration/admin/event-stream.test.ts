@@ -54,7 +54,7 @@ for (const scheme of ['http', 'https'] as const) {
       }
     })
 
-    it('keeps an event stream open through silence that exceeds the idle timeouts of both sides', async () => {
+    it('keeps an event stream open through silence that exceeds the idle timeouts of both sides @slow', async () => {
       const events = await open({ outbound: { idleMs: 80 }, inboundTimeoutMs: 80 })
       events.send(1)
       expect(await events.read()).equal('data: 1\n\n')

@@ -73,7 +73,7 @@ describe("Kong 3's Admin API", () => {
     return { status: response.status, headers: response.headers, body: json }
   }
 
-  it('moves a row by a nested PATCH whose body names another parent, or no parent', async () => {
+  it('moves a row by a nested PATCH whose body names another parent, or no parent @slow', async () => {
     const add = async (path: string, body: JsonObject) => (await ask(`POST ${path}`, body)).body.id
     const from = await add('/services', { name: 'from', host: 'a.test' })
     const to = await add('/services', { name: 'to', host: 'a.test' })
@@ -124,7 +124,7 @@ describe("Kong 3's Admin API", () => {
     expect([refused.status, refused.headers.get('x-troop-applied')]).to.deep.equal([400, null])
   })
 
-  it('makes one row of several PUTs at once', async () => {
+  it('makes one row of several PUTs at once @slow', async () => {
     // The first round opens the connections.
     for (const name of ['first', 'second', 'third']) {
       const puts = Array.from({ length: 8 }, (_, retries) =>
@@ -218,7 +218,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /oauth2_tokens?tags=a')).status).to.equal(400)
   })
 
-  it('leaves a credential with its consumer if another one asks for the same key', async () => {
+  it('leaves a credential with its consumer if another one asks for the same key @slow', async () => {
     for (const username of ['bob', 'eve']) await ask(`PUT /consumers/${username}`, {})
     const { body } = await ask('POST /consumers/bob/key-auth', { key: 'of-bob' })
     expect((await ask(`GET /consumers/eve/key-auth/${body.id}`)).status).to.equal(404)
@@ -232,7 +232,7 @@ describe("Kong 3's Admin API", () => {
     expect((await ask('GET /key-auths/of-bob')).status).to.equal(404)
   })
 
-  it('moves a row that is PUT by its id under another parent, which the body names too', async () => {
+  it('moves a row that is PUT by its id under another parent, which the body names too @slow', async () => {
     await ask('PUT /consumers/old-name', {})
     const consumer = { id: (await ask('PUT /consumers/new-name', {})).body.id }
     const bodies = {
@@ -254,7 +254,7 @@ describe("Kong 3's Admin API", () => {
   })
 
   describe('with a name that is a UUID', () => {
-    it('finds the row by it, also as a parent and in capital letters', async () => {
+    it('finds the row by it, also as a parent and in capital letters @slow', async () => {
       for (const name of [uuid(701), uuid(702).replace('0', 'A')]) {
         const { id } = (await ask('POST /consumers', { username: name })).body
         expect((await ask(`GET /consumers/${name}`)).body.id).to.equal(id)
@@ -395,7 +395,7 @@ describe("Kong 3's Admin API", () => {
         expect((await ask(`GET /consumers?${query}`)).body.code, query).to.equal(code)
     })
 
-    it('have each tag of each row once', async () => {
+    it('have each tag of each row once @slow', async () => {
       const rows = [1, 2, 3, 4, 5].flatMap((n) => [uuid(n), uuid(n)])
       for (const size of [1, 3, 100]) {
         const found = (await pages(`/tags?size=${size}`)).flat()

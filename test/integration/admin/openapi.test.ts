@@ -122,7 +122,7 @@ describe('/openapi.json', () => {
     }
   })
 
-  it('declares the token if one is configured', async () => {
+  it('declares the token if one is configured @slow', async () => {
     expect([spec.security, spec.components.securitySchemes]).deep.equal([undefined, undefined])
     const guarded = await startAdmin(new MemoryStore(), { plugins, tokens: ['secret'] })
     try {

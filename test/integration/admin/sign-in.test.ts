@@ -179,7 +179,7 @@ describe('/auth', () => {
     expect(await rows()).to.have.length(2)
   })
 
-  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role', async () => {
+  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role @slow', async () => {
     for (const wrong of [{ nonce: 'other' }, { aud: 'other' }, { iss: 'https://other.example.com' }])
       expect((await signIn({ ...ann, ...wrong })).status, JSON.stringify(wrong)).to.equal(401)
     expect((await send('POST /auth', await approved(ann, signingKey('first')))).status).to.equal(401)
@@ -187,7 +187,7 @@ describe('/auth', () => {
     expect(await rows()).to.deep.equal([])
   })
 
-  it('takes a code once, and only with the secrets of its own attempt', async () => {
+  it('takes a code once, and only with the secrets of its own attempt @slow', async () => {
     const [own, other] = [await approved(), await approved()]
     for (const name of ['search', 'state', 'nonce', 'verifier'])
       expect((await send('POST /auth', { ...own, [name]: other[name] })).status, name).to.equal(401)
@@ -215,7 +215,7 @@ describe('/auth', () => {
     expect(issuer.calls).to.deep.equal([])
   })
 
-  it('redeems 16 codes at once, and more when those have ended', async () => {
+  it('redeems 16 codes at once, and more when those have ended @slow', async () => {
     const own = await approved()
     const held: { destroy(): void }[] = []
     issuer.intercept = ({ socket }) => held.push(socket) > 0
@@ -228,7 +228,7 @@ describe('/auth', () => {
     expect((await send('POST /auth', own)).status).to.equal(201)
   })
 
-  it('signs a person in while another address has 16 redemptions under way', async () => {
+  it('signs a person in while another address has 16 redemptions under way @slow', async () => {
     const [own, other] = [await approved(), await approved()]
     const held: { destroy(): void }[] = []
     issuer.intercept = ({ socket }) => held.push(socket) > 0

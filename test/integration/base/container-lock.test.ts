@@ -58,7 +58,7 @@ describe('a lock across containers', () => {
     await lock.release()
   })
 
-  it('lasts until the last process that has inherited it is killed', async () => {
+  it('lasts until the last process that has inherited it is killed @slow', async () => {
     const lock = await acquire()
     const parent = spawn('sh', ['-c', 'sleep 300 & echo $!'], {
       stdio: ['ignore', 'pipe', 'inherit', lock.descriptor],

@@ -30,7 +30,7 @@ describe('private parts of Node', () => {
     expect(String(await nextEvent(accepted, 'data'))).to.equal('no request')
   })
 
-  it('finds the handle of standard output', async () => {
+  it('finds the handle of standard output @slow', async () => {
     const module = import.meta.resolve('../../../src/base/node-internals/stdio-handle.ts')
     const program = `import { handleOf } from ${JSON.stringify(module)}
       console.log(typeof handleOf(process.stdout).setBlocking)`

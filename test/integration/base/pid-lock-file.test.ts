@@ -113,7 +113,7 @@ describe('pid lock file', () => {
   const leave = (file: string) => writeFile(file, `${dead}\n`)
   const oneEach = Array(rounds).fill(1)
 
-  it('grants a lock to exactly one of many processes', async () => {
+  it('grants a lock to exactly one of many processes @slow', async () => {
     expect(await race(async () => {})).to.deep.equal(oneEach)
     expect(await readdir(dir)).to.deep.equal([])
   })

@@ -45,7 +45,7 @@ describe('a pid that a process of root has taken', () => {
     await lock?.release()
   })
 
-  it('counts as a node only while the directory is locked, although root has made the pid file', async () => {
+  it('counts as a node only while the directory is locked, although root has made the pid file @slow', async () => {
     await writeFile(dir.pidFile, `${stranger.pid}\n`)
     process.seteuid?.(nobody)
     const lock = await ContainerLock.acquire(dir.lockFile)

@@ -108,7 +108,7 @@ describe('lines on standard output', function () {
     expect(dropped + begun.length).equal(rounds * requestLines.length)
   })
 
-  it('are counted if the reader is gone', async () => {
+  it('are counted if the reader is gone @slow', async () => {
     const { reader, writer } = await openPipe()
     closeSync(reader)
     expect(await launch(`${program} stop`, writer).ended()).equal(rounds * requestLines.length)

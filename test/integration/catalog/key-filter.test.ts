@@ -102,7 +102,7 @@ describe('key filter on Postgres', () => {
     expect(finds).to.equal(oddKeys.length + 2)
   })
 
-  it('asks for the pages of all tables at once, and shares the rows of a read between them', async () => {
+  it('asks for the pages of all tables at once, and shares the rows of a read between them @slow', async () => {
     await insertMany('k ', 120)
     await test.query(`insert into jwt_secrets (consumer_id, key, secret) values ($1, 'issuer', 's')`, [
       consumerId,
@@ -144,7 +144,7 @@ describe('key filter on Postgres', () => {
     expect(finds).to.equal(rows.length)
   })
 
-  it('removes keys of a cascade, and adds those of a restore', async () => {
+  it('removes keys of a cascade, and adds those of a restore @slow', async () => {
     await insertMany('k ', 250)
     await follower.start()
     await inUse()

@@ -53,7 +53,7 @@ describe('local copy of Postgres', () => {
       .find(keyauthCredential, keyauthCredential.lookups[0], [key])
       .then(({ value }) => (value as Row | null)?.key ?? null, codeOf)
 
-  it('answers every shipped lookup as Postgres does, after writes during and after the fill', async () => {
+  it('answers every shipped lookup as Postgres does, after writes during and after the fill @slow', async () => {
     const rows = await RandomRows.open(test)
     const rounds = fc.sample(
       fc.array(fc.array(fc.nat(), { minLength: 8, maxLength: 8 }), { minLength: 300, maxLength: 300 }),
@@ -85,7 +85,7 @@ describe('local copy of Postgres', () => {
     expect(node.copy.status).to.include({ state: 'complete', differences: 0 })
   })
 
-  it('answers the lookup during which the connection to Postgres breaks', async () => {
+  it('answers the lookup during which the connection to Postgres breaks @slow', async () => {
     await addKeys(3)
     node = new CopyNode(database, folder)
     await node.start()
@@ -94,7 +94,7 @@ describe('local copy of Postgres', () => {
     expect([await find('k1'), await find('other')]).to.deep.equal(['k1', null])
   })
 
-  it('sends nothing to Postgres for a first lookup if it is asked first', async () => {
+  it('sends nothing to Postgres for a first lookup if it is asked first @slow', async () => {
     await addKeys(3)
     node = new CopyNode(database, folder, { isAskedFirst: true })
     await node.start()
@@ -103,7 +103,7 @@ describe('local copy of Postgres', () => {
     expect([await find('k1'), await find('other'), proxy.bytes]).to.deep.equal(['k1', null, bytes])
   })
 
-  it('gives the next run all that was applied before the stop', async () => {
+  it('gives the next run all that was applied before the stop @slow', async () => {
     await addKeys(2500)
     node = new CopyNode(database, folder)
     await node.start()

@@ -78,7 +78,7 @@ describe('node registry', () => {
     expect((await registry.rows()).map((each) => each.life)).to.deep.equal([again])
   })
 
-  it('registers a node only in place of the generation that the caller names', async () => {
+  it('registers a node only in place of the generation that the caller names @slow', async () => {
     const life = await register(node)
     expect(await registry.register(node, undefined)).to.equal(undefined)
     expect(await registry.register(node, life - 1)).to.equal(undefined)
@@ -87,13 +87,13 @@ describe('node registry', () => {
     expect(await rowOf('nobody')).to.equal(undefined)
   })
 
-  it('lets one node win a concurrent takeover of a name', async () => {
+  it('lets one node win a concurrent takeover of a name @slow', async () => {
     const life = await register(node)
     const lives = await Promise.all(Array.from({ length: 8 }, () => registry.register(node, life)))
     expect(lives.filter((one) => one !== undefined)).to.deep.equal([life + 1])
   })
 
-  it('records one join when a node returns in its old generation', async () => {
+  it('records one join when a node returns in its old generation @slow', async () => {
     const life = await register(node)
     // However many notice it.
     await Promise.all([1, 2, 3].map(() => registry.rejoin('a', life, 30_000)))
@@ -106,7 +106,7 @@ describe('node registry', () => {
     expect(await head()).to.equal(position)
   })
 
-  it('counts a forced out node as long as it may still serve, and no other that has left', async () => {
+  it('counts a forced out node as long as it may still serve, and no other that has left @slow', async () => {
     const counted = async () => {
       const { nodes } = await database.transaction(async () => undefined, { actor: null })
       return nodes.map(({ name }) => name).sort()
@@ -127,7 +127,7 @@ describe('node registry', () => {
     expect(await counted()).to.deep.equal([])
   })
 
-  it('distinguishes joins by row images without a generation', async () => {
+  it('distinguishes joins by row images without a generation @slow', async () => {
     const life = await register(node)
     await registry.leave('a', life, 'leaving')
     await register(node)
@@ -140,7 +140,7 @@ describe('node registry', () => {
     ])
   })
 
-  it('writes heartbeats without events, and returns the head with them', async () => {
+  it('writes heartbeats without events, and returns the head with them @slow', async () => {
     const life = await register(node)
     await grow('a', '30 seconds')
     const { head: seen, state } = await registry.heartbeat('a', life, 7)
@@ -153,7 +153,7 @@ describe('node registry', () => {
     expect(row?.silentMs).to.be.lessThan(30_000)
   })
 
-  it('refuses a heartbeat of an old generation, and returns the current one', async () => {
+  it('refuses a heartbeat of an old generation, and returns the current one @slow', async () => {
     const old = await register(node)
     const life = await register(node)
     expect((await registry.heartbeat('a', old, 7)).state).to.equal('taken')
@@ -164,7 +164,7 @@ describe('node registry', () => {
     expect((await registry.heartbeat('a', life, 7)).state).to.equal('gone')
   })
 
-  it('restores a deleted row with its old generation, unless the name is taken', async () => {
+  it('restores a deleted row with its old generation, unless the name is taken @slow', async () => {
     const life = await register(node)
     await test.query('delete from nodes')
     expect(await registry.restore(node, life)).to.equal(true)
@@ -174,7 +174,7 @@ describe('node registry', () => {
     expect(await registry.restore(node, life)).to.equal(false)
   })
 
-  it('records a leave with the generation that it ends, and ignores one of an old generation', async () => {
+  it('records a leave with the generation that it ends, and ignores one of an old generation @slow', async () => {
     const old = await register(node)
     const life = await register(node)
     await registry.leave('a', old, 'left')
@@ -193,7 +193,7 @@ describe('node registry', () => {
     expect(await registry.forceLeave('nobody')).to.equal(false)
   })
 
-  it("deletes rows that are expired by the database's clock, and no others", async () => {
+  it("deletes rows that are expired by the database's clock, and no others @slow", async () => {
     const life = await register(node)
     await register({ ...node, name: 'b' })
     await grow('a', '61 seconds')
@@ -210,7 +210,7 @@ describe('node registry', () => {
     expect((await registry.rows()).map(({ name }) => name)).to.deep.equal(['b'])
   })
 
-  it('gives concurrent registrations different generations', async () => {
+  it('gives concurrent registrations different generations @slow', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
     const lives = await Promise.all(names.map((name) => register({ ...node, name })))
     expect(new Set(lives).size).to.equal(20)
@@ -223,7 +223,7 @@ describe('node registry', () => {
   describe('node registry of a copied datastore', () => {
     const credentials = () => registry.credentials('unused')
 
-    it('starts a copied datastore with a new cluster id and secret, and without nodes, once', async () => {
+    it('starts a copied datastore with a new cluster id and secret, and without nodes, once @slow', async () => {
       await registry.settle()
       const original = await registry.credentials('original')
       await register(node)

@@ -294,7 +294,7 @@ describe('TLS transport', () => {
     await lives(a)
   })
 
-  it('closes the oldest unauthenticated connections to make room for a node', async () => {
+  it('closes the oldest unauthenticated connections to make room for a node @slow', async () => {
     const a = await start('a')
     const strangers: Socket[] = []
     for (let i = 0; i < 100; i++) strangers.push(await knock(a.address))
@@ -418,7 +418,7 @@ describe('TLS transport during failures', () => {
     expect(a.transport.counts().peers + b.transport.counts().peers).to.equal(0)
   })
 
-  it('refuses messages to a peer that does not read, and serves other peers', async () => {
+  it('refuses messages to a peer that does not read, and serves other peers @slow', async () => {
     const world = sockets()
     const [a, b, c] = [await startNode(world, 'a'), await startNode(world, 'b'), await startNode(world, 'c')]
     const { proxy, address } = await through(b)
@@ -444,7 +444,7 @@ describe('TLS transport during failures', () => {
     expect(c.heard).to.have.length.greaterThan(taken)
   })
 
-  it('sends a probe before queued messages', async () => {
+  it('sends a probe before queued messages @slow', async () => {
     const world = sockets()
     const [a, b] = [await startNode(world, 'a'), await startNode(world, 'b')]
     const peer = await a.dial(b)

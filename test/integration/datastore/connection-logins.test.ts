@@ -103,7 +103,7 @@ inEachLaneAndModel('connection-based logins', (lane, model) => {
     expect(await anna()).equal('401')
   })
 
-  it('separates connection logins of HTTP/2 clients by their connection', async () => {
+  it('separates connection logins of HTTP/2 clients by their connection @slow', async () => {
     upstream.answer = authenticate('NTLM')
     const [anna, ben] = [await connectHttp2(gateway.tlsPort), await connectHttp2(gateway.tlsPort)]
     for (const authorization of ['NTLM hello', 'NTLM user anna']) await askHttp2(anna, { authorization })

@@ -471,7 +471,7 @@ describe('Postgres database', () => {
     }
   })
 
-  it('ignores environment variables of libpq, except for a password that the settings lack', async () => {
+  it('ignores environment variables of libpq, except for a password that the settings lack @slow', async () => {
     const { host, port, user, password, database } = test
     const variables = {
       PGSSLMODE: 'require',

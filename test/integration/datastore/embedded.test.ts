@@ -94,7 +94,7 @@ describe('embedded Postgres', () => {
 
   const postmaster = () => readPostmaster(join(dir, 'data'))
 
-  it('initialises a database with UTF8 and locale C on first use', async () => {
+  it('initialises a database with UTF8 and locale C on first use @slow', async () => {
     await unused()
     const address = await user().start()
     const [row] = await query(
@@ -106,7 +106,7 @@ describe('embedded Postgres', () => {
     expect(row).to.deep.equal({ name: 'troop', encoding: 'UTF8', collate: 'C', recent: true })
   })
 
-  it('refuses clients without the password, which only the owner can read', async () => {
+  it('refuses clients without the password, which only the owner can read @slow', async () => {
     const address = await user().start()
     expect((await stat(join(dir, 'password'))).mode & 0o777).to.equal(0o600)
     expect(await failure(query({ ...address, password: 'guess' }, 'select 1'))).to.have.property(
@@ -115,7 +115,7 @@ describe('embedded Postgres', () => {
     )
   })
 
-  it("starts Postgres whatever libpq's environment variables say", async () => {
+  it("starts Postgres whatever libpq's environment variables say @slow", async () => {
     process.env.PGSSLMODE = 'require'
     try {
       expect(await user().start()).to.have.property('port')
@@ -124,7 +124,7 @@ describe('embedded Postgres', () => {
     }
   })
 
-  it('listens only on the loopback address', async () => {
+  it('listens only on the loopback address @slow', async () => {
     const address = await user().start()
     const [row] = await query(address, `select current_setting('listen_addresses') as hosts`)
     expect(row).to.deep.equal({ hosts: '127.0.0.1' })
@@ -159,7 +159,7 @@ describe('embedded Postgres', () => {
     expect(await postmaster()).to.equal(undefined)
   })
 
-  it('shares Postgres with users that name its directory by a symbolic link, and keeps it running when one leaves', async () => {
+  it('shares Postgres with users that name its directory by a symbolic link, and keeps it running when one leaves @slow', async () => {
     const [first, second] = [user(), user(silentLogger, join(root, 'link'))]
     const mine = await first.start()
     const before = await postmaster()
@@ -170,7 +170,7 @@ describe('embedded Postgres', () => {
     expect(await query(mine, 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('keeps the pid file of a running server, also if the directory is named by a symbolic link', async () => {
+  it('keeps the pid file of a running server, also if the directory is named by a symbolic link @slow', async () => {
     await user().start()
     await symlink(dir, join(root, 'link'))
     const data = join(root, 'link', 'data')
@@ -179,7 +179,7 @@ describe('embedded Postgres', () => {
     expect((await postmaster())?.state).to.equal('ready')
   })
 
-  it('recognises the pid file of a server with another directory', async () => {
+  it('recognises the pid file of a server with another directory @slow', async () => {
     await user().start()
     const copy = join(root, 'copy')
     await mkdir(copy)
@@ -200,7 +200,7 @@ describe('embedded Postgres', () => {
     }
   })
 
-  it('keeps data, password and port over a restart', async () => {
+  it('keeps data, password and port over a restart @slow', async () => {
     const first = user()
     const before = await first.start()
     await query(before, 'create table kept (); insert into kept default values')
@@ -210,7 +210,7 @@ describe('embedded Postgres', () => {
     expect(await query(after, 'select count(*)::int as rows from kept')).to.deep.equal([{ rows: 1 }])
   })
 
-  it('takes another port if its own is in use', async () => {
+  it('takes another port if its own is in use @slow', async () => {
     const first = user()
     const before = await first.start()
     await first.stop()
@@ -234,7 +234,7 @@ describe('embedded Postgres', () => {
     expect(left.filter((name) => name.startsWith('data-incomplete-'))).to.have.length(1)
   })
 
-  it('refuses data of another major version of Postgres, and names both versions', async () => {
+  it('refuses data of another major version of Postgres, and names both versions @slow', async () => {
     const server = await openServer()
     await server.initialise()
     await writeFile(join(dir, 'data', 'PG_VERSION'), '9\n')
@@ -262,7 +262,7 @@ describe('embedded Postgres', () => {
     expect(await query(address, 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
 
-  it('starts Postgres over a pid file of a zombie process, as in containers', async () => {
+  it('starts Postgres over a pid file of a zombie process, as in containers @slow', async () => {
     const account = await serverAccount()
     // Ends after its shell has become a program that does not reap it.
     const script = 'sleep 0.1 & echo $!; exec sleep 60'
@@ -284,7 +284,7 @@ describe('embedded Postgres', () => {
     ])
   })
 
-  it('keeps the lock while a process of a killed server lives', async function () {
+  it('keeps the lock while a process of a killed server lives @slow', async function () {
     requireProgram(this, 'flock')
     const server = await openServer()
     const client = new pg.Client({ ...(await server.address(await server.start())), database: 'postgres' })
@@ -299,7 +299,7 @@ describe('embedded Postgres', () => {
     await until(async () => !(await lockHolder(serverLockIn(dir))))
   })
 
-  it('starts Postgres in a directory that Kubernetes has made group-accessible', async () => {
+  it('starts Postgres in a directory that Kubernetes has made group-accessible @slow', async () => {
     await chmod(join(dir, 'data'), 0o2770)
     expect(await query(await user().start(), 'select 1 as one')).to.deep.equal([{ one: 1 }])
   })
@@ -366,7 +366,7 @@ describe('embedded Postgres', () => {
       await user().start()
     })
 
-    it('stops a recovering server, and removes its lock', async () => {
+    it('stops a recovering server, and removes its lock @slow', async () => {
       await (await openServer()).initialise()
       await recoverForever()
       const stopping = new AbortController()
@@ -378,7 +378,7 @@ describe('embedded Postgres', () => {
       expect(await readdir(dir)).to.not.include('lock')
     })
 
-    it("stops waiting for another process that starts the server, and keeps that one's lock", async () => {
+    it("stops waiting for another process that starts the server, and keeps that one's lock @slow", async () => {
       await unused()
       await mkdir(dir)
       const lock = await PidLockFile.acquire(join(dir, 'lock'), systemRandom)
@@ -396,7 +396,7 @@ describe('embedded Postgres', () => {
       await lock?.release()
     })
 
-    it('stops a server that became ready meanwhile and has no other user', async () => {
+    it('stops a server that became ready meanwhile and has no other user @slow', async () => {
       const stopping = new AbortController()
       const mine = user()
       const starting = mine.start(stopping.signal).catch(codeOf)
@@ -470,7 +470,7 @@ describe('embedded Postgres', () => {
       expect(await defaultEmbeddedDir(home, shared)).to.equal(shared)
     })
 
-    it('runs as an unprivileged account', async () => {
+    it('runs as an unprivileged account @slow', async () => {
       await user().start()
       const { pid } = (await postmaster()) ?? expect.fail('no server')
       const status = await readFile(`/proc/${pid}/status`, 'utf8')
@@ -479,7 +479,7 @@ describe('embedded Postgres', () => {
       expect(Number(ids?.[2])).to.not.equal(0)
     })
 
-    it("refuses a directory that this account can't reach, and names the blocking directory and the remedy", async () => {
+    it("refuses a directory that this account can't reach, and names the blocking directory and the remedy @slow", async () => {
       await unused()
       await chmod(root, 0o700)
       const error = await failure(user().start())
@@ -500,7 +500,7 @@ describe('embedded Postgres', () => {
     })
   })
 
-  it('creates the library links that an install script would create', async () => {
+  it('creates the library links that an install script would create @slow', async () => {
     const shipped = await shippedBinaries(process.platform, process.arch)
     const native = join(root, 'native')
     await cp(join(shipped.native, 'pg-symlinks.json'), join(native, 'pg-symlinks.json'))

@@ -62,7 +62,7 @@ describe('the gate of the datastore', () => {
     })
   }
 
-  it('reads no table that a restore has just replaced', async () => {
+  it('reads no table that a restore has just replaced @slow', async () => {
     expect(await read()).to.equal('done')
     await owned.query('alter table events rename to former; create table events as select * from former')
     expect(await read()).to.include('datastore-away incomplete')
@@ -74,7 +74,7 @@ describe('the gate of the datastore', () => {
     await until(async () => (await read()).includes('incomplete'))
   })
 
-  it('refuses a commit if the trigger was disabled after the transaction began', async () => {
+  it('refuses a commit if the trigger was disabled after the transaction began @slow', async () => {
     const writing = database.transaction(
       async (trx) => {
         await owned.query('alter table consumers disable trigger log_change')
@@ -128,14 +128,14 @@ describe('the gate of the datastore', () => {
     })
   })
 
-  it('opens again when the part is back, and asks for one reload', async () => {
+  it('opens again when the part is back, and asks for one reload @slow', async () => {
     await owned.query('alter table consumers disable trigger log_change')
     expect(await write()).to.include('incomplete')
     await owned.query('alter table consumers enable trigger log_change')
     expect([await write(), await read(), mended]).to.deep.equal(['done', 'done', 1])
   })
 
-  it('lets statements pass while users add and drop objects of their own', async () => {
+  it('lets statements pass while users add and drop objects of their own @slow', async () => {
     expect(await read()).to.equal('done')
     await owned.query(`
       create function audit() returns trigger language plpgsql as 'begin return null; end';
@@ -145,13 +145,13 @@ describe('the gate of the datastore', () => {
     expect([await read(), mended]).to.deep.equal(['done', 0])
   })
 
-  it('passes on the error of a statement that is wrong by itself', async () => {
+  it('passes on the error of a statement that is wrong by itself @slow', async () => {
     const outcome = await describeOutcome(sql`select from absent`.execute(database.primary))
     expect(outcome).to.include('datastore-error').and.include('"absent" does not exist')
     expect(await read()).to.equal('done')
   })
 
-  it('names a locked table', async () => {
+  it('names a locked table @slow', async () => {
     const sleeper = `from pg_stat_activity where wait_event = 'PgSleep' and datname = current_database()`
     const locking = owned.query('lock table gateway_acls; select pg_sleep(600)').catch(() => undefined)
     await until(async () => (await owned.query(`select ${sleeper}`)).length > 0)
@@ -182,7 +182,7 @@ describe('the gate of the datastore', () => {
     }
   })
 
-  it('migrates a whole datastore of 0.3.0, but no half-restored one', async () => {
+  it('migrates a whole datastore of 0.3.0, but no half-restored one @slow', async () => {
     await owned.query(
       `drop table datastore_parts; delete from migrations_core_datastore where name like '0004%'`,
     )
@@ -206,7 +206,7 @@ describe('the gate of the datastore', () => {
       expect(await read()).to.equal('done')
     })
 
-    it('takes another cluster only once it has an API or a route', async () => {
+    it('takes another cluster only once it has an API or a route @slow', async () => {
       await owned.query(`insert into consumers (username) values ('bob')`)
       expect(await read()).to.include('datastore-away other-cluster')
       await owned.query(
@@ -215,7 +215,7 @@ describe('the gate of the datastore', () => {
       expect(await read()).to.equal('done')
     })
 
-    it('creates neither schema nor tables until a person agrees', async () => {
+    it('creates neither schema nor tables until a person agrees @slow', async () => {
       await owned.query('drop schema public cascade; create schema public')
       expect(await migrate()).to.include('datastore-away no-tables')
       expect(await owned.query(`select from pg_tables where schemaname = 'public'`)).to.deep.equal([])

@@ -72,7 +72,7 @@ describe('the indexes of the log', () => {
     expect(await lacksLogIndex(database.primary)).to.equal(false)
   })
 
-  it('are built by one of several nodes, while writes go on', async () => {
+  it('are built by one of several nodes, while writes go on @slow', async () => {
     await test.query('drop index events_subjects')
     await beginDump()
     const built: string[] = []
@@ -104,7 +104,7 @@ describe('the indexes of the log', () => {
     expect(await definitions()).to.deep.equal(before)
   })
 
-  it('do not hold up the stop of a node', async () => {
+  it('do not hold up the stop of a node @slow', async () => {
     await test.query('drop index events_subjects')
     await beginDump()
     const stopping = new AbortController()
@@ -114,7 +114,7 @@ describe('the indexes of the log', () => {
     expect(await build).to.equal('stopped')
   })
 
-  it('are named as the reason if a search takes too long without them', async () => {
+  it('are named as the reason if a search takes too long without them @slow', async () => {
     const hasty = openDatabase(test, { queryTimeoutMs: 300 })
     const search = () => new ChangeLog(hasty).select(sql`select pg_sleep(60)`).catch(({ code }) => code)
     const withIndex = await search()

@@ -87,28 +87,28 @@ describe('database migrations', () => {
     expect(names(await list(ranks))).to.deep.equal({ core: coreNames, 'api-ranks': ['0001_ranks'] })
   })
 
-  it('runs no migration twice [contract 134]', async () => {
+  it('runs no migration twice [contract 134] @slow', async () => {
     await up(ranks)
     const head = await headOf(owned)
     expect(await up(ranks)).to.deep.equal([])
     expect(await headOf(owned)).to.equal(head)
   })
 
-  it('lists pending migrations without a change to the database [contract 135]', async () => {
+  it('lists pending migrations without a change to the database [contract 135] @slow', async () => {
     const [core, plugin] = await list(ranks)
     expect(core).to.deep.equal({ module: 'core', executed: [], pending: coreNames })
     expect(plugin).to.deep.equal({ module: 'api-ranks', executed: [], pending: ['0001_ranks'] })
     expect(await tables(owned)).to.deep.equal([])
   })
 
-  it('reports a missing database [contract 135]', async () => {
+  it('reports a missing database [contract 135] @slow', async () => {
     const nowhere = open('no_such_database')
     const error = await failure(listMigrations(nowhere, [coreModule]))
     await nowhere.destroy()
     expect(String(error)).to.include('database "no_such_database" does not exist')
   })
 
-  it('lists migrations with their time, also those of modules that are no longer installed', async () => {
+  it('lists migrations with their time, also those of modules that are no longer installed @slow', async () => {
     await up(ranks)
     const listed = await listMigrations(db, [coreModule])
     expect(names(listed)).to.have.property('api-ranks').that.deep.equals(['0001_ranks'])
@@ -122,7 +122,7 @@ describe('database migrations', () => {
     expect(await up(later)).to.deep.equal([{ module: 'api-ranks', migration: '0002_more' }])
   })
 
-  it('ends the migrations of a module with a reset event in the same transaction, so that running nodes reload', async () => {
+  it('ends the migrations of a module with a reset event in the same transaction, so that running nodes reload @slow', async () => {
     await up()
     const before = await headOf(owned)
     await up(ranks)
@@ -130,7 +130,7 @@ describe('database migrations', () => {
     expect(events.map(({ body }) => [body.entity, body.operation])).to.deep.equal([['log', 'reset']])
   })
 
-  it('runs migrations once when two nodes start at the same time', async () => {
+  it('runs migrations once when two nodes start at the same time @slow', async () => {
     const other = open()
     const runs = await Promise.all([
       up(ranks),
@@ -142,7 +142,7 @@ describe('database migrations', () => {
     expect(names(await list(ranks))).to.deep.equal({ core: coreNames, 'api-ranks': ['0001_ranks'] })
   })
 
-  it('waits for the session lock of a released version, and names its holder once', async () => {
+  it('waits for the session lock of a released version, and names its holder once @slow', async () => {
     const old = new pg.Client({ ...owned, application_name: 'troop' })
     await old.connect()
     const { rows } = await old.query(`select pg_backend_pid() as pid, pg_advisory_lock(${lockKey})`)
@@ -157,7 +157,7 @@ describe('database migrations', () => {
     expect(holders).to.deep.equal([`${rows[0].pid} (troop)`])
   })
 
-  it('keeps a released version from its session lock during a migration', async () => {
+  it('keeps a released version from its session lock during a migration @slow', async () => {
     const answers: unknown[] = []
     const tryLock = async () => {
       answers.push(...(await owned.query(`select pg_try_advisory_lock(${lockKey}) as got`)))
@@ -166,7 +166,7 @@ describe('database migrations', () => {
     expect(answers).to.deep.equal([{ got: false }])
   })
 
-  it("stops waiting for another node's migrations after an abort, and changes nothing", async () => {
+  it("stops waiting for another node's migrations after an abort, and changes nothing @slow", async () => {
     const other = new pg.Client({ ...owned })
     await other.connect()
     await other.query(`select pg_advisory_lock(${lockKey})`)
@@ -182,7 +182,7 @@ describe('database migrations', () => {
     expect(await up()).to.have.length(coreNames.length)
   })
 
-  it('stops at the first failing migration, names it, and rolls back its module', async () => {
+  it('stops at the first failing migration, names it, and rolls back its module @slow', async () => {
     const error = await failure(up(failing, ranks))
     expect(error).to.have.property('code', 'migration-failed')
     expect(String(error)).to.match(/0002_broken of broken failed: .*no_such_function/)
@@ -192,13 +192,13 @@ describe('database migrations', () => {
       .and.not.include('half_made')
   })
 
-  it('continues migrations after a failure was corrected', async () => {
+  it('continues migrations after a failure was corrected @slow', async () => {
     await failure(up(failing))
     const mended = { name: 'broken', migrations: { '0001_fine': ranks.migrations['0001_ranks'] as never } }
     expect(await up(mended)).to.deep.equal([{ module: 'broken', migration: '0001_fine' }])
   })
 
-  it('accepts records of a newer version, and runs pending migrations beside them', async () => {
+  it('accepts records of a newer version, and runs pending migrations beside them @slow', async () => {
     await up(later)
     await owned.query(`insert into migrations_core values ('requires-0.0.9', now()), ('9999_newer', now())`)
     expect(await up(ranks)).to.deep.equal([])
@@ -211,7 +211,7 @@ describe('database migrations', () => {
     ])
   })
 
-  it('refuses a datastore that requires a newer version before it changes anything', async () => {
+  it('refuses a datastore that requires a newer version before it changes anything @slow', async () => {
     await up()
     await owned.query(`insert into migrations_core values ('requires-99.10.0', now())`)
     const head = await headOf(owned)
@@ -239,7 +239,7 @@ describe('database migrations', () => {
   })
 
   for (const schema of ['Gateway', 'My-App.eu', 's'.repeat(57)]) {
-    it(`migrates and resets schema ${schema}`, async () => {
+    it(`migrates and resets schema ${schema} @slow`, async () => {
       await owned.query(`create schema "${schema}"`)
       const there = open(owned.database, `-c search_path="${schema}"`)
       expect(await migrateUp(there, [coreModule, ranks], systemClock)).to.have.length(coreNames.length + 1)
@@ -287,7 +287,7 @@ describe('database migrations', () => {
     expect(error).to.have.property('constraint', 'apis_request_host_key')
   })
 
-  it('reports why a schema is unusable for migrations, and the remedy', async () => {
+  it('reports why a schema is unusable for migrations, and the remedy @slow', async () => {
     const long = 's'.repeat(58)
     await owned.query(`create schema ${long}; create role guest; grant usage on schema public to guest`)
     const refused = async (options: string) => {
@@ -306,7 +306,7 @@ describe('database migrations', () => {
     )
   })
 
-  it('runs migrations under any default isolation level', async () => {
+  it('runs migrations under any default isolation level @slow', async () => {
     await owned.query(`alter database ${owned.database} set default_transaction_isolation = 'serializable'`)
     await db.destroy()
     db = open()
@@ -314,7 +314,7 @@ describe('database migrations', () => {
   })
 
   describe('database reset', () => {
-    it("drops all of Troop's objects in a reset, also those of plugins that are no longer installed", async () => {
+    it("drops all of Troop's objects in a reset, also those of plugins that are no longer installed @slow", async () => {
       await up(ranks)
       await resetDatabase(db, systemClock)
       expect(await tables(owned)).to.deep.equal([])
@@ -322,7 +322,7 @@ describe('database migrations', () => {
       expect(await up()).to.have.length(coreNames.length)
     })
 
-    it('resets a database after a failed migration', async () => {
+    it('resets a database after a failed migration @slow', async () => {
       await failure(up(failing))
       await resetDatabase(db, systemClock)
       expect(await tables(owned)).to.deep.equal([])
@@ -333,7 +333,7 @@ describe('database migrations', () => {
       expect(await tables(owned)).to.deep.equal([])
     })
 
-    it('keeps foreign objects in a reset', async () => {
+    it('keeps foreign objects in a reset @slow', async () => {
       await owned.query('create table theirs (id int primary key)')
       await owned.query('create function their_number() returns int language sql return 1')
       await up(ranks)
@@ -343,7 +343,7 @@ describe('database migrations', () => {
       expect(await routines(owned)).to.deep.equal(['their_number'])
     })
 
-    it("drops nothing if a restore has lost the comments that mark Troop's tables", async () => {
+    it("drops nothing if a restore has lost the comments that mark Troop's tables @slow", async () => {
       await up()
       await owned.query(`delete from pg_description where description like 'troop: %'`)
       const before = await tables(owned)
@@ -353,7 +353,7 @@ describe('database migrations', () => {
       expect(await up()).to.deep.equal([])
     })
 
-    it('drops nothing if a foreign object depends on a table, and names that object', async () => {
+    it('drops nothing if a foreign object depends on a table, and names that object @slow', async () => {
       await up()
       await owned.query('create view their_view as select name from apis')
       const error = await failure(resetDatabase(db, systemClock))
@@ -365,7 +365,7 @@ describe('database migrations', () => {
     })
   })
 
-  it('refuses Postgres versions before 15', async () => {
+  it('refuses Postgres versions before 15 @slow', async () => {
     await requirePostgres15(db)
     // A setting of the session hides the real one from a query that names no schema.
     await owned.query(`create function public.current_setting(text) returns text language sql
@@ -378,7 +378,7 @@ describe('database migrations', () => {
     expect(error).to.have.property('hint').that.includes('KONG_PG_HOST').and.includes('new volume')
   })
 
-  it('opens a session despite an unknown setting only if the version will be refused', async () => {
+  it('opens a session despite an unknown setting only if the version will be refused @slow', async () => {
     await owned.query(`create function public.current_setting(text) returns text language sql return '90504'`)
     const connect = async (options: string) => {
       const { host, port, user, password, database } = owned

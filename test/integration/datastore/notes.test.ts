@@ -44,7 +44,7 @@ describe('the notes of a datastore', () => {
     expect(await test.query('select position from events'), 'a repeated note').to.deep.equal(events)
   })
 
-  it('keeps a node without routes from being ready until it has read them', async () => {
+  it('keeps a node without routes from being ready until it has read them @slow', async () => {
     let hasRoutes = false
     const expected = new ExpectedConfiguration({
       notes: postgresNotes(database),
@@ -69,7 +69,7 @@ describe('the notes of a datastore', () => {
     }
   })
 
-  it('replaces the table that a restore has left, and gives it the grants of the others', async () => {
+  it('replaces the table that a restore has left, and gives it the grants of the others @slow', async () => {
     await noteExpectation(database.primary, 'import-refused')
     await test.query('grant select, insert on nodes to pg_monitor')
     await up(database.primary as never)

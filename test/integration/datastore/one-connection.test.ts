@@ -101,7 +101,7 @@ describe('one connection of a node', () => {
     await Promise.all(calls)
   })
 
-  it('sends a heartbeat and a read of the head ahead of a full queue of statements', async () => {
+  it('sends a heartbeat and a read of the head ahead of a full queue of statements @slow', async () => {
     await listen(1)
     const commit = await hold()
     let answered = 0

@@ -78,7 +78,7 @@ describe('nodes that are too old for some rows', () => {
     await add('a')
   })
 
-  it('prevent them in bulk writes too', async () => {
+  it('prevent them in bulk writes too @slow', async () => {
     const change = { entity: consumers, after: { id: systemRandom.uuid(), created_at: 1, updated_at: 1 } }
     const write = (changes: readonly RowChange[]) => store.write(null, (rows) => rows.writeAll(changes, 0))
     await register('old', '0.1.0')
@@ -110,7 +110,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.1.0')
   })
 
-  it('are told apart under the lock of the log', async () => {
+  it('are told apart under the lock of the log @slow', async () => {
     await add('a')
     await Promise.all([remove('a'), add('b'), add('c')])
     expect(await requirements()).to.deep.equal(['requires-0.2.0'])
@@ -118,7 +118,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
-  it('prevent a vault of the kind fs, but no other vault with that prefix', async () => {
+  it('prevent a vault of the kind fs, but no other vault with that prefix @slow', async () => {
     const addVault = (name: string, prefix: string) =>
       owned.query(`insert into gateway_vaults (name, prefix, config) values ($1, $2, '{}')`, [name, prefix])
     await register('old', '0.4.0')
@@ -144,7 +144,7 @@ describe('nodes that are too old for some rows', () => {
     const isRequired = async () => (await requirements()).includes('requires-0.3.0')
     beforeEach(() => add('a'))
 
-    it('prevent a row that has one or gets one, unless the row does not use its secret', async () => {
+    it('prevent a row that has one or gets one, unless the row does not use its secret @slow', async () => {
       await register('old', '0.2.0')
       const message =
         'nodes with a version before 0.3.0 cannot serve a vault reference as the secret of gateway_jwt_secrets: old'
@@ -156,7 +156,7 @@ describe('nodes that are too old for some rows', () => {
       expect(await isRequired()).to.equal(false)
     })
 
-    it('prevent such a row in a bulk write, which also releases them', async () => {
+    it('prevent such a row in a bulk write, which also releases them @slow', async () => {
       const entity = storedEntities.find(({ name }) => name === 'gateway_hmacauth_credentials') as Table
       const [{ id: consumer } = {}] = await owned.query('select id from gateway_consumers')
       const plain = {
@@ -190,7 +190,7 @@ describe('nodes that are too old for some rows', () => {
       expect(await isRequired()).to.equal(false)
     })
 
-    it('may register again once the last one is replaced', async () => {
+    it('may register again once the last one is replaced @slow', async () => {
       await addSecret(reference)
       await addSecret('{vault://env/b}')
       await change(`secret = 'plain' where secret = '${reference}'`)
@@ -199,7 +199,7 @@ describe('nodes that are too old for some rows', () => {
       await register('old', '0.2.0')
     })
 
-    it('are released for both versions by one deletion', async () => {
+    it('are released for both versions by one deletion @slow', async () => {
       await addSecret(reference)
       expect(await requirements()).to.have.members(['requires-0.2.0', 'requires-0.3.0'])
       await remove('a')
@@ -219,7 +219,7 @@ describe('nodes that are too old for some rows', () => {
     'zipkin',
     'acme',
   ])
-    it(`prevent the plugin ${plugin}, and may return when its last row is gone`, async () => {
+    it(`prevent the plugin ${plugin}, and may return when its last row is gone @slow`, async () => {
       const addPlugin = (name: string) =>
         owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, '{}', '[]')`, [name])
       const rename = (name: string) => owned.query('update gateway_plugins set name = $1', [name])
@@ -237,7 +237,7 @@ describe('nodes that are too old for some rows', () => {
       }
     })
 
-  it('prevent a field of openid-connect that 0.3.0 would ignore, unless it has its default', async () => {
+  it('prevent a field of openid-connect that 0.3.0 would ignore, unless it has its default @slow', async () => {
     const add = (config: object) =>
       owned.query(
         `insert into gateway_plugins (name, config, protocols) values ('openid-connect', $1, '[]')`,
@@ -250,7 +250,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.not.include('requires-0.4.0')
   })
 
-  it("prevent forward-auth only if it asks with the client's method", async () => {
+  it("prevent forward-auth only if it asks with the client's method @slow", async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve forward-auth with preserve_method: old'
     await register('old', '0.3.0')
@@ -266,7 +266,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.not.include('requires-0.4.0')
   })
 
-  it('prevent a consumer group, until the last one is gone', async () => {
+  it('prevent a consumer group, until the last one is gone @slow', async () => {
     const insert = `insert into gateway_consumer_groups (name) values ('gold')`
     await register('old', '0.3.0')
     for (const write of [insert, `set local troop.bulk = on; ${insert}`])
@@ -279,7 +279,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal([])
   })
 
-  it('prevent a standby target, until the last one is gone', async () => {
+  it('prevent a standby target, until the last one is gone @slow', async () => {
     await register('old', '0.4.0')
     await owned.query(`insert into gateway_upstreams (name, slots, healthchecks) values ('pool', 10, '{}')`)
     const insert = (failover: boolean) => `insert into gateway_targets (upstream, target, weight, failover)
@@ -296,7 +296,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.4.0')
   })
 
-  it('prevent the shipped limit-conn, but not a custom plugin of that name', async () => {
+  it('prevent the shipped limit-conn, but not a custom plugin of that name @slow', async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin limit-conn: old'
     await register('old', '0.3.0')
@@ -322,7 +322,7 @@ describe('nodes that are too old for some rows', () => {
     })
   })
 
-  it('prevent the shipped rate-limiting-advanced, but not a custom plugin of that name', async () => {
+  it('prevent the shipped rate-limiting-advanced, but not a custom plugin of that name @slow', async () => {
     const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin rate-limiting-advanced: old'
     await register('old', '0.3.0')
@@ -337,7 +337,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.include('requires-0.4.0')
   })
 
-  it('prevent the shipped compression, but not a custom plugin of that name', async () => {
+  it('prevent the shipped compression, but not a custom plugin of that name @slow', async () => {
     const write = () =>
       owned.query('update gateway_plugins set config = $1', [completeConfig(compression, {})])
     const message = 'nodes with a version before 0.4.0 cannot serve the plugin compression: old'
@@ -351,7 +351,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.include('requires-0.4.0')
   })
 
-  it('do not prevent a stream route, which 0.2.0 stores too and has no port for', async () => {
+  it('do not prevent a stream route, which 0.2.0 stores too and has no port for @slow', async () => {
     await register('old', '0.2.0')
     const routes = storedEntities.find(({ name }) => name === 'gateway_routes') as Table
     const route = { protocols: ['tcp'], destinations: [{ port: 5432 }] }
@@ -359,7 +359,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await requirements()).to.deep.equal(['requires-0.2.0'])
   })
 
-  it('prevent a route that has or gets an expression, and may register once the last one is gone', async () => {
+  it('prevent a route that has or gets an expression, and may register once the last one is gone @slow', async () => {
     const addRoute = (expression: string | null) =>
       owned.query(`insert into gateway_routes (protocols, expression) values ('["http"]', $1)`, [expression])
     const setExpression = (expression: string | null) =>
@@ -380,7 +380,7 @@ describe('nodes that are too old for some rows', () => {
     await register('old', '0.2.0')
   })
 
-  it('prevent templates and custom fields that need Lua, and no others', async () => {
+  it('prevent templates and custom fields that need Lua, and no others @slow', async () => {
     await register('old', '0.2.0')
     const isRefused = async (name: string, config: Row) => {
       const insert = `insert into gateway_plugins (name, config, protocols) values ($1, $2, '[]')`
@@ -400,7 +400,7 @@ describe('nodes that are too old for some rows', () => {
     expect(await isRefused('request-transformer', { replace: { uri: null } })).to.equal(false)
   })
 
-  it('are kept away by a record that is no migration', async () => {
+  it('are kept away by a record that is no migration @slow', async () => {
     await add('a')
     const listed = await listMigrations(database.primary, ownModules)
     expect(listed.flatMap(({ executed }) => executed.map(({ name }) => name)).join()).to.not.include(

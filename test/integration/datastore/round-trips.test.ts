@@ -200,7 +200,7 @@ describe('round trips to Postgres', () => {
       expect(await find('gateway_acls_consumer', id)).to.deep.equal([])
     })
 
-    it('leaves a long list to a lookup of its own', async () => {
+    it('leaves a long list to a lookup of its own @slow', async () => {
       const id = await insertCaller('fay')
       await test.query(
         `insert into gateway_acls (id, consumer, "group")
@@ -248,7 +248,7 @@ describe('round trips to Postgres', () => {
       })
     }
 
-    it('is ten at most for 30 entities that are created, changed, unchanged or deleted', async () => {
+    it('is ten at most for 30 entities that are created, changed, unchanged or deleted @slow', async () => {
       expect(await countApply(fileOf(5, 10), 'saved')).to.be.at.most(10)
       expect(await countApply(fileOf(1, 10), 'saved')).to.be.at.most(10)
       expect(await countApply(fileOf(1, 10), 'unchanged')).to.be.at.most(10)

@@ -104,7 +104,7 @@ describeWithKeyring('Postgres store', (keys) => {
     expect(found.value).to.deep.equal([row])
   })
 
-  it("returns the position of a write's event, under concurrent writers", async () => {
+  it("returns the position of a write's event, under concurrent writers @slow", async () => {
     const written = await Promise.all(
       Array.from({ length: 40 }, (_, i) => insertRow(store, consumer, { username: `w${i}` }, `actor-${i}`)),
     )
@@ -210,7 +210,7 @@ describeWithKeyring('Postgres store', (keys) => {
       expect((await failure(updateRow(store, api, { name: 'a' }, refuse))).message).to.equal('not like this')
     })
 
-    it('applies concurrent updates one after the other', async () => {
+    it('applies concurrent updates one after the other @slow', async () => {
       await addApi({ upstream_url: 'http://up/' })
       const append = (current: Row) => ({ ...current, upstream_url: `${current.upstream_url}x` })
       await Promise.all(Array.from({ length: 20 }, () => updateRow(store, api, { name: 'a' }, append)))
@@ -327,7 +327,7 @@ describeWithKeyring('Postgres store', (keys) => {
       expect(await readAll(store, api)).to.deep.equal({ value: [], stamp })
     })
 
-    it('reads a whole table from one snapshot, however many pages it has', async () => {
+    it('reads a whole table from one snapshot, however many pages it has @slow', async () => {
       await test.query(`insert into apis (name, request_path, upstream_url)
         select 'api ' || n, '/' || n, 'http://up' from generate_series(1, 1000) n`)
       const { row, stamp } = await addApi()
@@ -489,7 +489,7 @@ describeWithKeyring('Postgres store', (keys) => {
       await removeRow(store, api, { id: row.id as string })
     })
 
-    it('finds the rows of many keys, and no others, with one stamp', async () => {
+    it('finds the rows of many keys, and no others, with one stamp @slow', async () => {
       const [a, b, c] = await Promise.all(
         ['a', 'b', 'c'].map((name) => addApi({ name, request_path: `/${name}` })),
       )
@@ -526,7 +526,7 @@ describeWithKeyring('Postgres store', (keys) => {
       expect(await store.find(consumer, byName, [['u\0'], ['v']], 'primary')).to.deep.equal(nothing)
     })
 
-    it('finds rows of many keys exactly as new as their stamp, while the keys change', async () => {
+    it('finds rows of many keys exactly as new as their stamp, while the keys change @slow', async () => {
       const { row, stamp } = (await addApi({ name: 'n0' })) as SingleWrite
       const names = Array.from({ length: 40 }, (_, i) => `n${i}`)
       const byName = { prefix: 'names', by: ['name'] }

@@ -61,7 +61,7 @@ describe('events of bulk writes', () => {
     expect(await test.query('select from gateway_changes')).to.deep.equal([])
   })
 
-  it('print all types of columns as jsonb does', async () => {
+  it('print all types of columns as jsonb does @slow', async () => {
     const make = [
       `insert into gateway_upstreams (id, created_at, updated_at, name, slots, healthchecks, use_srv_name)
        values (${first}, 1, 1, 'u', 10, '{"active": {}}', true)`,
@@ -74,13 +74,13 @@ describe('events of bulk writes', () => {
     for (const at of [0, 1]) expect(bulk[at]).to.have.deep.members(single[at] as object[])
   })
 
-  it('name both rows if an id changes', async () => {
+  it('name both rows if an id changes @slow', async () => {
     await write('on', `insert into gateway_consumers (id, username) values (${first}, 'a'), (${second}, 'b')`)
     const changes = await write('on', `update gateway_consumers set id = ${third} where username = 'a'`)
     expect(changes.map(({ operation }) => operation)).to.have.members(['create', 'delete'])
   })
 
-  it('keep their order among those of single rows', async () => {
+  it('keep their order among those of single rows @slow', async () => {
     const changes = await write(
       'on',
       `insert into gateway_consumers (username) values ('a')`,
@@ -90,7 +90,7 @@ describe('events of bulk writes', () => {
     expect(changes.map(({ new: row }) => row.username)).to.deep.equal(['a', 'b', 'c'])
   })
 
-  it('are complete if the constraints become immediate in between', async () => {
+  it('are complete if the constraints become immediate in between @slow', async () => {
     const changes = await write(
       'on',
       `insert into gateway_consumers (username) values ('a')`,

@@ -46,7 +46,7 @@ describe('log history', () => {
     expect({ until, firstKept }).to.deep.equal({ until: base + 2, firstKept: 0 })
   })
 
-  it('continues after a position, and returns the digest there', async () => {
+  it('continues after a position, and returns the digest there @slow', async () => {
     await addConsumers('a', 'b', 'c')
     const all = await read({})
     const page = await read({ after: base + 1, size: 1 })
@@ -57,7 +57,7 @@ describe('log history', () => {
     expect(after).to.deep.include({ events: [], until: base + 9, digest: null })
   })
 
-  it('finds events of a table and operation within a search limit', async () => {
+  it('finds events of a table and operation within a search limit @slow', async () => {
     // Named so that the text of every body has the words that are looked for.
     await addConsumers('apis', 'update')
     await test.query(
@@ -74,7 +74,7 @@ describe('log history', () => {
     expect((await read({ after: base + 4, entity: 'apis' }, limits)).until).to.equal(base + 5)
   })
 
-  it('returns pages of bounded size with at least one event', async () => {
+  it('returns pages of bounded size with at least one event @slow', async () => {
     await addConsumers('a'.repeat(1000), 'b'.repeat(1000), 'c'.repeat(10_000), 'd')
     const limits = { searchedMax: 1000, pageBytes: 3000 }
     const page = await read({ after: base }, limits)
@@ -84,7 +84,7 @@ describe('log history', () => {
     expect(await positions({ after: base + 3 }, limits)).to.deep.equal([4])
   })
 
-  it('starts with the oldest event that was not pruned', async () => {
+  it('starts with the oldest event that was not pruned @slow', async () => {
     await addConsumers('a', 'b', 'c')
     await test.query('delete from events where position < $1', [base + 2])
     const page = await read({ size: 1 })

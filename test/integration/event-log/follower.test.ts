@@ -50,7 +50,7 @@ describe('log follower on Postgres', () => {
     expect(node.subscriber.changes()).to.deep.equal(['create consumers'])
   })
 
-  it('reads its own write after applying it', async () => {
+  it('reads its own write after applying it @slow', async () => {
     node = await startNode(test, { heartbeatIntervalMs: 3_600_000 })
     const { stamp } = await node.database.transaction(
       (trx) =>
@@ -64,7 +64,7 @@ describe('log follower on Postgres', () => {
     expect(node.follower.applied()).to.deep.equal(stamp)
   })
 
-  it('reloads if the end of the log was lost', async () => {
+  it('reloads if the end of the log was lost @slow', async () => {
     node = await startNode(test)
     await insert(test, 'kept')
     await insert(test, 'lost')
@@ -77,7 +77,7 @@ describe('log follower on Postgres', () => {
     expect(node.subscriber.loads).to.deep.equal(['start', 'other-history'])
   })
 
-  it('reloads if the log has another event at the same position', async () => {
+  it('reloads if the log has another event at the same position @slow', async () => {
     node = await startNode(test)
     await insert(test, 'one')
     await atHead(node, test)
@@ -90,7 +90,7 @@ describe('log follower on Postgres', () => {
     expect(node.subscriber.loads).to.deep.equal(['start', 'other-history'])
   })
 
-  it('reloads after a reset event, at its position or later', async () => {
+  it('reloads after a reset event, at its position or later @slow', async () => {
     node = await startNode(test)
     await test.query(`select append_event('log', 'reset', null, null, 1)`)
     await atHead(node, test)

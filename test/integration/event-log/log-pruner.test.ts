@@ -93,7 +93,7 @@ describe('log pruner', () => {
     expect(await log.prune({ ...everything, keepDays: 88.5 }, stepEvents)).to.equal(1)
   })
 
-  it('keeps an old event behind a younger one', async () => {
+  it('keeps an old event behind a younger one @slow', async () => {
     await write(...ones(4))
     await grow([...Array(start + 1).keys(), start + 2, start + 3], '91 days')
     await log.prune(everything, stepEvents)
@@ -107,14 +107,14 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 7, start + 8, start + 9, start + 10])
   })
 
-  it('deletes nothing if keepEvents exceeds the number of events', async () => {
+  it('deletes nothing if keepEvents exceeds the number of events @slow', async () => {
     await write(...ones(3))
     await grow([0, 1], '20 years')
     for (const most of [1e15, 1e300])
       expect(await log.prune({ keepDays: most, keepEvents: most }, stepEvents)).to.equal(0)
   })
 
-  it('keeps the newest event, even with keepEvents 0', async () => {
+  it('keeps the newest event, even with keepEvents 0 @slow', async () => {
     await write(...ones(3))
     await grow(await positions(), '91 days')
     await log.prune(nothing, stepEvents)
@@ -123,7 +123,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 3, start + 4])
   })
 
-  it('keeps events that a registered node has not applied, and the last one that it has', async () => {
+  it('keeps events that a registered node has not applied, and the last one that it has @slow', async () => {
     await write(...ones(3))
     const applied = await log.head()
     await write(...ones(3))
@@ -137,7 +137,7 @@ describe('log pruner', () => {
     expect(await oldest()).to.equal(applied.position + 2)
   })
 
-  it('deletes nothing while a node has not reported its position', async () => {
+  it('deletes nothing while a node has not reported its position @slow', async () => {
     await write(...ones(3))
     await register('known', start + 3)
     await register('new', null)
@@ -145,7 +145,7 @@ describe('log pruner', () => {
     expect(await oldest()).to.equal(0)
   })
 
-  it('waits for a leaving node, but not for one that has left or expired', async () => {
+  it('waits for a leaving node, but not for one that has left or expired @slow', async () => {
     await write(...ones(3))
     await register('a', start + 1)
     await register('b', start + 2)
@@ -160,7 +160,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([(await log.head()).position])
   })
 
-  it('keeps transactions complete under every limit', async () => {
+  it('keeps transactions complete under every limit @slow', async () => {
     await write(2, 5, 3)
     const second = start + 3
     const third = start + 8
@@ -186,13 +186,13 @@ describe('log pruner', () => {
     return removed
   }
 
-  it('deletes in steps that end with a transaction', async () => {
+  it('deletes in steps that end with a transaction @slow', async () => {
     await write(...ones(21 - start), 4, 1, 25, ...ones(12), 1)
     // 12 would cut the transaction of 4, the one of 25 is bigger than a step, the last event stays.
     expect(await steps(log, 12)).to.deep.equal([12, 10, 5, 25, 12, 0])
   })
 
-  it('splits a transaction only if it exceeds the size that nodes can pull', async () => {
+  it('splits a transaction only if it exceeds the size that nodes can pull @slow', async () => {
     await write(...ones(19 - start), 20, 25, ...ones(5))
     const small = new PostgresEventLog(database, { ...pageLimits, transactionEventsMax: 20 })
     expect(await steps(small, 5)).to.deep.equal([5, 5, 5, 5, 20, 20, 5, 4, 0])
@@ -200,7 +200,7 @@ describe('log pruner', () => {
     expect(await steps(small, 5, { ...everything, keepEvents: 3 })).to.deep.equal([1, 20, 2, 0])
   })
 
-  it('runs on one node at a time, without blocking writers', async () => {
+  it('runs on one node at a time, without blocking writers @slow', async () => {
     await write(...ones(5))
     const holder = await connect()
     await holder.query('begin; select from events where position = 0 for update')
@@ -216,7 +216,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 5, start + 6])
   })
 
-  it("does not wait for the log's write lock", async () => {
+  it("does not wait for the log's write lock @slow", async () => {
     await write(...ones(5))
     const writer = await connect()
     await writer.query(
@@ -227,7 +227,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 5, start + 6])
   })
 
-  it('deletes each event once when two nodes prune under concurrent writes', async () => {
+  it('deletes each event once when two nodes prune under concurrent writes @slow', async () => {
     await write(...ones(200))
     const prune = async () => {
       let removed = 0
@@ -241,7 +241,7 @@ describe('log pruner', () => {
     expect(left.at(-1)).to.equal(start + 300)
   })
 
-  it("can delete the genesis event, as the cluster's id is also stored elsewhere", async () => {
+  it("can delete the genesis event, as the cluster's id is also stored elsewhere @slow", async () => {
     const registry = new PostgresRegistry(database)
     const credentials = await registry.credentials('secret')
     const [genesis] = await test.query(
@@ -256,7 +256,7 @@ describe('log pruner', () => {
     expect(life).to.equal(start + 2)
   })
 
-  it('makes a node whose position was pruned reload before it moves on', async () => {
+  it('makes a node whose position was pruned reload before it moves on @slow', async () => {
     const node = await startNode(test, { heartbeatIntervalMs: 3_600_000 })
     try {
       const before = node.follower.applied()

@@ -403,7 +403,7 @@ describe('event log', () => {
       expect(await read(from, { ...small, pageBytes: 10 })).to.deep.equal({ sizes: [1], more: true })
     })
 
-    it('distinguishes pruned events from another history', async () => {
+    it('distinguishes pruned events from another history @slow', async () => {
       const own = await testDatabase()
       const ownDatabase = openDatabase(own)
       const ownLog = new PostgresEventLog(ownDatabase)
@@ -423,7 +423,7 @@ describe('event log', () => {
     })
   })
 
-  it('appends to the log of a new database without scanning it', async () => {
+  it('appends to the log of a new database without scanning it @slow', async () => {
     const young = await testDatabase()
     const client = await connect(young)
     await client.query(`begin; set constraints all immediate;

@@ -46,14 +46,14 @@ describe('notification listener', () => {
     expect(node.subscriber.loads).to.deep.equal(['start'])
   })
 
-  it('ignores foreign and malformed notifications', async () => {
+  it('ignores foreign and malformed notifications @slow', async () => {
     await test.query(`select pg_notify('troop_public', 'not json {'), pg_notify('troop_public', '-1')`)
     await insert(test, 'after')
     await atHead(node, test)
     expect(await backends()).to.have.length(1)
   })
 
-  it('leaves no Postgres session behind', async () => {
+  it('leaves no Postgres session behind @slow', async () => {
     expect(await backends()).to.have.length(1)
     await node.stop()
     await eventually(async () => expect((await backends()).length).to.equal(0))

@@ -148,7 +148,7 @@ describe('the TLS of a link', () => {
       expect(lines.join()).to.match(/link refused.*not among those/)
     })
 
-    it('keeps a link through a rotation in three steps, and then closes those of the old certificate', async () => {
+    it('keeps a link through a rotation in three steps, and then closes those of the old certificate @slow', async () => {
       const [old, next] = [shared(), shared()]
       const [hub, edge, stolen] = [await controlPlane(old), await dataPlane(old), await dataPlane(old)]
       const first = await edge.dial(hub.address)
@@ -328,7 +328,7 @@ describe('the TLS of a link', () => {
       )
     })
 
-    it('looks for an address in cluster_server_name, and not for the dialled one', async () => {
+    it('looks for an address in cluster_server_name, and not for the dialled one @slow', async () => {
       const certified = async (ip: string) => {
         const issued = issuing.issue('/CN=hub', { by: root, extensions: [`subjectAltName=IP:${ip}`] })
         return (await controlPlane({ ...issued, ca: root.cert })).address
@@ -338,7 +338,7 @@ describe('the TLS of a link', () => {
       expect(await edge.failure(await certified(host))).to.include('is for another name')
     })
 
-    it('works with two authorities that have signed each other', async () => {
+    it('works with two authorities that have signed each other @slow', async () => {
       const other = authority('Other')
       const crossed = (name: string, own: Issued, by: Issued) =>
         issuing.authority(name, { by, flags: ['-key', `${own.path}.key`] }).cert
@@ -355,7 +355,7 @@ describe('the TLS of a link', () => {
       expect(await edge.failure((await controlPlane(files)).address)).to.include('refuses this node')
     })
 
-    it('closes the link of a removed name, also of the last one', async () => {
+    it('closes the link of a removed name, also of the last one @slow', async () => {
       const names = (list: string) => ({
         TROOP_CLUSTER_MTLS: 'pki_check_cn',
         TROOP_CLUSTER_ALLOWED_COMMON_NAMES: list,
@@ -371,7 +371,7 @@ describe('the TLS of a link', () => {
       await closed(links[1])
     })
 
-    it('closes the links of a replaced authority, although the new one has its name', async () => {
+    it('closes the links of a replaced authority, although the new one has its name @slow', async () => {
       const next = authority('Shop')
       const hub = await controlPlane({ ...hubs, ca: root.cert + next.cert })
       const [old, fresh] = [await dataPlane(leaf('old'), named), await dataPlane(leaf('new', next), named)]

@@ -49,7 +49,7 @@ describe('/consumers/{consumer}/acls', () => {
         expect(told(reply)).to.deep.equal([200, { ...made, group: 'pro' }])
       })
 
-      it('refuses the same group twice for one consumer, by POST, PUT and PATCH', async () => {
+      it('refuses the same group twice for one consumer, by POST, PUT and PATCH @slow', async () => {
         const made = await make()
         const other = await make({ group: 'other' })
         for (const method of ['POST', 'PUT'])
@@ -116,7 +116,7 @@ describe('/consumers/{consumer}/acls', () => {
     expect((await admin.json('PATCH', collection + made.id, { consumer_id: other })).body).to.deep.equal(made)
   })
 
-  it('deletes groups with their consumer, and counts them in /status', async () => {
+  it('deletes groups with their consumer, and counts them in /status @slow', async () => {
     await make()
     expect((await admin.get('/status')).body.database.acls).to.equal(1)
     await admin.delete('/consumers/bob')

@@ -257,7 +257,7 @@ describe('/apis', () => {
       expect(new Set(seen).size).to.equal(10)
     })
 
-    it('reads the last offset in the query string, as clients append next to the old one [contract 18]', async () => {
+    it('reads the last offset in the query string, as clients append next to the old one [contract 18] @slow', async () => {
       const { next } = (await admin.get('/apis?size=3')).body
       const offset = new URL(next).searchParams.get('offset')
       const second = await admin.get(next.slice(admin.origin.length))

@@ -99,7 +99,7 @@ describe('/consumers', () => {
     expect((await admin.get('/consumers/bob')).body).to.deep.equal(made)
   })
 
-  it('lists consumers in pages and by filters [contract 53, 54]', async () => {
+  it('lists consumers in pages and by filters [contract 53, 54] @slow', async () => {
     for (let n = 0; n < 10; n++) await makeConsumer(`consumer-${n}`, { custom_id: `id-${n}` })
     const names: string[] = []
     const sizes: number[] = []
@@ -277,7 +277,7 @@ describe('/consumers/{consumer}/key-auth', () => {
     expect(reply.body).to.deep.equal({ ...made, key: 'new' })
   })
 
-  it('deletes a key once, and refuses an id that is not a UUID [contract 173]', async () => {
+  it('deletes a key once, and refuses an id that is not a UUID [contract 173] @slow', async () => {
     const made = await make()
     const malformed = await admin.delete(`${collection}blah`)
     expect(malformed.status).to.equal(400)

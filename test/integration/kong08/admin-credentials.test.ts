@@ -135,7 +135,7 @@ for (const { path, entity, name, secret, required, body, defaults, wrongId } of 
       expect(told(reply)).to.deep.equal([409, { [name]: `already exists with value '${body[name]}'` }])
     })
 
-    it("lists the consumer's credentials, and reads each [contract 196, 236, 254, 329]", async () => {
+    it("lists the consumer's credentials, and reads each [contract 196, 236, 254, 329] @slow", async () => {
       const one = await make()
       const two = await make({ ...body, [name]: 'two', [secret]: 'another' })
       await admin.json('POST', `/consumers/alice/${path}`, { ...body, [name]: 'other', [secret]: 'x' })
@@ -166,7 +166,7 @@ for (const { path, entity, name, secret, required, body, defaults, wrongId } of 
       expect(told(patched)).to.deep.equal([200, made])
     })
 
-    it('deletes credentials with their consumer, and counts them in /status', async () => {
+    it('deletes credentials with their consumer, and counts them in /status @slow', async () => {
       await make()
       expect((await admin.get('/status')).body.database[entity]).to.equal(1)
       await admin.delete('/consumers/bob')
@@ -297,7 +297,7 @@ describe('secrets with white space at both ends', () => {
   const make = async (path: string, body: JsonObject) =>
     (await admin.json('POST', `/consumers/${consumer}/${path}/`, body)).body
 
-  it('stores secrets with white space at both ends byte for byte', async () => {
+  it('stores secrets with white space at both ends byte for byte @slow', async () => {
     const { password } = await make('basic-auth', { username: 'a', password: given })
     expect(await isPassword(given, password)).to.equal(true)
     expect((await make('jwt', { secret: given })).secret).to.equal(given)
@@ -332,7 +332,7 @@ describe('basic-auth passwords', () => {
     expect(events).to.deep.equal([])
   })
 
-  it('keeps a password hash that a client sends back', async () => {
+  it('keeps a password hash that a client sends back @slow', async () => {
     const made = await make('sesame')
     const old = { ...made, password: oldHash('sesame', made.consumer_id) }
     for (const row of [made, old]) {
@@ -345,7 +345,7 @@ describe('basic-auth passwords', () => {
     }
   })
 
-  it('hashes a changed password, even if it looks like a hash', async () => {
+  it('hashes a changed password, even if it looks like a hash @slow', async () => {
     const made = await make('sesame')
     for (const [method, password] of [
       ['PATCH', oldHash('x', made.consumer_id)],
@@ -359,7 +359,7 @@ describe('basic-auth passwords', () => {
     }
   })
 
-  it('allows a basic-auth credential without a password, and removes one', async () => {
+  it('allows a basic-auth credential without a password, and removes one @slow', async () => {
     const made = await admin.json('POST', collection, { username: 'none' })
     expect(made.status).to.equal(201)
     expect(made.body).to.not.have.property('password')

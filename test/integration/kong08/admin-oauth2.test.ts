@@ -174,7 +174,7 @@ describe('Admin API of oauth2', () => {
     it('deletes a token once, and refuses an id that is not a UUID', async () => {
       const { id } = await makeToken()
       const malformed = [400, { message: 'blah is not a valid uuid' }]
-      expect(told(await admin.delete(`${tokens}blah`))).to.deep.equal(malformed)
+      expect(told(await admin.delete('/oauth2_tokens/blah'))).to.deep.equal(malformed)
       expect(told(await admin.json('PUT', `${tokens}blah`, {}))).to.deep.equal(malformed)
       expect((await admin.delete(tokens + unknownId)).status).to.equal(404)
       expect((await admin.delete(tokens + id)).status).to.equal(204)
@@ -192,7 +192,7 @@ describe('Admin API of oauth2', () => {
       expect(replaced.body.expires_at).to.equal(5000)
     })
 
-    it('deletes tokens with their application, consumer and API', async () => {
+    it('deletes tokens with their application, consumer and API @slow', async () => {
       const api = { name: 'a', request_host: 'a.com', upstream_url: 'http://a.com' }
       const { body } = await admin.json('POST', '/apis', api)
       const count = async () => (await admin.get(tokens)).body.total
@@ -245,7 +245,7 @@ describe('Admin API of oauth2', () => {
       'config.mandatory_scope': 'To set a mandatory scope you also need to create available scopes',
     }
 
-    it('refuses mandatory_scope without scopes [contract 339]', async () => {
+    it('refuses mandatory_scope without scopes [contract 339] @slow', async () => {
       expect((await post({ mandatory_scope: false })).status).to.equal(201)
       await admin.test.query('delete from plugins')
       for (const wrong of [{}, { scopes: [] }, { scopes: ' ,' }, { scopes: [' '] }]) {

@@ -103,7 +103,7 @@ describe('plugin configurations', () => {
         })
       })
 
-      it('disables and enables a plugin by PUT and PATCH [contract 36, 42, 62]', async () => {
+      it('disables and enables a plugin by PUT and PATCH [contract 36, 42, 62] @slow', async () => {
         const made = await make({ name: 'key-auth' })
         const body = { id: made.id, name: 'key-auth', created_at: made.created_at }
         for (const enabled of [false, true]) {
@@ -386,7 +386,7 @@ describe('plugin configurations', () => {
       }
     })
 
-    it('creates one global configuration per plugin and consumer from concurrent requests', async () => {
+    it('creates one global configuration per plugin and consumer from concurrent requests @slow', async () => {
       const bodies: JsonObject[] = [limit, { ...limit, consumer_id: bob.id as string }]
       for (const body of bodies) {
         const all = await Promise.all(Array.from({ length: 5 }, () => admin.json('POST', '/plugins', body)))

@@ -102,7 +102,7 @@ describe('cluster counters on Postgres', () => {
     expect([first?.used[0], second?.used[5]]).to.deep.equal([3, 2])
   })
 
-  it('grants in a sliding window what the counters in memory would', async () => {
+  it('grants in a sliding window what the counters in memory would @slow', async () => {
     await test.query(`do $$ begin execute replace(
       replace(pg_get_functiondef('count_windows'::regproc), 'count_windows', 'count_windows_at'),
       'clock_timestamp()', 'to_timestamp((asks -> 0 ->> ''now'')::float8)'); end $$`)
@@ -121,7 +121,7 @@ describe('cluster counters on Postgres', () => {
     expect(granted).deep.equal([2, 2, 1])
   })
 
-  it('does not deadlock on batches with the same callers in different orders', async () => {
+  it('does not deadlock on batches with the same callers in different orders @slow', async () => {
     const other = openDatabase(test, patientDatabase)
     const names = Array.from({ length: 40 }, (_, i) => `caller-${i}`)
     const counting = [
@@ -280,7 +280,7 @@ describe('cluster counters on Postgres', () => {
       await test.query('delete from ratelimiting_metrics')
     })
 
-    it('removes expired counters in bounded steps that skip locked rows', async () => {
+    it('removes expired counters in bounded steps that skip locked rows @slow', async () => {
       await test.query(
         `insert into ratelimiting_metrics
          select '${anApi}', n::text, '{}', '{0,0,0,0,0,0}', now() - interval '1 hour' from generate_series(1, 2500) n`,

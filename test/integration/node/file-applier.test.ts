@@ -118,7 +118,7 @@ describe('files that a node applies', () => {
   const insert = (row: Row) => store.write(null, (rows) => rows.insert(services, row))
   const head = async () => (await store.page(services, { columns: ['id'], after: null, size: 1 })).stamp
 
-  it('delete what they created and no longer have, and nothing else', async () => {
+  it('delete what they created and no longer have, and nothing else @slow', async () => {
     await insert({ name: 'by-hand', protocol: 'http', host: 'a', port: 80 })
     await insert({ name: 'adopted', protocol: 'http', host: 'a', port: 80 })
     const { applier, logger, write } = await prepare('one', fileOf('a', 'b', 'adopted'))
@@ -135,7 +135,7 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal(['a', 'adopted', 'by-hand', 'd'])
   })
 
-  it('name the routes that run without a plugin that was left out, at the start and in the log', async () => {
+  it('name the routes that run without a plugin that was left out, at the start and in the log @slow', async () => {
     const routes = 'routes: [{name: bays, paths: [/bays], plugins: [{name: opa}]}]'
     const { applier, logger } = await prepare('one', `_format_version: "3.0"\n${routes}`)
     const omitted = await applier.start()
@@ -235,7 +235,7 @@ describe('files that a node applies', () => {
     expect(error.errors[0]).to.include({ line: 5, entity: 'service a', field: 'prot' })
   })
 
-  it('are applied although another transaction has prevented it once', async () => {
+  it('are applied although another transaction has prevented it once @slow', async () => {
     const own = new PostgresStore(database)
     let count = 0
     own.write = (...args) => {
@@ -247,7 +247,7 @@ describe('files that a node applies', () => {
     expect([count, await names()]).to.deep.equal([2, ['a']])
   })
 
-  it('delay the start while the datastore is away or busy, if the node may wait', async () => {
+  it('delay the start while the datastore is away or busy, if the node may wait @slow', async () => {
     const timeout = new DatastoreError('canceling statement', undefined, '57014')
     const failures = [new DatastoreAway(new Error('refused')), ...Array(5).fill(timeout)]
     const own = new PostgresStore(database)
@@ -268,7 +268,7 @@ describe('files that a node applies', () => {
     expect([count, (await logger.next('files applied')).create]).to.deep.equal([3, 1])
   })
 
-  it('delay the start for over a minute until this node has them, if the node may wait', async () => {
+  it('delay the start for over a minute until this node has them, if the node may wait @slow', async () => {
     const waits: string[] = []
     let publications = 0
     const { applier } = await prepare('one', fileOf('a'), store, () => {

@@ -64,7 +64,7 @@ describe('watched files', () => {
     expect(reads).to.be.at.least(8)
   })
 
-  it('are not given while they grow', async () => {
+  it('are not given while they grow @slow', async () => {
     const { next } = await watching()
     let text = ''
     meanwhile = async () => {
@@ -75,7 +75,7 @@ describe('watched files', () => {
     expect(await next()).to.deep.equal(['xxxxx'])
   })
 
-  it('may be in a folder that is swapped, as Kubernetes does it', async () => {
+  it('may be in a folder that is swapped, as Kubernetes does it @slow', async () => {
     const point = async (version: string) => {
       await mkdir(join(dir, `..${version}`))
       await writeFile(join(dir, `..${version}`, 'mounted.yml'), version)
@@ -92,7 +92,7 @@ describe('watched files', () => {
     expect(await next()).to.deep.equal(['two'])
   })
 
-  it('are named once in the log if they are mounted alone, and replaced outside', async function () {
+  it('are named once in the log if they are mounted alone, and replaced outside @slow', async function () {
     if (process.platform !== 'linux') this.skip()
     // Like a mount, this path leads to the file itself, not to its name.
     await using file = await open(path, 'r')
@@ -114,7 +114,7 @@ describe('watched files', () => {
     expect(replaced).to.deep.equal([mounted])
   })
 
-  it('are missed once, and given when they are back', async () => {
+  it('are missed once, and given when they are back @slow', async () => {
     const { next } = await watching()
     await rm(path)
     expect(await next().catch(({ message }) => message)).to.equal(`there is no ${path}`)

@@ -333,7 +333,7 @@ describe('the vault fs', () => {
       expect(await outcome('secrets', 'secrets-too/keys')).to.equal('accepted')
     })
 
-    it("comes from Kong's variables, which can refer to its files", async () => {
+    it("comes from Kong's variables, which can refer to its files @slow", async () => {
       await write({ 'pg.json': '{"password": "sesame"}' })
       const kong = { TROOP_KONG_ENV: 'true', KONG_PREFIX: join(dir, 'work'), KONG_VAULT_FS_PREFIX: folder }
       const withReference = { ...kong, KONG_PG_HOST: 'db', KONG_PG_PASSWORD: '{vault://fs/pg.json/password}' }

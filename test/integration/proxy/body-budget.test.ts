@@ -67,6 +67,7 @@ forEachProtocol('the budget for bodies', (way) => {
     gateway = await new TestGateway({
       lane: way.lane,
       clock,
+      responseCache: undefined,
       budgetBytes,
       diskBytes: 0,
       heldBytesMax,
@@ -273,7 +274,7 @@ forEachProtocol('the budget for bodies', (way) => {
     }
   })
 
-  it('makes a response that a plugin changes wait for room', async () => {
+  it('makes a response that a plugin changes wait for room @slow', async () => {
     const [first] = await addFullRoute({ changes: {} })
     respondWith(body)
     expect(await afterTheWait(ask('/full'))).include({ status: 503 })

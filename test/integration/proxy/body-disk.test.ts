@@ -141,7 +141,7 @@ forEachProtocol('bodies on disk', (way) => {
       expect(file.writes).above(0)
     })
 
-  it('finds the length of a slow upload that is as large as the bound', async () => {
+  it('finds the length of a slow upload that is as large as the bound @slow', async () => {
     const body = textOf(diskBytes)
     const exchange = await stall('/plain', body.slice(0, 1_000_000))
     clock.advance(30_000)
@@ -150,14 +150,14 @@ forEachProtocol('bodies on disk', (way) => {
     expect(framingOf(body)).equal(diskBytes)
   })
 
-  it('does not count a wait for the disk as the time that a streamed body is read ahead', async () => {
+  it('does not count a wait for the disk as the time that a streamed body is read ahead @slow', async () => {
     file.beforeWrite = async () => void clock.advance(1000)
     const body = textOf(300_000)
     await put('/streams', body)
     expect(framingOf(body)).equal(300_000)
   })
 
-  it('streams a body that alone exceeds the bound, with a warning', async () => {
+  it('streams a body that alone exceeds the bound, with a warning @slow', async () => {
     const body = textOf(diskBytes + 300_000)
     await put('/plain', body)
     expect(framingOf(body)).equal('chunked')
@@ -222,7 +222,7 @@ forEachProtocol('bodies on disk', (way) => {
       expect(upstream.seen).length(0)
     })
 
-    it(`keeps small stalled uploads to ${path} within the budget, and serves them and others`, async () => {
+    it(`keeps small stalled uploads to ${path} within the budget, and serves them and others @slow`, async () => {
       const bodies = Array.from({ length: 12 }, () => textOf(63_000))
       const stalled: PendingExchange[] = []
       for (const body of bodies) stalled.push(await stall(path, body))
@@ -294,7 +294,7 @@ forEachProtocol('bodies on disk', (way) => {
     await eventually(() => expect(count('bodiesNotHeld')).at.least(4))
   })
 
-  it('serves single uploads from memory or in chunks if the disk is full', async () => {
+  it('serves single uploads from memory or in chunks if the disk is full @slow', async () => {
     file.beforeWrite = (block) => (block > 2 ? failure('ENOSPC') : undefined)
     const bodies = [textOf(heldBytesMax), textOf(2 * heldBytesMax)]
     for (const body of bodies) await put('/plain', body)

@@ -118,7 +118,7 @@ describe('ending open requests', () => {
   })
 
   for (const lane of ['fast', 'ordinary'] as const) {
-    it(`does not wait for clients that read nothing, in the ${lane} lane`, async () => {
+    it(`does not wait for clients that read nothing, in the ${lane} lane @slow`, async () => {
       await start(route, { lane })
       const clients = [await connect(gateway.port), await connectTls(gateway.tlsPort)]
       for (const client of clients) await begin(client, '/large', 'a')

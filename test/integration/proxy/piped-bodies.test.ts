@@ -159,7 +159,7 @@ forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
       expect(String(told)).to.match(/was aborted/)
     })
 
-    it("reads a transformed response at the client's speed, without buffering in the plugin", async () => {
+    it("reads a transformed response at the client's speed, without buffering in the plugin @slow", async () => {
       const piece = Buffer.alloc(64 * 1024, 'x')
       let given = 0
       upstream.answer = (_request, response) => {

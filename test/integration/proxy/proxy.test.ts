@@ -481,7 +481,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       }
     })
 
-    it('delivers an early response to a refused upload, and keeps the connection', async () => {
+    it('delivers an early response to a refused upload, and keeps the connection @slow', async () => {
       forward().addPlugin('key-auth', { key_names: ['apikey'], hide_credentials: false })
       const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
       const body = Buffer.alloc(5 * 1024 * 1024)
@@ -490,7 +490,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       agent.destroy()
     })
 
-    it('reads an upload to its end although the upstream does not, and keeps the connection', async () => {
+    it('reads an upload to its end although the upstream does not, and keeps the connection @slow', async () => {
       forward()
       upstream.answer = (request, response) => {
         request.once('data', () => {
@@ -1109,7 +1109,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
       ['1.1', '2\r\nno\r\n0\r\n\r\n'],
       ['1.0', 'no'],
     ]) {
-      it(`delivers a last response without Content-Length to a client that uploads first: HTTP/${version}`, async () => {
+      it(`delivers a last response without Content-Length to a client that uploads first: HTTP/${version} @slow`, async () => {
         forward()
         upstream.answer = (_request, response) => response.writeHead(401).write('no', () => response.end())
         for (const socket of [await connect(gateway.port), await connectTls(gateway.tlsPort)]) {

@@ -333,7 +333,7 @@ describe('log plugins for routes', () => {
         expect(lines()).have.length(1)
       })
 
-    it('statsd sends the configured share of requests, and only allowed statuses', async () => {
+    it('statsd sends the configured share of requests, and only allowed statuses @slow', async () => {
       const metrics = [{ name: 'request_count', stat_type: 'counter', sample_rate: 0.5 }]
       await setup.add('statsd', { ...to, metrics, allow_status_codes: ['200-299'] })
       for (let i = 0; i < 100; i++) await call()

@@ -148,7 +148,7 @@ describe('requests through routes and services', () => {
       expect(await ownNames('/none')).deep.equal(['x-kong-response-latency'])
     })
 
-    it('tells services the public port of the listener', async () => {
+    it('tells services the public port of the listener @slow', async () => {
       // The port of the listener is not known before the start, so every port has a map.
       await start({ headers: { portMaps: Array.from({ length: 65_535 }, (_, i) => `80:${i + 1}`) } })
       expect(JSON.parse((await ask(own.port, '/r')).body).headers).include({ 'x-forwarded-port': '80' })

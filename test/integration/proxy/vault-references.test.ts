@@ -190,7 +190,7 @@ describe('a write of a reference to a vault', () => {
     }
   })
 
-  it('is refused with the name of the field for every other secret', async () => {
+  it('is refused with the name of the field for every other secret @slow', async () => {
     const { body: client } = await post('/consumers/bob/oauth2', { name: 'app' })
     const token = { credential: { id: client.id ?? null }, expires_in: 0 }
     const cases: [path: string, field: string, others: JsonObject][] = [

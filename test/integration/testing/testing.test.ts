@@ -239,7 +239,7 @@ describe('test bench with routes', () => {
     return consumer
   }
 
-  it('shows a plugin the route and the service, and leaves the path as it is', async () => {
+  it('shows a plugin the route and the service, and leaves the path as it is @slow', async () => {
     await bench.configure('greeter')
     expect(await greetingAt('/a/b?c=d')).to.equal('hello you on bench/bench')
     expect(bench.upstream.seen.at(-1)?.url).to.equal('/a/b?c=d')
@@ -279,7 +279,7 @@ describe('test bench with routes', () => {
     expect((await bench.fetch('/', { headers: { apikey: 'bob' } })).status).to.equal(200)
   })
 
-  it('follows the routes that a test adds and removes, and records their requests', async () => {
+  it('follows the routes that a test adds and removes, and records their requests @slow', async () => {
     await bench.admin('POST', '/plugins', { name: 'greeter' })
     await bench.admin('POST', '/services/bench/routes', { name: 'other', paths: ['/other'] })
     expect(await greetingAt('/other')).to.equal('hello you on bench/other')

@@ -31,7 +31,7 @@ describe('simulated cluster with data planes', () => {
       expect(replies).to.deep.equal(new Map(world.nodes.map(({ name }) => [name, { value: {} }])))
     }))
 
-  it('tells them of a change that no node pushes, long before their next poll', () =>
+  it('tells them of a change that no node pushes, long before their next poll @slow', () =>
     scenario(
       size,
       ({ world, changePast, run }) => {
@@ -42,7 +42,7 @@ describe('simulated cluster with data planes', () => {
       { heartbeatIntervalMs: 8000 },
     ))
 
-  it('names one that is cut off, stops waiting once its link has ended, and counts it when it returns', () =>
+  it('names one that is cut off, stops waiting once its link has ended, and counts it when it returns @slow', () =>
     scenario(size, ({ node, change, run, strike }) => {
       const mend = strike('one-way partition', 0.5)
       const named = { applied: 4, of: 5, lagging: [node(3).name] }
@@ -64,7 +64,7 @@ describe('simulated cluster with data planes', () => {
       expect(later.answer).to.deep.equal(complete)
     }))
 
-  it('names none of them in the writes during which their carrier quits', () =>
+  it('names none of them in the writes during which their carrier quits @slow', () =>
     scenario(size, (play) => {
       const { world, node, change, run, strike } = play
       const [carrier, other] = controlPlanesOf(play, node(3))
@@ -81,7 +81,7 @@ describe('simulated cluster with data planes', () => {
         expect([[], [name]]).to.deep.include((answer as typeof complete).lagging)
     }))
 
-  it('moves one whose carrier lacks Postgres, and keeps its link while all lack it', () =>
+  it('moves one whose carrier lacks Postgres, and keeps its link while all lack it @slow', () =>
     scenario(size, (play) => {
       const { world, node, run, strike } = play
       const [carrier, other] = controlPlanesOf(play, node(3))
@@ -99,7 +99,7 @@ describe('simulated cluster with data planes', () => {
       expect(world.marks.counts.get('said: linked to a control plane')).to.equal(links)
     }))
 
-  it('gives them no key of the mesh, and leaves them out of its rotation', () =>
+  it('gives them no key of the mesh, and leaves them out of its rotation @slow', () =>
     scenario(size, ({ world, node, run }) => {
       let holders: unknown
       void node(1)
@@ -114,7 +114,7 @@ describe('simulated cluster with data planes', () => {
       expect(node(3).agent.cluster.savedLife?.credentials).to.deep.equal({ id, secret: '' })
     }))
 
-  it('refuses a copy of one that still runs', () =>
+  it('refuses a copy of one that still runs @slow', () =>
     scenario(size, ({ world, node, strike, run }) => {
       const { life } = node(5)
       strike('clone', 0.99)

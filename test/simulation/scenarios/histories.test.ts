@@ -20,7 +20,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       expect(told.answer).to.include({ applied: 0, of: 3 })
     }))
 
-  it('serves no lost change of a writer that has skipped its position', () =>
+  it('serves no lost change of a writer that has skipped its position @slow', () =>
     scenario(3, ({ world, node, change, changePast, strike, run }) => {
       const { position } = node(3).applied
       // The writer hears of what it has written last of all; what it had applied before is not lost.
@@ -39,7 +39,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       expect(told.answer).to.include({ applied: 0, of: 3 })
     }))
 
-  it('accepts writes, although only the oldest kept event remains', () =>
+  it('accepts writes, although only the oldest kept event remains @slow', () =>
     scenario(3, ({ node, change, changePast, strike, run }) => {
       changePast(3)
       run(1000)
@@ -51,7 +51,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       expect(told.answer).to.include({ applied: 3, of: 3 })
     }))
 
-  it('does not mix a page of the log with pushed changes that were lost', () =>
+  it('does not mix a page of the log with pushed changes that were lost @slow', () =>
     scenario(3, ({ world, node, change, changePast, run }) => {
       const { network, datastore, scheduler, oracle } = world
       const before = node(3).applied.position
@@ -82,7 +82,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       })
     }))
 
-  it('never has two processes with the same name and generation', () =>
+  it('never has two processes with the same name and generation @slow', () =>
     scenario(3, ({ world, node, strike, run }) => {
       const { network, datastore, scheduler } = world
       const host = '10.0.0.3'
@@ -116,7 +116,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       expect(new Set(names).size).to.equal(4)
     }))
 
-  it('follows the datastore, although members still have the lost changes', async () => {
+  it('follows the datastore, although members still have the lost changes @slow', async () => {
     // Whether a node meets one that knows of them, before it has found out itself, is a matter of
     // milliseconds.
     for (const downMs of [450, 560]) {
@@ -138,7 +138,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
     }
   })
 
-  it('keeps the name of a node that was restarted after the backup', () =>
+  it('keeps the name of a node that was restarted after the backup @slow', () =>
     scenario(2, ({ world, node, change, run }) => {
       const backup = world.datastore.head.position
       const { name, host, directory, process } = node(2)

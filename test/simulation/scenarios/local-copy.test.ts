@@ -39,7 +39,7 @@ describe('simulated cluster with local copies', () => {
       }))
   }
 
-  it('completes a start from the copy although Postgres returns with errors', () =>
+  it('completes a start from the copy although Postgres returns with errors @slow', () =>
     withCopies(({ world, strike, run }) => {
       const endOutage = strike('restart in an outage', 0, restarts.kill, 0.9)
       run(1000)
@@ -52,7 +52,7 @@ describe('simulated cluster with local copies', () => {
       expect(world.marks.counts.get('said: the start from the local copy is completed')).to.equal(3)
     }))
 
-  it('counts a node that has restarted without the datastore in the next write', () =>
+  it('counts a node that has restarted without the datastore in the next write @slow', () =>
     withCopies(({ node, change, strike, run }) => {
       strike('restart in a partition', 0, restarts.stop, 0.9)
       run(3000)
@@ -67,7 +67,7 @@ describe('simulated cluster with local copies', () => {
       [1, 'its own'],
       [2, "another node's"],
     ] as const) {
-      it(`names a node in ${whose} write if the receipt can be neither written nor voided (${trouble})`, () =>
+      it(`names a node in ${whose} write if the receipt can be neither written nor voided (${trouble}) @slow`, () =>
         withCopies((parts) => {
           const { node, change, strike, run } = parts
           const mend = strike(trouble)
@@ -82,7 +82,7 @@ describe('simulated cluster with local copies', () => {
     }
   }
 
-  it('acknowledges with a full disk, and does not start from the discarded copy', () =>
+  it('acknowledges with a full disk, and does not start from the discarded copy @slow', () =>
     withCopies((parts) => {
       const { node, change, strike, run } = parts
       const mend = strike('disk full')
@@ -96,7 +96,7 @@ describe('simulated cluster with local copies', () => {
       call()
     }))
 
-  it('acknowledges while the copy lags, and then starts only with the events of other nodes', () =>
+  it('acknowledges while the copy lags, and then starts only with the events of other nodes @slow', () =>
     withCopies(({ world, node, change, strike, run }) => {
       const [ends, alone] = [new Ends(), new Ends()]
       const mend = strike('copy busy')
@@ -116,7 +116,7 @@ describe('simulated cluster with local copies', () => {
       ends.call()
     }))
 
-  it('does not start after a short downtime if the node was cut off for longer than the ttl', () =>
+  it('does not start after a short downtime if the node was cut off for longer than the ttl @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('cut off beyond the ttl', 0, restarts.kill)
       run(58_000)
@@ -126,7 +126,7 @@ describe('simulated cluster with local copies', () => {
       expect(node(1).obstacle).to.match(/longer than cluster.ttl_on_failure/)
     }))
 
-  it('starts after the ttl with `always`', () =>
+  it('starts after the ttl with `always` @slow', () =>
     withCopies(
       ({ node, strike, run }) => {
         strike('cut off beyond the ttl', 0, restarts.kill)
@@ -137,7 +137,7 @@ describe('simulated cluster with local copies', () => {
       { start: 'always' },
     ))
 
-  it('does not start after a leave whose answer was lost', () =>
+  it('does not start after a leave whose answer was lost @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('leave unanswered', 0, 0.9)
       run(2000)
@@ -146,7 +146,7 @@ describe('simulated cluster with local copies', () => {
       expect(node(1).obstacle).to.match(/has left|left no complete copy/)
     }))
 
-  it('sends no leave if the disk cannot remove the lease', () =>
+  it('sends no leave if the disk cannot remove the lease @slow', () =>
     withCopies(({ world, node, strike, run }) => {
       const { name } = node(1)
       strike('leave unanswered', 0, 0)
@@ -154,7 +154,7 @@ describe('simulated cluster with local copies', () => {
       expect(world.datastore.nodes.get(name)?.status).to.equal('alive')
     }))
 
-  it('does not start a node that has learnt that it was forced out', () =>
+  it('does not start a node that has learnt that it was forced out @slow', () =>
     withCopies((parts) => {
       const { world, node, change, run } = parts
       const ends = new Ends()
@@ -169,7 +169,7 @@ describe('simulated cluster with local copies', () => {
       ends.call()
     }))
 
-  it('does not start a clone from the copy of its original', () =>
+  it('does not start a clone from the copy of its original @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('clone in a partition', 0)
       run(2000)
@@ -177,7 +177,7 @@ describe('simulated cluster with local copies', () => {
       expect(node(4).obstacle).to.match(/address has changed/)
     }))
 
-  it('does not refill the cache from a wrong row of the copy after a purge', () =>
+  it('does not refill the cache from a wrong row of the copy after a purge @slow', () =>
     withCopies(
       ({ world, node, run }) => {
         damageCredentials(node(1).directory.disk as Disk)

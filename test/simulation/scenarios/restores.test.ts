@@ -26,7 +26,8 @@ function withCopies(play: (scenario: Scenario) => void): Promise<void> {
 describe('simulated cluster with an unusable datastore', () => {
   for (const fault of ['half restored', 'emptied', 'writes refused'] as const) {
     for (const [restart, how] of Object.entries(restarts)) {
-      it(`serves every key and takes no write after a ${restart} of all nodes (${fault})`, () =>
+      const tag = restart === 'kill' ? '' : ' @slow'
+      it(`serves every key and takes no write after a ${restart} of all nodes (${fault})${tag}`, () =>
         withCopies(({ world, node, change, strike, run }) => {
           strike(fault, 0.499, how, all)
           run(2500)
@@ -41,7 +42,7 @@ describe('simulated cluster with an unusable datastore', () => {
     }
   }
 
-  it('follows the empty cluster of a new node only after a person has agreed, and sets the copies aside', () =>
+  it('follows the empty cluster of a new node only after a person has agreed, and sets the copies aside @slow', () =>
     withCopies(({ world, node, strike, run }) => {
       const { datastore } = world
       const former = datastore.head
@@ -57,7 +58,7 @@ describe('simulated cluster with an unusable datastore', () => {
       expect(copiesAside()).to.deep.equal([1, 1, 1])
     }))
 
-  it('sets the copy aside although the other cluster has pruned its position', () =>
+  it('sets the copy aside although the other cluster has pruned its position @slow', () =>
     withCopies(({ world, node, changePast, strike, run }) => {
       const { datastore, workload } = world
       strike('emptied', 0.991)
@@ -69,7 +70,7 @@ describe('simulated cluster with an unusable datastore', () => {
       expect(node(1).directory.disk?.aside).to.have.length(1)
     }))
 
-  it('keeps its configuration if it reads the log of an empty cluster while it resumes its life', () =>
+  it('keeps its configuration if it reads the log of an empty cluster while it resumes its life @slow', () =>
     withCopies(({ world, node, strike, run }) => {
       const former = world.datastore.head
       strike('emptied', 0.991)
@@ -79,14 +80,14 @@ describe('simulated cluster with an unusable datastore', () => {
       expect(node(1).applied.digest).to.equal(former.digest)
     }))
 
-  it('starts from the copy if the registration is refused after the trial write', () =>
+  it('starts from the copy if the registration is refused after the trial write @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('registration refused', 0, 0, 0.9)
       run(1000)
       expect(node(1).agent.copyState.resumedMs).to.be.a('number')
     }))
 
-  it('waits if a registration has lost its answer before the next one is refused', () =>
+  it('waits if a registration has lost its answer before the next one is refused @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('registration unanswered')
       run(2000)

@@ -5,7 +5,7 @@ describe('response to a write in a simulated cluster', () => {
   it('counts the nodes that have the write, although the writer has reloaded since', () =>
     scenario(3, (parts) => jumpWhileAnswering(parts)))
 
-  it('counts the nodes that have the write after a reload that follows another history', () =>
+  it('counts the nodes that have the write after a reload that follows another history @slow', () =>
     scenario(3, (parts) => {
       const { node, change, strike, run } = parts
       change(node(1))

@@ -214,7 +214,7 @@ export function transportSuite(
       })
     })
 
-    it('keeps one of two simultaneous connections, and settles every call', async () => {
+    it('keeps one of two simultaneous connections, and settles every call @slow', async () => {
       for (let round = 0; round < 40; round++) {
         const [a, b] = [await startNode(world, 'a'), await startNode(world, 'b')]
         const met = (node: TestNode, other: TestNode) =>

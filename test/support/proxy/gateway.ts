@@ -2,6 +2,7 @@
 import type { Clock } from '../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import type { LogFields, Logger } from '../../../src/base/logs/logger.ts'
+import { SharedCache, sharedCacheBuffer } from '../../../src/base/threads/shared-cache.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import type { Counters, Writer } from '../../../src/plugins/api/host.ts'
 import type { Plugin } from '../../../src/plugins/api/plugin.ts'
@@ -75,6 +76,8 @@ export class TestGateway extends DataPlane {
     super({
       clock: fairClock,
       pluginClock: fairClock,
+      // With `undefined`, proxy-cache takes 16 MiB of its own. Clearing these for each gateway takes long.
+      responseCache: new SharedCache(sharedCacheBuffer(2 ** 18)),
       ...options,
       plugins: [...kong08Plugins, ...(options.plugins ?? [])],
       logger: collect(lines),

@@ -99,7 +99,7 @@ describe('the program kong', () => {
       .and.not.include('built-in defaults')
   })
 
-  it('lists migrations with 3 before a bootstrap, with 5 if some are to run, and else with 0', async () => {
+  it('lists migrations with 3 before a bootstrap, with 5 if some are to run, and else with 0 @slow', async () => {
     await expectCode(3, 'migrations list -c kong.conf')
     await expectCode(0, 'migrations bootstrap -c kong.conf')
     await expectCode(0, 'migrations list -c kong.conf')
@@ -128,7 +128,7 @@ describe('the program kong', () => {
     await expectCode(1, 'health')
   })
 
-  it('stays in the foreground behind the entry script, and answers as Kong 3 after a reset', async () => {
+  it('stays in the foreground behind the entry script, and answers as Kong 3 after a reset @slow', async () => {
     await expectCode(0, 'migrations reset -y -c kong.conf')
     const script = join(root, 'docs/deploy/docker-entrypoint.sh')
     const words = [process.execPath, kongProgram, 'start', '-c', 'kong.conf']

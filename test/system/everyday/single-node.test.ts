@@ -12,6 +12,8 @@ describe('commands for one node', () => {
   let database: TestDatabase
   let line: CommandLine
   let upstream: Upstream
+  /** The addresses of the node's first run. */
+  let listeners: Record<string, string>
 
   before(async () => {
     database = await testDatabase()
@@ -30,8 +32,6 @@ describe('commands for one node', () => {
     expect(code, stdout + stderr).to.equal(0)
     return stdout
   }
-
-  const listeners = async () => JSON.parse(await troop('status', '--json')).status.listeners
 
   it('prints the version', async () => {
     expect(await troop('version')).to.match(/^troop version: \d+\.\d+\.\d+\n$/)
@@ -61,7 +61,8 @@ describe('commands for one node', () => {
     await writeFile(file, JSON.stringify({ _format_version: '3.0', services }))
     await troop('config', 'import', file)
     expect(await troop('start')).to.match(/\[OK\] Started\n$/)
-    expect((await fetch(`http://${(await listeners()).proxy_listen}/shop`)).status).to.equal(200)
+    listeners = JSON.parse(await troop('status', '--json')).status.listeners
+    expect((await fetch(`http://${listeners.proxy_listen}/shop`)).status).to.equal(200)
     expect(await troop('overview')).to.match(/^\[OK\] .*troop explain <url>/s)
   })
 
@@ -69,7 +70,7 @@ describe('commands for one node', () => {
     const pid = await line.pid()
     await line.configure({ trusted_ips: ['127.0.0.1'] })
     expect(await troop('reload')).to.match(/trusted_ips changed\n\[OK\] Reloaded\n$/)
-    await fetch(`http://${(await listeners()).proxy_listen}/shop`, {
+    await fetch(`http://${listeners.proxy_listen}/shop`, {
       headers: { 'x-forwarded-proto': 'https' },
     })
     expect(upstream.seen.at(-1)?.headers).to.include({ 'x-forwarded-proto': 'https' })
@@ -79,7 +80,7 @@ describe('commands for one node', () => {
   it('completes an open request at quit', async () => {
     const asked = Promise.withResolvers<ServerResponse>()
     upstream.answer = (_, response) => asked.resolve(response)
-    const { proxy_listen, admin_listen } = await listeners()
+    const { proxy_listen, admin_listen } = listeners
     const response = fetch(`http://${proxy_listen}/shop`)
     const held = await asked.promise
     const quitting = troop('quit')

@@ -126,7 +126,7 @@ describe('KeyFilter', () => {
     expect(catalog.filter).to.include({ inUse: true, keys: 5 })
   })
 
-  it('reaches workers that start later, also after its memory was replaced', async () => {
+  it('reaches workers that start later, also after its memory was replaced @slow', async () => {
     const world = await loaded({ filterKeysMax: 10_000 })
     for (let n = 0; n < 2000; n += 100) {
       world.commit(

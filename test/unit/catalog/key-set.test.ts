@@ -41,7 +41,7 @@ describe('KeySet', () => {
     expect([...former, ...added].filter((key) => set.has(key))).to.deep.equal(added)
   })
 
-  it('takes 9 to 15 bytes per key and finds no other keys', () => {
+  it('takes 9 to 15 bytes per key and finds no other keys @slow', () => {
     const set = KeySet.create(secret)
     let least = Number.POSITIVE_INFINITY
     let most = 0
@@ -57,7 +57,7 @@ describe('KeySet', () => {
     expect(found).to.have.length(0)
   })
 
-  it('does not grow while keys are added and removed', () => {
+  it('does not grow while keys are added and removed @slow', () => {
     const set = KeySet.create(secret)
     for (let n = 0; n < 500; n++) set.add(`stays ${n}`)
     const { byteLength } = set.buffer
@@ -69,7 +69,7 @@ describe('KeySet', () => {
     for (let n = 0; n < 500; n++) expect(set.has(`stays ${n}`)).to.equal(true)
   })
 
-  it('stays correct while it is copied in steps', () => {
+  it('stays correct while it is copied in steps @slow', () => {
     const set = KeySet.create(secret)
     for (let n = 1, moves = 0; moves < 6; n++) {
       const { buffer } = set

@@ -61,7 +61,7 @@ describe('cache keys', () => {
       .array(value, { minLength: 1, maxLength: 3 })
       .map((values) => ({ lookup: { prefix: 'p', by: columns.slice(0, values.length) }, values }))
 
-    it('as the same values, with any characters', () => {
+    it('as the same values, with any characters @slow', () => {
       const check = fc.property(lookupAndValues, ({ lookup, values }) => {
         const key = cacheKey(lookup, values)
         expect(parseKey(lookup, key)).to.deep.equal(values)

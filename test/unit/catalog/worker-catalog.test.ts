@@ -375,7 +375,7 @@ describe('WorkerCatalog', () => {
     expect(await waiting).to.equal('unknown link-lost')
   })
 
-  it('is disconnected when it reads no messages', async () => {
+  it('is disconnected when it reads no messages @slow', async () => {
     const { catalog, lost } = await loaded()
     for (let n = 0; n <= 100_001; n++) catalog.dropKey('x')
     expect(lost).to.deep.equal(['more than 100000 unread messages'])

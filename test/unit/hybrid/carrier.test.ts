@@ -205,7 +205,7 @@ describe('a carrier', () => {
     expect(Buffer.concat(sent).toString()).to.include('shop').and.not.include('hidden')
   })
 
-  it('passes events and rows of any size byte for byte', async () => {
+  it('passes events and rows of any size byte for byte @slow', async () => {
     const body = `${'é😀\n"\ud800'.repeat(partBytes)}.`
     const page = { kind: 'events', events: [{ ...stamp, first: 7, body }], more: false }
     const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, username: `😀 ${id}` }))
@@ -354,7 +354,7 @@ describe('a carrier', () => {
     await closed
   })
 
-  it('outlives seeded frames of any shape, writes nothing for them, and keeps serving its other links', async () => {
+  it('outlives seeded frames of any shape, writes nothing for them, and keeps serving its other links @slow', async () => {
     const { calls, open, written, links } = await link()
     const random = seededRandom(61)
     const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T
@@ -395,7 +395,7 @@ describe('a carrier', () => {
     expect(await calls.call('log.head', [])).to.deep.equal(stamp)
   })
 
-  it('lets valid calls and notices with one wrong value reach no table but the offered ones', async () => {
+  it('lets valid calls and notices with one wrong value reach no table but the offered ones @slow', async () => {
     const reached = new Set<string>()
     const tablesUsed = new Set<unknown>()
     const use = (part: string, ...tables: unknown[]) => {
@@ -540,7 +540,7 @@ describe('the bounds of a carrier', () => {
     expect(await read(async () => 'rows')).to.equal('rows')
   })
 
-  it('hold for waiting counters and large calls, also after their links have closed', async () => {
+  it('hold for waiting counters and large calls, also after their links have closed @slow', async () => {
     const { promise: counted, resolve: finish } = Promise.withResolvers<never[]>()
     const { calls, client } = await link({ countAll: () => counted })
     const leaveBehind = async (requests: object[], times: number) => {

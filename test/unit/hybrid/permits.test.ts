@@ -128,7 +128,7 @@ describe('the permits of data planes', () => {
     }
   })
 
-  it('never exceed the limit while links move, and leave nothing behind', async () => {
+  it('never exceed the limit while links move, and leave nothing behind @slow', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const random = seededRandom(seed)
       const any = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T

@@ -85,7 +85,7 @@ describe('schema documents', () => {
     expect(without.map(([path]) => path)).to.deep.equal([])
   })
 
-  it("equal Kong's, apart from help and the order of fields", function () {
+  it("equal Kong's, apart from help and the order of fields @slow", function () {
     const folder = requireContract(this, 'v3/schemas')
     const read = (path: string) => JSON.parse(readFileSync(join(folder, path), 'utf8')) as JsonObject
     const plugins = readdirSync(join(folder, 'plugins')).map((file) => ({

@@ -270,7 +270,7 @@ describe('the gateway model', () => {
       )
     })
 
-    it('converts the texts of forms alone', async () => {
+    it('converts the texts of forms alone @slow', async () => {
       const form = { host: 'a', port: '0x10', enabled: 'false', path: '', tags: 'a' }
       const [, { port, enabled, path, tags }] = await ask('POST /services', form, true)
       expect([port, enabled, path, tags]).to.deep.equal([16, false, null, ['a']])

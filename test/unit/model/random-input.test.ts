@@ -33,7 +33,8 @@ const least: Readonly<Record<string, JsonObject>> = {
 
 describe('random input', () => {
   for (const entity of model.entities.values()) {
-    it(`is refused with a text, or makes a row of ${entity.name} that is taken again`, async () => {
+    const tag = ['services', 'routes', 'consumers'].includes(entity.name) ? '' : ' @slow'
+    it(`is refused with a text, or makes a row of ${entity.name} that is taken again${tag}`, async () => {
       let accepted = 0
       await fc.assert(
         fc.asyncProperty(inputOf(entity), async (input) => {

@@ -86,7 +86,7 @@ describe('Admin routes of plugins', () => {
     ])
   })
 
-  it('describes them in a valid specification', async () => {
+  it('describes them in a valid specification @slow', async () => {
     const specification = JSON.parse(await (await ask('/openapi.json')).text())
     const { summary, parameters, responses } = specification.paths['/echo/{word}'].post
     expect([summary, parameters[0].name]).deep.equal(['A route', 'word'])

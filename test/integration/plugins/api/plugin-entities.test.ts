@@ -143,7 +143,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     })
   })
 
-  it('describes them in /schemas and in OpenAPI', async () => {
+  it('describes them in /schemas and in OpenAPI @slow', async () => {
     const { fields } = (await ask('GET', '/schemas/cards')).body
     expect(Object.assign({}, ...fields).door).to.include({
       type: 'string',
@@ -154,7 +154,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(components.schemas.cards.properties).to.include.keys('code', 'consumer')
   })
 
-  it('applies a file twice with the same rows, and shows no secret in the plan', async () => {
+  it('applies a file twice with the same rows, and shows no secret in the plan @slow', async () => {
     const file = fileOf('[{username: ann, cards: [{door: front}, {code: sesame, pin: "4711"}]}]')
     const first = await apply(file)
     expect(first).to.include({ outcome: 'saved', create: 3 })
@@ -166,7 +166,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(await cards()).to.deep.equal(rows)
   })
 
-  it('restores them from an exported file', async () => {
+  it('restores them from an exported file @slow', async () => {
     const { body: made } = await ask('POST', '/consumers/bob/card', { door: 'front', pin: '1234' })
     const { config } = (await ask('GET', '/config')).body
     expect(await apply(config, { prune: true })).to.include({ outcome: 'unchanged' })
@@ -176,7 +176,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect((await cards())[0]).to.include({ code: made.code, door: 'front', pin: made.pin })
   })
 
-  it('keeps rows that a file lacks, also if their consumer gets another id, unless it prunes', async () => {
+  it('keeps rows that a file lacks, also if their consumer gets another id, unless it prunes @slow', async () => {
     await ask('POST', '/consumers/bob/card', { code: 'one' })
     const id = '00000000-0000-4000-8000-000000000001'
     const file = fileOf(`[{username: bob, id: ${id}}]`)
@@ -207,7 +207,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     ])
   })
 
-  it('counts the issued rows of fifty pruned consumers, and says that others can have some', async () => {
+  it('counts the issued rows of fifty pruned consumers, and says that others can have some @slow', async () => {
     await ask('POST', '/consumers/bob/visits', {})
     await apply(fileOf(JSON.stringify(Array.from({ length: 59 }, (_, n) => ({ username: `user-${n}` })))))
     const { warnings } = await planPruning(fileOf('[{username: ann}]'))
@@ -237,7 +237,7 @@ describe('entities of a custom plugin for the consumers of routes', () => {
     expect(JSON.stringify(report)).not.to.include('sesame')
   })
 
-  it('takes rows that no plan has along when their consumer gets another id', async () => {
+  it('takes rows that no plan has along when their consumer gets another id @slow', async () => {
     const { body: made } = await ask('POST', '/consumers/bob/visits', {})
     const id = '00000000-0000-4000-8000-000000000002'
     expect(await apply(fileOf(`[{username: bob, id: ${id}}]`))).to.include({ outcome: 'saved', delete: 0 })

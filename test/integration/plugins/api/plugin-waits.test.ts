@@ -84,7 +84,7 @@ describe('calls of plugins to a server that hangs', () => {
     await expectNoTrace()
   })
 
-  it('get 503 at the bound, even if Lua catches errors', async () => {
+  it('get 503 at the bound, even if Lua catches errors @slow', async () => {
     await start('pre-function', { access: [`pcall(function() ${httpCall()} end)`] })
     for (const leave of await reachBound()) leave()
     await eventually(() => expect(connectedClients()).equal(0))
@@ -139,7 +139,7 @@ describe('calls of plugins to a server that hangs', () => {
       expect(counts().callsOpen).equal(16)
     })
 
-    it('wait no longer than the timeout, however long the queue is', async () => {
+    it('wait no longer than the timeout, however long the queue is @slow', async () => {
       const responses = times(40, (i) => plugin.send('/', login(i)))
       await until(() => counts().callsOpen === 40 && sockets.size === 16)
       clock.advance(1000)

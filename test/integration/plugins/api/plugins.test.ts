@@ -77,7 +77,7 @@ describe('plugin loader', () => {
     expect(await failure('good.mjs')).to.include({ hint: 'write ./good.mjs: a path begins with ./ or /' })
   })
 
-  it('names a broken plugin with the cause', async () => {
+  it('names a broken plugin with the cause @slow', async () => {
     for (const [name, cause] of [
       ['./throws.mjs', 'no such luck'],
       ['./imports.mjs', 'not-there-either'],

@@ -46,7 +46,7 @@ describe('the header name x_team in a configuration', () => {
     expect(JSON.parse((await send('always')).body).url).match(/^\/new/)
   })
 
-  it('lets canary hash X-Team as it hashes x_team', async () => {
+  it('lets canary hash X-Team as it hashes x_team @slow', async () => {
     await start('canary', { hash: 'header', hash_header: 'x_team', percentage: 50, upstream_uri: '/new' })
     const pathsBy = (name: string) =>
       Promise.all(

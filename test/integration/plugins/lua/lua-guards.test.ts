@@ -162,7 +162,7 @@ describe('guards in Lua', () => {
     expect([headers['x-a'], headers.seen]).to.deep.equal([undefined, '11'])
   })
 
-  it('close the connection with ngx.exit(444), and log that status', async () => {
+  it('close the connection with ngx.exit(444), and log that status @slow', async () => {
     const alone = await LuaGateway.start()
     try {
       await alone.add('pre-function', { access: ['ngx.exit(444)'] })

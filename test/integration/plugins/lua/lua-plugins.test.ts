@@ -268,7 +268,7 @@ describe('a plugin in Lua', () => {
     ],
   ]
   for (const [what, files, message] of broken)
-    it(`does not load with ${what}`, async () => {
+    it(`does not load with ${what} @slow`, async () => {
       const error = await load(await write({ ...plain, ...files })).catch((error) => error)
       expect(error.code).to.equal('plugin-broken')
       expect(describeError(error)).to.match(new RegExp(message))

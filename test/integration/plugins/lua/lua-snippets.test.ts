@@ -121,7 +121,7 @@ describe('pre-function and post-function', () => {
       expect((await lua.send()).body).to.equal('nil')
     })
 
-    it('keep the context of each of 100 requests that wait inside Lua', async () => {
+    it('keep the context of each of 100 requests that wait inside Lua @slow', async () => {
       await pre({
         access: [
           `local id = kong.request.get_header('x-id')

@@ -105,7 +105,7 @@ describe('basic-auth', () => {
         expect((await send({ authorization: spelled })).status).equal(200)
     })
 
-    it('accepts a correct password in one header if the other header has a wrong one [contract 187, 188]', async () => {
+    it('accepts a correct password in one header if the other header has a wrong one [contract 187, 188] @slow', async () => {
       for (const wrong of ['foobar', basic('bobs', 'wrong'), basic('eve', 'sesame')]) {
         const first = { 'proxy-authorization': wrong, authorization: good }
         const isLast = !model.isApi && wrong === basic('bobs', 'wrong')
@@ -142,7 +142,7 @@ describe('basic-auth', () => {
       }
     })
 
-    it('refuses a credential without a password', async () => {
+    it('refuses a credential without a password @slow', async () => {
       setup.put(rows, { ...row, password: null })
       for (const pair of ['bobs', 'bobs:', 'bobs:null', 'bobs:undefined'])
         expect(told(await send({ authorization: encode(pair) })), pair).deep.equal(refused)
@@ -165,7 +165,7 @@ describe('basic-auth', () => {
       expect(Object.keys(logged)).include('host').not.include('authorization')
     })
 
-    it('accepts a SHA-1 of Kong, and replaces it at the first login', async () => {
+    it('accepts a SHA-1 of Kong, and replaces it at the first login @slow', async () => {
       row = setup.put(rows, { ...row, password: oldHash('sesame', bob.id as string) })
       expect(told(await send({ authorization: basic('bobs', 'wrong') }))).deep.equal(refused)
       expect((await send({ authorization: good })).status).equal(200)

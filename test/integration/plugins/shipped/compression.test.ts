@@ -221,7 +221,7 @@ describe('compression', () => {
     expect([status, headers.etag, headers['x-cache-status']]).deep.equal([304, etag, 'Hit'])
   })
 
-  it('compresses the result of other plugins, whatever their priority', async () => {
+  it('compresses the result of other plugins, whatever their priority @slow', async () => {
     serve(gzipSync(large), { 'Content-Encoding': 'gzip' })
     const edits: (typeof edit)[] = [
       (response) => response.changeBody((body) => Buffer.from(`${body}!`)),

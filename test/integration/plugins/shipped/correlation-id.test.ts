@@ -41,7 +41,7 @@ describe('correlation-id', () => {
       expect(replies.map(({ headers }) => headers['kong-request-id'])).deep.equal(ids)
     })
 
-    it('generates different ids in two workers', async () => {
+    it('generates different ids in two workers @slow', async () => {
       await add({})
       const other = await new TestGateway().start()
       await new ModelSetup(model, other, upstream).add('correlation-id')

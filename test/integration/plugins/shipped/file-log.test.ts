@@ -197,7 +197,7 @@ describe('file-log', () => {
       expect(await numbers()).deep.equal([2])
     })
 
-    it('drops and counts records beyond the queue limit', async () => {
+    it('drops and counts records beyond the queue limit @slow', async () => {
       const big = 'x'.repeat(1024 * 1024)
       for (let n = 0; n < 40; n++) phases.log?.({ n, big }, { path })
       await phases.stop?.()

@@ -128,7 +128,7 @@ describe('grpc-gateway', () => {
     expect(await received('GET /books/a', 'ignored')).deep.equal({ name: 'a' })
   })
 
-  it('reads a time without a zone as UTC', async () => {
+  it('reads a time without a zone as UTC @slow', async () => {
     const utc = { printed_at: '1965-08-01T10:00:00Z' }
     expect(await received('POST /books/a', '{"printedAt":"1965-08-01T10:00:00"}')).include(utc)
     expect(await received('SEARCH /?printed_at=1965-08-01T10:00:00')).include(utc)
@@ -183,7 +183,7 @@ describe('grpc-gateway', () => {
     expect(await refusal('SEARCH /?price=1&price=2')).equal('price takes one value')
   })
 
-  it('refuses an unknown name of an enum wherever it stands', async () => {
+  it('refuses an unknown name of an enum wherever it stands @slow', async () => {
     const note = { '@type': 'type.googleapis.com/test.Author', best_genre: 'poem' }
     const bodies = [
       { genres: ['NOVEL', 'poem'] },
@@ -221,7 +221,7 @@ describe('grpc-gateway', () => {
     expect(mask).equal('mainAuthor.fullName,bookId')
   })
 
-  it('responds with 502 if the messages of the service cannot be read', async () => {
+  it('responds with 502 if the messages of the service cannot be read @slow', async () => {
     const sessions: Http2Session[] = []
     const odd = createServer().on('session', (session) => sessions.push(session))
     odd.on('stream', (stream: ServerHttp2Stream, headers) => {
@@ -266,7 +266,7 @@ describe('grpc-gateway', () => {
     ])
   })
 
-  it('maps every status, also one in the trailers after a message', async () => {
+  it('maps every status, also one in the trailers after a message @slow', async () => {
     const sessions: Http2Session[] = []
     const late = createServer().on('session', (session) => sessions.push(session))
     late.on('stream', (stream: ServerHttp2Stream, headers) => {

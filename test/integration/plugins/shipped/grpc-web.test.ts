@@ -281,7 +281,7 @@ describe('grpc-web', () => {
         ['a stream without messages', 'twice', undefined],
       ] as const
       for (const [name, method, message] of failures)
-        it(`tells scripts the status in the trailers of ${name}`, async () => {
+        it(`tells scripts the status in the trailers of ${name} @slow`, async () => {
           respond = endWith({ 'grpc-status': '7', 'grpc-message': 'no' }, message)
           const { headers, body } = await callJson(method)
           expect(headers).include({ 'grpc-status': '7', 'grpc-message': 'no' })
@@ -291,7 +291,7 @@ describe('grpc-web', () => {
           ])
         })
 
-      it('sends the first message of a stream without waiting for the next', async () => {
+      it('sends the first message of a stream without waiting for the next @slow', async () => {
         respond = (stream) => {
           stream.respond(head)
           stream.write(frame(''))
@@ -306,7 +306,7 @@ describe('grpc-web', () => {
         response.destroy()
       })
 
-      it('shows scripts the details of a call that fails at once, but not its cookies', async () => {
+      it('shows scripts the details of a call that fails at once, but not its cookies @slow', async () => {
         const details = { 'grpc-status-details-bin': 'CAM', 'x-reason': 'late' }
         const head = { 'content-type': 'application/grpc', 'grpc-status': '3', 'set-cookie': 'a=1; HttpOnly' }
         respond = (stream) => stream.respond({ ...head, ...details }, { endStream: true })
@@ -333,7 +333,7 @@ describe('grpc-web', () => {
           expect(await post(type, '')).equal('503 no healthy upstream')
       })
 
-      it('responds 502 to a call that breaks off before its message', async () => {
+      it('responds 502 to a call that breaks off before its message @slow', async () => {
         respond = (stream) => {
           stream.respond(head)
           stream.write(frame('abc').subarray(0, 6), () => stream.destroy(new Error('broken')))
@@ -359,7 +359,7 @@ describe('grpc-web', () => {
       expect(await post(json, '{}')).match(/^200/)
     })
 
-    it('reads a file that was missing as soon as it is there', async () => {
+    it('reads a file that was missing as soon as it is there @slow', async () => {
       const path = await write('echo/late.proto', echo)
       await configure({ proto: path })
       await rm(path)

@@ -142,7 +142,7 @@ describe('hmac-auth', () => {
     }
   })
 
-  it('accepts signatures over any headers in any order, and over the request line [contract 215, 216, 224]', async () => {
+  it('accepts signatures over any headers in any order, and over the request line [contract 215, 216, 224] @slow', async () => {
     const headers = { date, 'Content-MD5': 'md5' }
     const two = signingHeader('bobs', 'date content-md5', sign(`date: ${date}\ncontent-md5: md5`))
     expect((await send({ ...headers, authorization: two })).status).equal(200)

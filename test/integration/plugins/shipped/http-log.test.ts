@@ -157,7 +157,7 @@ describe('http-log', () => {
     expect(receiver.connections).equal(1)
   })
 
-  it('delays no request while the receiver hangs', async () => {
+  it('delays no request while the receiver hangs @slow', async () => {
     const held: (() => void)[] = []
     let holds = true
     takeRecords((response) => void (holds ? held.push(() => response.end()) : response.end()))
@@ -283,7 +283,7 @@ describe('http-log', () => {
     })
   })
 
-  it('sends the remaining records before it stops', async () => {
+  it('sends the remaining records before it stops @slow', async () => {
     add({ http_endpoint: receiver.url })
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()

@@ -86,7 +86,7 @@ describe('ip-restriction', () => {
     expect(await statuses('5.5.5.5', '5.5.5.6')).deep.equal([200, 403])
   })
 
-  it('validates its configuration [contract 390, 391]', async () => {
+  it('validates its configuration [contract 390, 391] @slow', async () => {
     const admin = await startAdminOnPostgres({ plugins: [ipRestriction] })
     try {
       await admin.json('POST', '/apis', { name: 'api', request_host: 'a.com', upstream_url: 'http://a.com' })

@@ -278,7 +278,7 @@ describe('jwt', () => {
     expect((await send(await sign({ iss: 'second' }))).status).equal(403)
   })
 
-  it('verifies a cached token again after a change of algorithm, key or consumer', async () => {
+  it('verifies a cached token again after a change of algorithm, key or consumer @slow', async () => {
     const eve = gateway.addConsumer('eve')
     const row = addSecret(bob, { key: 'keys', algorithm: 'RS256', rsa_public_key: pemOf(pairs.RS.publicKey) })
     const token = await sign({ iss: 'keys' }, 'RS256', pairs.RS.privateKey)

@@ -146,7 +146,7 @@ describe('key-auth', () => {
       expect(told(await get('/?apikey=wrong'))).deep.equal(wrongKey)
     })
 
-    it('forwards a multipart body of 5 MB unchanged with hide_credentials [contract 163]', async () => {
+    it('forwards a multipart body of 5 MB unchanged with hide_credentials [contract 163] @slow', async () => {
       configure({ hide_credentials: true })
       const part = (name: string, value: string) =>
         `--XX\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`
@@ -244,7 +244,7 @@ describe('key-auth', () => {
     }
 
     for (const hide_credentials of [false, true])
-      it(`passes a body that is too large to search if the query has the key, hidden: ${hide_credentials}`, async () => {
+      it(`passes a body that is too large to search if the query has the key, hidden: ${hide_credentials} @slow`, async () => {
         configure({ key_in_body: true, hide_credentials })
         const body = JSON.stringify({ a: 'x'.repeat(9_000_000) })
         const headers = ['Host', 'test', 'Content-Type', 'application/json']
@@ -252,7 +252,7 @@ describe('key-auth', () => {
         expect([response.status, seen(response).body.length]).deep.equal([200, body.length])
       })
 
-    it('finds no key in a body that does not match its type', async () => {
+    it('finds no key in a body that does not match its type @slow', async () => {
       configure({ key_in_body: true })
       for (const type of ['application/json', multipart, 'text/plain'])
         expect(await post('/', type, 'apikey=right')).deep.equal({ message: noKey[1] })

@@ -147,7 +147,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('ignores the common name of a certificate with alternative names', async () => {
+    it('ignores the common name of a certificate with alternative names @slow', async () => {
       const client = named('DNS:a.test,email:b@a.test,URI:spiffe://a.test/c')
       expect(await send(client)).equal('401 Unauthorized')
       expect(reasons()).include('no consumer has one of its names: a.test, b@a.test')
@@ -256,7 +256,7 @@ describe('mtls-auth', () => {
         expect(reasons()).include(reason)
       })
 
-    it('follows intermediate authorities, and trusts one alone only with allow_partial_chain', async () => {
+    it('follows intermediate authorities, and trusts one alone only with allow_partial_chain @slow', async () => {
       const by = middle(`${isAuthority},pathlen:0`, 'keyUsage=critical,keyCertSign')
       const extensions = ['extendedKeyUsage=clientAuth', 'keyUsage=critical,digitalSignature']
       const client = issuing.issue('/CN=alice', { by, extensions })
@@ -274,12 +274,12 @@ describe('mtls-auth', () => {
       expect(await send(having('1.2.3.4=DER:616263'))).equal('alice')
     })
 
-    it('does not count the new key of an authority against its path length', async () => {
+    it('does not count the new key of an authority against its path length @slow', async () => {
       const renewed = issuing.authority('middle', { by: middle(`${isAuthority},pathlen:0`) })
       expect(await send(below(renewed))).equal('alice')
     })
 
-    it('finds the valid chain beside a cross-signed copy of the root, in any order', async () => {
+    it('finds the valid chain beside a cross-signed copy of the root, in any order @slow', async () => {
       const crossed = issuing.authority('root', {
         by: issuing.authority('older'),
         flags: ['-key', `${root.path}.key`],
@@ -291,14 +291,14 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('finds the valid chain beside a copy of its issuer that has a fault', async () => {
+    it('finds the valid chain beside a copy of its issuer that has a fault @slow', async () => {
       const by = middle(isAuthority)
       const weak = issuing.authority('middle', { by: root, flags: ['-key', `${by.path}.key`, '-sha1'] })
       await configure({ ca_certificates: [trust(weak), rootId] })
       expect(await send(below(by))).equal('alice')
     })
 
-    it('gives up on copies of an authority that sign each other and lead nowhere', async () => {
+    it('gives up on copies of an authority that sign each other and lead nowhere @slow', async () => {
       const first = issuing.authority('loop')
       const copy = () => issuing.authority('loop', { by: first, flags: ['-key', `${first.path}.key`] })
       const own = below(first)
@@ -307,7 +307,7 @@ describe('mtls-auth', () => {
       expect(reasons()).include('too many')
     })
 
-    it('accepts limits on policies that the chain meets', async () => {
+    it('accepts limits on policies that the chain meets @slow', async () => {
       const limits = ['policyConstraints=critical,inhibitPolicyMapping:0', 'inhibitAnyPolicy=critical,0']
       expect(await send(below(middle(isAuthority, ...limits)))).equal('alice')
       const by = middle(isAuthority, 'certificatePolicies=1.2.3,1.2.4', demandsPolicy)
@@ -360,7 +360,7 @@ describe('mtls-auth', () => {
       }
     })
 
-    it('holds the common name to name constraints, unless an alternative name has its form', async () => {
+    it('holds the common name to name constraints, unless an alternative name has its form @slow', async () => {
       const by = middle(isAuthority, 'nameConstraints=permitted;DNS:a.test')
       const beside = (name: string) =>
         send(issuing.issue('/CN=b.test', { by, extensions: [`subjectAltName=${name}`] }))
@@ -412,13 +412,13 @@ describe('mtls-auth', () => {
         }
       })
 
-    it('takes the intermediate certificates of a client whose authority is announced', async () => {
+    it('takes the intermediate certificates of a client whose authority is announced @slow', async () => {
       await configure({ send_ca_dn: true })
       const by = issuing.authority('middle', { by: root })
       expect(await send(issuing.issue('/CN=alice', { by }))).equal('alice')
     })
 
-    it('announces authorities that have signed each other, and still answers', async () => {
+    it('announces authorities that have signed each other, and still answers @slow', async () => {
       const other = issuing.authority('other', { by: root })
       const crossed = issuing.authority('root', { by: other, flags: ['-key', `${root.path}.key`] })
       const ca_certificates = [trust(other), trust(crossed)]
@@ -447,7 +447,7 @@ describe('mtls-auth', () => {
     const isAsked = async (servername: string) => (await send(alice, { tls: { servername } })) === 'alice'
     const askedOf = (...names: string[]) => Promise.all(names.map(isAsked))
 
-    it('asks only for the names of guarded routes, as they change', async () => {
+    it('asks only for the names of guarded routes, as they change @slow', async () => {
       expect(await askedOf('guarded.test', 'GUARDED.test', 'open.test', '')).deep.equal([
         true,
         true,
@@ -597,7 +597,7 @@ describe('mtls-auth', () => {
       expect([await send(listed), issuer.requests]).deep.equal([failed, before])
     })
 
-    it('believes no list that is forged, cut off or outdated', async () => {
+    it('believes no list that is forged, cut off or outdated @slow', async () => {
       const list = issuing.list(root, [])
       const der = Buffer.from(list.toString().replaceAll(/-.*-/g, ''), 'base64')
       for (const [body, expected] of [
@@ -613,7 +613,7 @@ describe('mtls-auth', () => {
       expect(await send(listed)).equal(failed)
     })
 
-    it('believes the OCSP responses of the issuer and of its delegate, and no others', async () => {
+    it('believes the OCSP responses of the issuer and of its delegate, and no others @slow', async () => {
       const delegate = (by: Issued) =>
         issuing.issue('/CN=ocsp', { by, extensions: ['extendedKeyUsage=OCSPSigning'] })
       const good = [asked]

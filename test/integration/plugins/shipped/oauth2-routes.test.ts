@@ -113,7 +113,7 @@ describe('oauth2 for a route', () => {
     expect(status).equal(400)
   })
 
-  it('accepts a code with a challenge from its owner alone', async () => {
+  it('accepts a code with a challenge from its owner alone @slow', async () => {
     expect(await exchange({ code: await newCode(challenge) })).equal('invalid_request')
     expect(await exchange({ code: await newCode(challenge), code_verifier: 'w'.repeat(43) })).equal(
       'invalid_grant',
@@ -124,7 +124,7 @@ describe('oauth2 for a route', () => {
     expect(await exchange({ code, code_verifier: verifier })).equal('invalid_grant')
   })
 
-  it('responds with invalid_grant to a used code or refresh token, and invalid_request to none', async () => {
+  it('responds with invalid_grant to a used code or refresh token, and invalid_request to none @slow', async () => {
     const code = await newCode()
     const [, { refresh_token }] = await token({ ...app, grant_type: 'authorization_code', code })
     expect([await exchange({ code }), await exchange({})]).deep.equal(['invalid_grant', 'invalid_request'])
@@ -176,7 +176,7 @@ describe('oauth2 for a route', () => {
     expect(status).equal(200)
   })
 
-  it('knows a public client by a Basic header without a secret, but no confidential one', async () => {
+  it('knows a public client by a Basic header without a secret, but no confidential one @slow', async () => {
     addClient({ client_id: 'phone', client_type: 'public' })
     const outcome = async (pair: string, more: Parameters = {}) => {
       const code = await newCode({ client_id: 'phone', ...challenge })
@@ -358,7 +358,7 @@ describe('oauth2 for a route', () => {
       expect(found).deep.equal(takersOfTokens)
     })
 
-    it('refreshes a token only where it is valid', async () => {
+    it('refreshes a token only where it is valid @slow', async () => {
       const found = await takers(async (issuer, receiver) => {
         const refresh_token = String((await tokenOf(issuer)).refresh_token)
         return isExchanged({ grant_type: 'refresh_token', refresh_token }, issuer, receiver)
@@ -366,14 +366,14 @@ describe('oauth2 for a route', () => {
       expect(found).deep.equal(takersOfTokens)
     })
 
-    it('exchanges a code only at its issuer', async () => {
+    it('exchanges a code only at its issuer @slow', async () => {
       const found = await takers(async (issuer, receiver) =>
         isExchanged({ grant_type: 'authorization_code', code: await codeOf(issuer) }, issuer, receiver),
       )
       expect(found).deep.equal(Object.fromEntries(hosts.map((host) => [host, [host]])))
     })
 
-    it('exchanges the code of an older node, which names no plugin, where its token is valid', async () => {
+    it('exchanges the code of an older node, which names no plugin, where its token is valid @slow', async () => {
       const found = await takers(async (issuer, receiver) => {
         const code = await codeOf(issuer)
         await writer.update(tableOf(oauth2AuthorizationCodes), { code }, { plugin: null })
@@ -396,7 +396,7 @@ describe('oauth2 for a route', () => {
     expect(writer.rows(tableOf(oauth2Tokens))[1]?.expires_at).equal(null)
   })
 
-  it('renews tokens, with the same refresh token if it is reused', async () => {
+  it('renews tokens, with the same refresh token if it is reused @slow', async () => {
     const renew = (refresh_token: unknown) =>
       token({ ...app, grant_type: 'refresh_token', refresh_token: String(refresh_token) })
     const [, first] = await token(byPassword)

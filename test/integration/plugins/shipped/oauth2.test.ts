@@ -143,7 +143,7 @@ describe('oauth2', () => {
       }
     })
 
-    it('refuses an unknown client without a redirect [contract 262]', async () => {
+    it('refuses an unknown client without a redirect [contract 262] @slow', async () => {
       for (const unknown of [{}, { client_id: 'unknown' }, { client_id: String(application.id) }]) {
         const answered = await authorize({ ...provider, ...unknown })
         expect(told(answered)).deep.equal([400, wrongClient])
@@ -151,7 +151,7 @@ describe('oauth2', () => {
       }
     })
 
-    it('redirects with the error, the last one of several [contract 263, 264, 265, 266]', async () => {
+    it('redirects with the error, the last one of several [contract 263, 264, 265, 266] @slow', async () => {
       const { client_id } = client
       const noScope = { error: 'invalid_scope', error_description: 'You must specify a scope' }
       const unknown = { error: 'invalid_scope', error_description: '"wot" is an invalid scope' }
@@ -190,7 +190,7 @@ describe('oauth2', () => {
       expect(redirectOf(answered)).equal(redirectTo(registered, expected))
     })
 
-    it('accepts any port of a registered loopback address, and redirects there', async () => {
+    it('accepts any port of a registered loopback address, and redirects there @slow', async () => {
       const redirect_uri = ['http://127.0.0.1/cb', 'http://[::1]:1/cb', 'http://app.example/cb']
       gateway.catalog.put('oauth2_credentials', { ...application, redirect_uri })
       for (const uri of ['http://127.0.0.1:51004/cb', 'http://[::1]/cb']) {
@@ -243,7 +243,7 @@ describe('oauth2', () => {
       expectUnkept(stated)
     })
 
-    it("serves /oauth2/authorize at the host's root and under the API's path, with and without a trailing slash [contract 273, 274, 275]", async () => {
+    it("serves /oauth2/authorize at the host's root and under the API's path, with and without a trailing slash [contract 273, 274, 275] @slow", async () => {
       const without = { ...asking, provision_key: 'wrong' }
       expect(told(await post('/oauth2/authorize', without))).deep.equal([400, wrongKey])
       for (const path of ['/path/oauth2/authorize', '/path/oauth2/authorize/', '/oauth2/authorize/'])
@@ -268,7 +268,7 @@ describe('oauth2', () => {
       })
     })
 
-    it('takes parameters from query string and body, prefers the body, and refuses repeated ones', async () => {
+    it('takes parameters from query string and body, prefers the body, and refuses repeated ones @slow', async () => {
       const { provision_key, ...rest } = asking
       const headers = ['Host', 'test']
       const target = `/oauth2/authorize?${formOf(asking)}`
@@ -667,7 +667,7 @@ describe('oauth2', () => {
       expect(seen(both).body).equal(`access_token=${token}`)
     })
 
-    it('ignores an access token in a form above the size that is buffered for unauthenticated clients', async () => {
+    it('ignores an access token in a form above the size that is buffered for unauthenticated clients @slow', async () => {
       const answered = await postForm({ a: 'x'.repeat(1_100_000), access_token: await newToken() })
       expect(told(answered)).deep.equal(missing)
     })

@@ -347,7 +347,7 @@ describe('sign-in by OpenID Connect', () => {
       expect((await follow(again)).status).equal(401)
     })
 
-    it('shares no session with a route that takes its claims from another endpoint', async () => {
+    it('shares no session with a route that takes its claims from another endpoint @slow', async () => {
       for (const name of ['token', 'userinfo']) {
         await configure({ [`${name}_endpoint`]: `${issuer.url}/${name}` })
         const cookie = await signIn()
@@ -357,7 +357,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('signs in once more for a route that asks for more, even if another route takes the callback', async () => {
+    it('signs in once more for a route that asks for more, even if another route takes the callback @slow', async () => {
       const wishes: JsonObject[] = [
         { scopes: ['admin'] },
         { audience: ['api'] },
@@ -399,7 +399,7 @@ describe('sign-in by OpenID Connect', () => {
         return cookieOf(await plugin.send(callback, [...cookie, ...cookieOf(begun)]))
       }
 
-      it('keeps a session for each, while the user stays on one of them', async () => {
+      it('keeps a session for each, while the user stays on one of them @slow', async () => {
         const cookie = await signInAt('c', await signInAt('b', await signInAt('a')))
         expect([await tokenAt('c', cookie), await tokenAt('b', cookie)]).deep.equal([
           'Bearer access-6',
@@ -442,7 +442,7 @@ describe('sign-in by OpenID Connect', () => {
         expect(await tokenAt('b', [...older, ...(await signInAt('b', older))])).equal('Bearer access-4')
       })
 
-      it("takes only the newer of two users' cookies, and ends both sessions at a logout", async () => {
+      it("takes only the newer of two users' cookies, and ends both sessions at a logout @slow", async () => {
         const cookies = [...(await signInAt('a')), ...(await signInAt('b', [], { sub: 'bob' }))]
         expect([await tokenAt('a', cookies), await tokenAt('b', cookies)]).deep.equal([
           302,
@@ -472,7 +472,7 @@ describe('sign-in by OpenID Connect', () => {
       ])
     })
 
-    it('takes each name of issuers_allowed in a callback, and in the ID tokens of a sign-in and a refresh', async () => {
+    it('takes each name of issuers_allowed in a callback, and in the ID tokens of a sign-in and a refresh @slow', async () => {
       const iss = 'https://second.test'
       await configure({ issuers_allowed: [issuer.url, iss] })
       const wrong: JsonObject[] = [
@@ -499,7 +499,7 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(cookie), 'after a refresh under the other name').equal(302)
     })
 
-    it('keeps the cookies of parallel sign-ins small, and returns to long URLs', async () => {
+    it('keeps the cookies of parallel sign-ins small, and returns to long URLs @slow', async () => {
       await configure()
       const jar = new Map<string, string>()
       const cookies = () => ['Cookie', [...jar.values()].join('; ')]
@@ -778,7 +778,7 @@ describe('sign-in by OpenID Connect', () => {
       ]).deep.equal([302, 401])
     })
 
-    it('never returns a browser to another host', async () => {
+    it('never returns a browser to another host @slow', async () => {
       await configure()
       for (const target of ['//other.test', '/\\other.test', 'https://other.test', '/\t/other.test']) {
         const begun = await plugin.send('/')
@@ -813,7 +813,7 @@ describe('sign-in by OpenID Connect', () => {
       }
     })
 
-    it('refreshes once for parallel requests, and ends the session when the issuer refuses', async () => {
+    it('refreshes once for parallel requests, and ends the session when the issuer refuses @slow', async () => {
       await configure()
       const cookie = await signIn()
       clock.advance(300_000)
@@ -914,7 +914,7 @@ describe('sign-in by OpenID Connect', () => {
       ])
     })
 
-    it('ends the sessions that a logout token names, and no later ones', async () => {
+    it('ends the sessions that a logout token names, and no later ones @slow', async () => {
       await configure({ backchannel_logout_uri_suffix: '/back' })
       const events = { 'http://schemas.openid.net/event/backchannel-logout': {} }
       const post = async (token: string) =>

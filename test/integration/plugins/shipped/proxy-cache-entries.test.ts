@@ -43,7 +43,7 @@ describe('a stored response of proxy-cache', () => {
     expect(await show(key)).include({ status: 404 })
   })
 
-  it('is in kong.ctx.shared after a hit', async () => {
+  it('is in kong.ctx.shared after a hit @slow', async () => {
     await store()
     const code = `local hit = kong.ctx.shared.proxy_cache_hit
       kong.response.set_header("X-Hit", hit and hit.res.status .. hit.res.body or "no")`

@@ -29,7 +29,11 @@ describe('proxy-cache', () => {
   beforeEach(async () => {
     clock = new ManualClock()
     clock.advance(1_800_000_000_000)
-    plugin = await RoutePlugin.start('proxy-cache', { pluginClock: clock, plugins: [directory] })
+    plugin = await RoutePlugin.start('proxy-cache', {
+      pluginClock: clock,
+      plugins: [directory],
+      responseCache: undefined,
+    })
     answer()
   })
   afterEach(() => plugin?.stop())
@@ -309,7 +313,7 @@ describe('proxy-cache', () => {
     }
   })
 
-  it('answers no 304 for a stored error, or to a POST', async () => {
+  it('answers no 304 for a stored error, or to a POST @slow', async () => {
     await configure({ request_method: ['GET', 'POST'] })
     for (const [status, request] of [[404, {}] as const, [200, post('a')] as const]) {
       answer({ ETag: '"a"' }, status)
@@ -447,7 +451,7 @@ describe('proxy-cache', () => {
     expect(await statusOf()).equal('Miss')
   })
 
-  it('records four of the longest responses at once, and others once those have ended or broken off', async () => {
+  it('records four of the longest responses at once, and others once those have ended or broken off @slow', async () => {
     await configure()
     const part = Buffer.alloc(900_000)
     const open: ServerResponse[] = []

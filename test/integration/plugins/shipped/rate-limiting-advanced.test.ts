@@ -75,7 +75,7 @@ describe('rate-limiting-advanced', () => {
   })
 
   for (const seconds of [60, 61])
-    it(`passes a client that sends its limit for a minute at once, every ${seconds} s`, async () => {
+    it(`passes a client that sends its limit for a minute at once, every ${seconds} s @slow`, async () => {
       await limit({ limit: [10], window_size: [60] })
       for (let i = 0; i < 3; i++) {
         expect(await passedOf(10)).equal(10)
@@ -108,7 +108,7 @@ describe('rate-limiting-advanced', () => {
   })
 
   for (const config of [{}, { disable_penalty: true }, { window_type: 'fixed' }] as JsonObject[])
-    it(`lets a client pass after Retry-After, with ${JSON.stringify(config)}`, async () => {
+    it(`lets a client pass after Retry-After, with ${JSON.stringify(config)} @slow`, async () => {
       await limit({ limit: [3, 5], window_size: [30, 100], ...config })
       for (let round = 0; round < 6; round++) {
         await passedOf(3)

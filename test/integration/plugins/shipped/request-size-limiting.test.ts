@@ -256,7 +256,7 @@ describe('request-size-limiting', () => {
       expect(await reply).match(/^HTTP\/1\.1 200 .*enough/s)
     })
 
-    it('does not reuse the upstream connection of an aborted body', async () => {
+    it('does not reuse the upstream connection of an aborted body @slow', async () => {
       watchUpstream()
       const { chunk, reply } = await upload()
       for (let i = 0; i < 40; i++) chunk(64 * 1024)

@@ -254,7 +254,7 @@ describe('session', () => {
     expect((await isIn(jar(...responses))).isIn).equal(true)
   })
 
-  it('ends the cookies that the remembered one has restored at a logout', async () => {
+  it('ends the cookies that the remembered one has restored at a logout @slow', async () => {
     await configure({ ...stored, remember: true })
     const [, remember = ''] = jar(await get('/', 'apikey', 'bob')).split('; ')
     const [one, other] = [(await isIn(remember)).next, (await isIn(remember)).next]
@@ -327,7 +327,7 @@ describe('session', () => {
       expect((await isIn(jar(await get('/', 'Cookie', cookie, 'apikey', 'new')))).isIn).equal(true)
     })
 
-  it("ends with its password, but not when the login replaces Kong's hash of it", async () => {
+  it("ends with its password, but not when the login replaces Kong's hash of it @slow", async () => {
     await configure()
     await setup.add('basic-auth', { anonymous: 'anonymous' })
     const eve = setup.addConsumer('eve')
@@ -465,7 +465,7 @@ describe('session', () => {
     expect(jar(await logout('POST', 'a=1&session_logout=1'))).equal('session=')
   })
 
-  it('logs out by true in JSON, and passes a body that is too large to search', async () => {
+  it('logs out by true in JSON, and passes a body that is too large to search @slow', async () => {
     await configure({ read_body_for_logout: true })
     const cookie = jar(await get('/', 'apikey', 'bob'))
     const headers = ['Host', 'test', 'Cookie', cookie, 'Content-Type', 'application/json']

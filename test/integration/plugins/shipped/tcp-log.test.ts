@@ -99,7 +99,7 @@ describe('tcp-log', () => {
     expect(paths()).deep.equal(['/get?x=1', '/refused'])
   })
 
-  it('shares one connection per receiver between all APIs and requests', async () => {
+  it('shares one connection per receiver between all APIs and requests @slow', async () => {
     const other = gateway.addApi({ request_host: 'other', upstream_url: upstream.url })
     add()
     add({}, other)
@@ -183,7 +183,7 @@ describe('tcp-log', () => {
     await eventually(() => expect(receiver.records.length).equal(3))
   })
 
-  it('sends the remaining records before it stops', async () => {
+  it('sends the remaining records before it stops @slow', async () => {
     add()
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()

@@ -94,7 +94,7 @@ describe('udp-log', () => {
     expect(String(gateway.lines[0]?.fields.error)).match(/EMSGSIZE/)
   })
 
-  it('sends the remaining records before it stops', async () => {
+  it('sends the remaining records before it stops @slow', async () => {
     add()
     await Promise.all(Array.from({ length: 40 }, (_, i) => call(`/${i}`)))
     await gateway.stop()

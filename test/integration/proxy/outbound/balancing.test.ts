@@ -270,7 +270,7 @@ describe('balancing', () => {
       expect(owners()).to.deep.equal(before)
     })
 
-    it('serves while DNS fails for a new primary, and no longer', async () => {
+    it('serves while DNS fails for a new primary, and no longer @slow', async () => {
       dns.names.set('a.test', 'server failure')
       update([...targetRows({ [`a.test:${targets[0]?.port}`]: 100 }), standby()])
       await until(() => use()?.[0] === 'serving')
@@ -856,7 +856,7 @@ describe('balancing', () => {
     })
   }
 
-  it('repeats gRPC calls that a server did not process before GOAWAY, elsewhere if it is gone', async () => {
+  it('repeats gRPC calls that a server did not process before GOAWAY, elsewhere if it is gone @slow', async () => {
     addGrpcRoute()
     const calls = [0, 0]
     const sessions: ServerHttp2Session[] = []
@@ -901,7 +901,7 @@ describe('balancing', () => {
     }
   })
 
-  it('balances gRPC calls, and probes gRPC servers', async () => {
+  it('balances gRPC calls, and probes gRPC servers @slow', async () => {
     const addresses = [await freeAddress(), await freeAddress()]
     const servers = await Promise.all(addresses.map((at) => new GrpcServer().start(undefined, at)))
     addGrpcRoute()

@@ -158,7 +158,7 @@ describe('a probe', () => {
     expect(await check(port, unverified, { host: 'other.test', tls: () => ({}) })).to.equal('success')
   })
 
-  it('of type grpc asks for the health of the server', async () => {
+  it('of type grpc asks for the health of the server @slow', async () => {
     for (const type of ['grpc', 'grpcs']) {
       const credentials = type === 'grpcs' ? tlsCredentials() : undefined
       const server = await new GrpcServer().start(credentials)

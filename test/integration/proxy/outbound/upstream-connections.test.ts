@@ -227,7 +227,7 @@ forRoutesAndApis('upstream connections', (model) => {
     })
     afterEach(() => upstream.stop())
 
-    it('responds with 504 if a connection takes longer than connectMs', async () => {
+    it('responds with 504 if a connection takes longer than connectMs @slow', async () => {
       const deaf = await deafServer()
       await restart({ connectMs: 150 })
       forward(`http://127.0.0.1:${deaf.port}`)

@@ -35,7 +35,8 @@ forEachProtocol('early responses', (way) => {
   })
 
   for (const scheme of ['http', 'https'] as const) {
-    it(`delivers an early response although the upstream closes the connection, over ${scheme}`, async () => {
+    const tag = scheme === 'http' ? '' : ' @slow'
+    it(`delivers an early response although the upstream closes the connection, over ${scheme}${tag}`, async () => {
       await start(scheme, (socket) => {
         socket.on('error', () => {})
         // With bytes left unread, the system resets the connection.
@@ -72,7 +73,7 @@ forEachProtocol('early responses', (way) => {
     expect(await answeredTo(begun)).include({ status: 200, body: 'done' })
   })
 
-  it('aborts a response when the upstream stops reading the upload', async () => {
+  it('aborts a response when the upstream stops reading the upload @slow', async () => {
     const serve = (socket: Socket) => {
       socket.on('error', () => {})
       socket.once('data', () => socket.pause().write('HTTP/1.1 200 OK\r\n\r\nsome'))

@@ -237,7 +237,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
   })
 
   describe('connections to a gRPC server', () => {
-    it('shares a connection between calls, and closes it when idle', async () => {
+    it('shares a connection between calls, and closes it when idle @slow', async () => {
       await restart({ outbound: { idleMs: 100, timeouts: { readMs: 400 } } })
       forward()
       const calls = Array.from({ length: 20 }, () => client.one('one', 'x'))

@@ -173,7 +173,7 @@ inEachLaneAndModel('hostile requests', (lane, model) => {
     })
   }
 
-  it('refuses hostile requests over TLS in the same way', async () => {
+  it('refuses hostile requests over TLS in the same way @slow', async () => {
     // What is said about the connection differs.
     const others = hostileRequests.flatMap(({ requests }) => requests)
     const some = others.filter(
@@ -188,7 +188,7 @@ inEachLaneAndModel('hostile requests', (lane, model) => {
     expect(await exchange(gateway.tlsPort, 'GET / HTTP/1.1\r\nHost: test\r\n\r\n')).equal('')
   })
 
-  it('closes the connection of endless requests behind a slow one', async () => {
+  it('closes the connection of endless requests behind a slow one @slow', async () => {
     const pair = pairs[0] as Pair
     const socket = await connect(pair.gateway.port)
     socket.on('error', () => {})

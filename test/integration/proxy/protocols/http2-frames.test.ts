@@ -306,7 +306,7 @@ function suite(isEncrypted: boolean): void {
     expect(await client.fate(1)).equal(`reset ${flowControlError}`)
   })
 
-  it('refuses the streams above the limit, and serves the others', async () => {
+  it('refuses the streams above the limit, and serves the others @slow', async () => {
     client.send(...Array.from({ length: 129 }, (_, i) => request(1 + 2 * i)))
     expect(await client.fate(257)).equal(`reset ${refusedStream}`)
     expect(await client.fate(255)).equal('answered')

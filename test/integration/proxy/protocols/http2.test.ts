@@ -112,7 +112,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(await chosen(['h2', 'http/1.1'])).equal('http/1.1')
     })
 
-    it('serves curl over HTTP/2', async function () {
+    it('serves curl over HTTP/2 @slow', async function () {
       requireProgram(this, 'curl')
       forward()
       const dir = await mkdtemp(join(tmpdir(), 'troop-curl-'))
@@ -322,7 +322,7 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect(open()).deep.equal([1, 0, 0, 1])
     })
 
-    it('pauses an upload for a slow upstream, without delaying other requests', async () => {
+    it('pauses an upload for a slow upstream, without delaying other requests @slow', async () => {
       forward()
       const taken = Promise.withResolvers<void>()
       upstream.answer = (request, response) => {

@@ -86,7 +86,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       expect(refused).match(/ALERT_PROTOCOL_VERSION/)
     })
 
-    it('serves many requests on one TLS connection, also while both sides stream large bodies', async () => {
+    it('serves many requests on one TLS connection, also while both sides stream large bodies @slow', async () => {
       forward()
       upstream.answer = (request, response) => request.pipe(response)
       const agent = new https.Agent({ keepAlive: true, maxSockets: 1 })
@@ -115,7 +115,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       expect((await gateway.record()).response).include({ status: 499 })
     })
 
-    it('serves curl with the configured certificate', async function () {
+    it('serves curl with the configured certificate @slow', async function () {
       requireProgram(this, 'curl')
       forward()
       const dir = await mkdtemp(join(tmpdir(), 'troop-curl-'))
@@ -128,7 +128,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
   })
 
   describe('limits over TLS', () => {
-    it('refuses the same malformed requests as on the plain port', async () => {
+    it('refuses the same malformed requests as on the plain port @slow', async () => {
       forward()
       const post = (headers: string, body = '') =>
         `POST / HTTP/1.1\r\nHost: test\r\n${headers}\r\n\r\n${body}`
@@ -204,7 +204,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
     }
 
     for (const version of ['1.2', '1.3']) {
-      it(`counts a certificate that the client refuses, with its reason, by TLS ${version}`, async function () {
+      it(`counts a certificate that the client refuses, with its reason, by TLS ${version} @slow`, async function () {
         requireProgram(this, 'curl')
         const url = `https://localhost:${gateway.tlsPort}/`
         const told = await curl('--tls-max', version, url).catch((error) => error.message)
@@ -215,7 +215,7 @@ forRoutesAndApis('HTTPS listener', (model) => {
       })
     }
 
-    it('counts hundreds of failed handshakes exactly, and logs each reason once', async () => {
+    it('counts hundreds of failed handshakes exactly, and logs each reason once @slow', async () => {
       const all = Array.from({ length: 40 }, () => Object.values(failures)).flat()
       await Promise.all(all.map((fail) => fail(gateway.tlsPort)))
       await until(() => count('handshakesFailed') === all.length && count('active') === 0)

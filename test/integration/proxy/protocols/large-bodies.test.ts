@@ -56,7 +56,7 @@ forEachProtocol('large bodies', (way) => {
     })
   }
 
-  it('leaves the chunks of a response to a plugin that observes it', async () => {
+  it('leaves the chunks of a response to a plugin that observes it @slow', async () => {
     const chunks: Uint8Array[] = []
     const observer = { onHead() {}, onData: (chunk: Uint8Array) => void chunks.push(chunk), onEnd() {} }
     await start('http', { access: (request) => void request.observeResponse(observer) })
@@ -65,7 +65,7 @@ forEachProtocol('large bodies', (way) => {
   })
 
   for (const sent of [body.subarray(0, 10_000), body]) {
-    it(`gives ${sent.length} bytes to the service and to a plugin that does not await them`, async () => {
+    it(`gives ${sent.length} bytes to the service and to a plugin that does not await them @slow`, async () => {
       const read = Promise.withResolvers<Buffer>()
       await start('http', { access: (request) => void read.resolve(request.readBody()) })
       await expectEcho(sent)
@@ -82,7 +82,7 @@ forEachProtocol('large bodies', (way) => {
   }
 
   for (const [how, listen] of Object.entries(listeners)) {
-    it(`leaves the chunks of a request to a plugin that ${how}`, async () => {
+    it(`leaves the chunks of a request to a plugin that ${how} @slow`, async () => {
       const kept: [chunk: Buffer, bytes: number][] = []
       const keep = (chunk: Buffer) => void kept.push([chunk, chunk.length])
       await start('http', { access: ({ incoming }) => void listen(incoming.body as Readable, keep) })

@@ -1,4 +1,4 @@
-// The ordinary lane and HTTP/2 without TLS in `npm test`. The full run has all tests of the proxy in these
+// The ordinary lane and HTTP/2 without TLS in `npm test`. .ci/run has all tests of the proxy in these
 // variants.
 import { expect } from 'chai'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'

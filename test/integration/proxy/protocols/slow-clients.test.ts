@@ -128,7 +128,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     expect(refusals()['slow-download']).equal(1)
   })
 
-  it('disconnects a client that sends many requests and reads no response', async () => {
+  it('disconnects a client that sends many requests and reads no response @slow', async () => {
     await start({ limits: { download: { graceMs: 150, bytesPerSecond: 1_000_000 } } })
     upstream.answer = (_request, response) => response.end(Buffer.alloc(30_000))
     const socket = await connect(gateway.port)

@@ -116,7 +116,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       await eventually(() => expect(count('active')).equal(0))
     })
 
-    it('accepts a handshake with Content-Length 0', async () => {
+    it('accepts a handshake with Content-Length 0 @slow', async () => {
       forward()
       const socket = client('/', { headers: { host: 'test', 'content-length': '0' } })
       await nextEvent(socket, 'open')
@@ -197,7 +197,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       upstream.close()
     })
 
-    it('pauses the sender for a slow reader', async () => {
+    it('pauses the sender for a slow reader @slow', async () => {
       let written = 0
       const chunk = Buffer.alloc(256 * 1024)
       const total = 64 * 1024 * 1024
@@ -322,7 +322,7 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       expect(await statusOf(client())).equal(502)
     })
 
-    it('forwards the response of an upstream that declines a handshake, and closes the connection', async () => {
+    it('forwards the response of an upstream that declines a handshake, and closes the connection @slow', async () => {
       const upstream = await new Upstream().start()
       forward({ url: upstream.url })
       const total = 8 * 1024 * 1024

@@ -305,7 +305,7 @@ services: [{port: 80, <<: [*a, *b], host: h}]`)
       ])
     })
 
-    it('quotes only the beginning of a long value in an error', async () => {
+    it('quotes only the beginning of a long value in an error @slow', async () => {
       const text = `${v3}_ignore: [&a [${Array(5000).fill('word')}]]\nconsumers: [{username: *a}]`
       expect((await errorsOf(text)).join()).to.match(/expected a string, got \["word",.{400,500}…$/)
     })
@@ -565,7 +565,7 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
     }
   })
 
-  it('say why a text is not YAML', async () => {
+  it('say why a text is not YAML @slow', async () => {
     const cases = {
       [`${v3}services:\n\t- host: h`]: /:3: .*Tabs are not allowed.* \/ indent with blanks/,
       [`\`\`\`yaml\n${v3}\`\`\``]: /take out the lines that begin with ```/,

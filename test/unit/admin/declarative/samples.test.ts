@@ -84,7 +84,7 @@ describe('sample files', () => {
     expect(wrong.join('\n')).to.equal('')
   })
 
-  it('are refused, or warned of, for a reason with a place', async function () {
+  it('are refused, or warned of, for a reason with a place @slow', async function () {
     const { read } = filesOf(this)
     for (const [name, cause] of Object.entries(causes)) {
       const { errors, warnings } = await read(name)
@@ -97,7 +97,7 @@ describe('sample files', () => {
     '30-deck-dump-two-global-plugins.yaml',
     '30-merge-keys.yml',
   ])
-    it(`have the right line for each misspelt key of ${name}`, async function () {
+    it(`have the right line for each misspelt key of ${name} @slow`, async function () {
       const { samples, read } = filesOf(this)
       const lines = readFileSync(join(samples, name), 'utf8').split('\n')
       for (const [at, line] of lines.entries()) {

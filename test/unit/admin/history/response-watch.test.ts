@@ -115,7 +115,7 @@ const flaky = { perSecond: 3, errors: 0.05 }
 const broken = { perSecond: 3, errors: 1 }
 
 describe('the watch after a change', () => {
-  it('accepts a harmless change in 50 of 50 runs, also on a route that always has 5 % errors', async () => {
+  it('accepts a harmless change in 50 of 50 runs, also on a route that always has 5 % errors @slow', async () => {
     expect(await verdictsOf(shop(fine, fine), 50)).to.deep.equal(['steady'])
     expect(await verdictsOf(shop(flaky, flaky), 50)).to.deep.equal(['steady'])
   })

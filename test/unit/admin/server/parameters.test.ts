@@ -125,7 +125,7 @@ describe('hostile parameters', () => {
     expect(json({ a: '💥' })).to.deep.equal({ a: '💥' })
   })
 
-  it('returns JSON without dots in names unchanged', () => {
+  it('returns JSON without dots in names unchanged @slow', () => {
     const key = fc.stringMatching(/^[^.\0]*$/u)
     const { tree } = fc.letrec<{ tree: Json; object: JsonObject }>((tie) => ({
       tree: fc.oneof(

@@ -49,7 +49,7 @@ describe('fields of a form', () => {
 
   // The values have the types of their fields, and ignore all other rules. So the valid values are among
   // them.
-  it('give back each value of each entity and plugin, after all controls were typed into', () => {
+  it('give back each value of each entity and plugin, after all controls were typed into @slow', () => {
     for (const [name, form] of Object.entries(forms)) {
       const fields = form.filter(({ type }) => type !== 'boolean' && type !== 'foreign')
       const rows = fc

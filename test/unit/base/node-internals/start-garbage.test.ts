@@ -62,7 +62,7 @@ describe('the garbage of a start', () => {
     expect(median(growths)).to.be.below(1)
   })
 
-  it('is collected by V8 on request', async () => {
+  it('is collected by V8 on request @slow', async () => {
     const garbage = new WeakRef({})
     await ownHeap(systemClock).shrink()
     expect(garbage.deref()).to.equal(undefined)

@@ -16,7 +16,7 @@ describe('SharedCache', () => {
     expect(other.get(a)?.length).equal(0)
   })
 
-  it('replaces the oldest values, and never returns a part of another one', () => {
+  it('replaces the oldest values, and never returns a part of another one @slow', () => {
     const cache = new SharedCache(sharedCacheBuffer(16_000))
     const keys = Array.from({ length: 100 }, (_, i) => SharedCache.keyOf(String(i)))
     for (const [i, key] of keys.entries()) {

@@ -22,7 +22,7 @@ describe('a shared dictionary', () => {
     expect(dictionary.get('b')).to.equal(undefined)
   })
 
-  it('drops the oldest entries only when the living ones fill the memory', () => {
+  it('drops the oldest entries only when the living ones fill the memory @slow', () => {
     const dictionary = new SharedDictionary(sharedDictionaryBuffer(4096), systemClock)
     dictionary.update('first', staying('kept'))
     for (let n = 0; n < 2000; n++) dictionary.update(`key ${n % 20}`, staying(String(n)))
@@ -33,7 +33,7 @@ describe('a shared dictionary', () => {
     expect(dictionary.get('other 1950')?.value).to.equal('1950')
   })
 
-  it('loses no change of threads that write at once', async () => {
+  it('loses no change of threads that write at once @slow', async () => {
     const buffer = sharedDictionaryBuffer(4096)
     const source = `
       const { buffer, url } = require('node:worker_threads').workerData

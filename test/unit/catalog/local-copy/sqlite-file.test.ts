@@ -77,7 +77,7 @@ describe('SQLite file of the local copy', () => {
     expect(results.map(({ result }) => result)).to.include.members([true, 'refused'])
   }
 
-  it('finds all rows of a key unchanged, or throws, if it is damaged', () => {
+  it('finds all rows of a key unchanged, or throws, if it is damaged @slow', () => {
     expectNoWrongAnswer((file) =>
       rowsByKey.entries().every(([key, own]) => {
         const images = own.map(({ image }) => image)

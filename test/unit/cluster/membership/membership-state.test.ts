@@ -134,7 +134,7 @@ describe('the membership state', () => {
     expect(members.get('a')).to.include({ status: 'failed', sinceMs: 12 })
   })
 
-  it('dials failed members at growing intervals until they are forced out', () => {
+  it('dials failed members at growing intervals until they are forced out @slow', () => {
     const members = joined()
     members.connectionLost('a', 0)
     members.dialRefused('a', 1)

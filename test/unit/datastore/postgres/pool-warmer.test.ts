@@ -40,7 +40,7 @@ describe('keepPoolWarm', () => {
     }
   })
 
-  it('leaves a quarter of the connections free, however many nodes start together', async () => {
+  it('leaves a quarter of the connections free, however many nodes start together @slow', async () => {
     for (let count = 1; count <= 37; count++) {
       const { server, run } = startNodes(count)
       await run(40)

@@ -62,7 +62,7 @@ describe('local counters', () => {
       for (let i = from; i < to; i++) take(counters, askFor(limits, { identifier: `caller-${i}` }))
     }
 
-    it('use constant memory, and keep clients near their limit', () => {
+    it('use constant memory, and keep clients near their limit @slow', () => {
       const buffer = localCountersBuffer(1000)
       const counters = countersOf(buffer)
       const { byteLength } = buffer
@@ -90,7 +90,7 @@ describe('local counters', () => {
       expect(lines.at(-1)?.fields.keptBack).equal(1)
     })
 
-    it('reuse expired entries first', () => {
+    it('reuse expired entries first @slow', () => {
       const counters = countersOf(localCountersBuffer(1000))
       for (let second = 0; second < 50; second++) {
         flood(counters, second * 100, (second + 1) * 100, { second: 1 } as never)

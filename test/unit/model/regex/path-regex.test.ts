@@ -75,7 +75,7 @@ describe('PathRegex', () => {
     expect(matched('/\\S\\s\\D', '/é\u2003é')).equal('/é\u2003é')
   })
 
-  it('matches the same as an expression that is compiled as a whole', () => {
+  it('matches the same as an expression that is compiled as a whole @slow', () => {
     const atoms = [
       '/',
       'a',

@@ -127,14 +127,14 @@ describe('the control port', () => {
     await client.close()
   })
 
-  it('queries all nodes, however long the reply is', async () => {
+  it('queries all nodes, however long the reply is @slow', async () => {
     const client = await connectControl(file, systemClock)
     expect(await client.positions()).to.deep.equal(positions)
     expect(await client.reachability()).to.deep.equal(reaches)
     await client.close()
   })
 
-  it('returns the report of each node, and an error for an invalid one', async () => {
+  it('returns the report of each node, and an error for an invalid one @slow', async () => {
     const client = await connectControl(file, systemClock)
     expect(await client.verify(2500)).to.deep.equal({
       a: { value: { ...audit, position: 2500 } },

@@ -68,7 +68,7 @@ describe('the pid file and the control file', () => {
     await files.release()
   })
 
-  it('are left to another node that has taken the directory', async () => {
+  it('are left to another node that has taken the directory @slow', async () => {
     await rm(dir.lockFile)
     await rm(dir.pidFile)
     const other = await NodeFiles.acquire(dir, systemRandom)

@@ -33,7 +33,7 @@ describe('a self-signed certificate', () => {
     expect(other.key).not.to.equal(pair.key)
   })
 
-  it('is valid DER: OpenSSL writes the same bytes', function () {
+  it('is valid DER: OpenSSL writes the same bytes @slow', function () {
     const program = requireProgram(this, 'openssl')
     const openssl = (args: string[], input: string) => execFileSync(program, args, { input }).toString()
     expect(openssl(['x509'], pair.certificate)).to.equal(pair.certificate)

@@ -60,7 +60,7 @@ describe('a working directory', () => {
       await claimed.release()
     })
 
-    it('ignores a pid that now belongs to another program', async function () {
+    it('ignores a pid that now belongs to another program @slow', async function () {
       if (process.platform !== 'linux') this.skip()
       const child: ChildProcess = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)'])
       try {

@@ -21,7 +21,7 @@ describe('readMessages', () => {
     }
   })
 
-  it('inflates the messages that have the flag, up to the size of a message', async () => {
+  it('inflates the messages that have the flag, up to the size of a message @slow', async () => {
     const packed = (text: string) => frame(gzipSync(text), 1)
     const messages = readMessages(
       [packed('a'), frame(Buffer.from('b')), packed('c'.repeat(2 ** 24 + 1))],

@@ -90,7 +90,7 @@ describe('the bounds of Lua', () => {
     expect((await small.failureOf('return 1', Buffer.alloc(memoryBytes))).bound).to.equal('memory')
   })
 
-  it('keep the memory flat over calls that return, wait, fail and exit', async () => {
+  it('keep the memory flat over calls that return, wait, fail and exit @slow', async () => {
     const { runtime, context } = lua
     const fn = runtime.compile(
       `local n, held = ...

@@ -95,7 +95,7 @@ describe('the Lua runtime', () => {
       expect(await lua.run(source)).to.deep.equal([1, 2, 'AB'])
     })
 
-    it('keeps the context of each of 100 calls that end in the reverse order', async () => {
+    it('keeps the context of each of 100 calls that end in the reverse order @slow', async () => {
       const gates = Array.from({ length: 100 }, () => Promise.withResolvers<void>())
       const functions = { id: (id: number) => id, wait: (id: number) => gates[id]?.promise }
       const runtime = new LuaRuntime<number>({

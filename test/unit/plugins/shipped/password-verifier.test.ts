@@ -73,7 +73,7 @@ describe('password hashes', () => {
     expect(isOldPassword('sesame', stored.toUpperCase(), id)).equal(false)
   })
 
-  it('of such a SHA-1 match its password, and not the SHA-1 in place of a password', async () => {
+  it('of such a SHA-1 match its password, and not the SHA-1 in place of a password @slow', async () => {
     const id = '4c5d0a3e-1111-4111-8111-111111111111'
     const digest = oldHash('sesame', id)
     const stored = await hashDigest(digest, systemRandom)
@@ -176,7 +176,7 @@ describe('PasswordVerifier', () => {
   })
 
   describe('with a SHA-1 hash of Kong 0.8', () => {
-    it('accepts the password synchronously and replaces the hash if the row is unchanged', async () => {
+    it('accepts the password synchronously and replaces the hash if the row is unchanged @slow', async () => {
       const old = oldHash('sesame', consumer_id)
       expect(passwords.isRight(row(old), 'bob', 'sesame')).equal(true)
       expect(passwords.isRight(row(old), 'bob', 'sesame')).equal(true)
@@ -193,7 +193,7 @@ describe('PasswordVerifier', () => {
       expect(updates).length(0)
     })
 
-    it('accepts the password if the write fails, and retries after ten seconds', async () => {
+    it('accepts the password if the write fails, and retries after ten seconds @slow', async () => {
       const credential = row(oldHash('sesame', consumer_id))
       fails = true
       const use = async () => {

@@ -238,7 +238,7 @@ describe('HealthMonitor', () => {
     expect(monitor.settle()).to.be.a('promise')
   })
 
-  it('keeps no address that a name had before', async () => {
+  it('keeps no address that a name had before @slow', async () => {
     setFlagsFromString('--expose-gc')
     const collectGarbage = runInNewContext('gc') as () => void
     update('a', { 'a.test:80': 1 })

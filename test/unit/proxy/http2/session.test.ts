@@ -207,7 +207,7 @@ describe('Session as a client', () => {
     }
   })
 
-  it('keeps the connection when late responses to thousands of cancelled calls arrive', () => {
+  it('keeps the connection when late responses to thousands of cancelled calls arrive @slow', () => {
     for (let i = 0; i < 1500; i++) peer.call().reset(cancelled)
     peer.send(forStreams(1500, (id) => [ok(id), head(id, [], endStream), reset(id)]))
     expect(peer.errorCode).equal(undefined)
@@ -328,7 +328,7 @@ describe('Session receiving data', () => {
     expect(peer.exchange(fullFrames(1, 256))).deep.equal(['reset 1: 8', `windowUpdate 0: ${256 * fullFrame}`])
   })
 
-  it("holds the connection's window back until SETTINGS are acknowledged", () => {
+  it("holds the connection's window back until SETTINGS are acknowledged @slow", () => {
     stream.reset(cancelled)
     peer.session.announceWindow(65_535)
     expect(peer.exchange(fullFrames(1, 256))).deep.equal(['reset 1: 8', 'settings 0'])
@@ -368,7 +368,7 @@ describe('Session as a server', () => {
     expect(peer.events).deep.equal(['close'])
   })
 
-  it('ends the connection when too many acknowledgements wait, however slowly they came', () => {
+  it('ends the connection when too many acknowledgements wait, however slowly they came @slow', () => {
     for (; peer.now < 1_001_000; peer.now += 1000) peer.send(ping)
     expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
   })
@@ -390,7 +390,7 @@ describe('Session as a server', () => {
       return points
     }
 
-    it('allows 1,000 cancellations at once, and no more after a long silence', () => {
+    it('allows 1,000 cancellations at once, and no more after a long silence @slow', () => {
       peer.now = 3_600_000
       peer.send(cancellations(1000))
       expect(peer.errorCode).equal(undefined)
@@ -398,7 +398,7 @@ describe('Session as a server', () => {
       expect(peer.errorCode).equal(errorCodes.enhanceYourCalm)
     })
 
-    it('lasts while 90 calls at a time meet a deadline of 15 ms', () => {
+    it('lasts while 90 calls at a time meet a deadline of 15 ms @slow', () => {
       for (let first = 1; first < 10_000; first += 180) {
         peer.send(forStreams(90, upload, first))
         peer.now += 15

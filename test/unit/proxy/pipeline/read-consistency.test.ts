@@ -147,7 +147,7 @@ describe('request with X-Troop-Min-Position', () => {
     expect(catalog.waitedFor).deep.equal([])
   })
 
-  it('gets 503 at once while too many requests wait, and waits again afterwards', async () => {
+  it('gets 503 at once while too many requests wait, and waits again afterwards @slow', async () => {
     const resolver = resolverOf()
     const clients = Array.from({ length: 1000 }, () => new AbortController())
     const waiting = clients.map(({ signal }) => resolver.resolve(asking('99'), { abortSignal: signal }))

@@ -20,7 +20,7 @@ describe('counts of routes', () => {
     })
   })
 
-  it('keep a route that gets busy among 100,000 quiet ones, and bound the others', () => {
+  it('keep a route that gets busy among 100,000 quiet ones, and bound the others @slow', () => {
     const counts = new BusiestCounts()
     for (let i = 0; i < 100_000; i++) {
       counts.count(`quiet ${i}`, 200, 1)
