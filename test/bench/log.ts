@@ -23,7 +23,7 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
   const { host, port, user, password, database: name } = test
   const poolSize = Math.max(...writerCounts)
   const database = new Database(
-    { host, port, user, password, database: name, poolSize },
+    { host, port, user, password, database: name, poolSize, ssl: false, keyringKeys: [] },
     { logger: silentLogger },
   )
   const rows = [['writers', 'logged/s', 'unlogged/s', 'ratio']]

@@ -33,14 +33,14 @@ export async function startLightFollower(
   const newName = () => `light-follower_${dataPlaneMark}_${services.random.hex(16)}`
   let name = newName()
   const { uplink } = createUplink(config, trust, services)
-  const keyring = new Keyring()
+  const keyring = new Keyring([])
   const calls = new RemoteCalls(uplink, keyring)
   const agent = new Agent({
     datastore: {
       log: remoteLog(calls),
       eventPages: remoteEventPages(calls),
       subscribe: uplink.subscribe,
-      store: remoteStore(calls),
+      store: remoteStore(calls, keyring),
       registry: remoteRegistry(calls, async () => name),
       keyring,
       gate: calls.gate,
@@ -56,6 +56,7 @@ export async function startLightFollower(
         ttlSeconds: config['cluster.ttl_on_failure'],
         refusesAfterMs: null,
       }),
+      staleness: undefined,
       async rename() {
         name = newName()
         return name
@@ -66,6 +67,7 @@ export async function startLightFollower(
     cacheBytes: cacheBytesOf(config).agent,
     filterKeysMax: config.filter_keys_max,
     retention: retentionOf(config),
+    settle: () => undefined,
     services,
   })
   resources.use('link', uplink).start()
