@@ -121,6 +121,18 @@ describe('WorkerCatalog', () => {
     }
   })
 
+  it("applies the agent's changes before a later lookup of an open view", async () => {
+    const { datastore, follower, worker, findKey } = await loaded()
+    datastore.commit(create(credential, cred(1, 'k')))
+    follower.apply()
+    await findKey('k')
+    const view = worker.view()
+    expect(view.one(credential, byKey, 'k')).to.include({ key: 'k' })
+    datastore.commit(remove(credential, cred(1, 'k')))
+    follower.apply()
+    expect(await view.one(credential, byKey, 'k')).to.equal(null)
+  })
+
   it('passes old rows to the projection as the same objects', async () => {
     const { datastore, follower, worker, router } = await loaded()
     const given = router.byId.get(uuid(1))
