@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { sql } from 'kysely'
 import { codeOf, describeError, type TroopError } from '../../../src/base/errors.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
-import { LoginRefused } from '../../../src/datastore/postgres/errors.ts'
+import { LoginRefused, UserRevoked } from '../../../src/datastore/postgres/errors.ts'
 import { requirePostgres15 } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresSession } from '../../../src/datastore/postgres/session.ts'
 import { SessionPool } from '../../../src/datastore/postgres/session-pool.ts'
@@ -65,6 +65,27 @@ describe('Postgres database', () => {
   }
 
   const ping = (database: Database) => sql<{ one: number }>`select 1::bigint as one`.execute(database.primary)
+
+  it('commits the write of a user only if the user still has its roles', async () => {
+    const database = open()
+    const [{ id }] = await test.query(
+      `insert into gateway_rbac_users (name, token_hash, roles) values ('ann', 'hash', '["admin"]') returning id`,
+    )
+    const insertAsUser = (username: string, meanwhile: string) =>
+      database.transaction(
+        async (trx) => {
+          await test.query(meanwhile)
+          await sql`insert into consumers (username) values (${username})`.execute(trx)
+        },
+        { actor: { name: 'ann', userId: id, roles: ['admin'] } },
+      )
+    await insertAsUser('in time', `update gateway_rbac_users set comment = 'stays'`)
+    const error = await failure(
+      insertAsUser('too late', `update gateway_rbac_users set roles = '["read-only"]'`),
+    )
+    expect(error).to.be.instanceOf(UserRevoked)
+    expect([await exists('in time'), await exists('too late')]).to.deep.equal([true, false])
+  })
 
   it('gives each of many concurrent transactions its own position in the log', async () => {
     const database = open()
