@@ -116,7 +116,7 @@ export class Keyring {
   #isActiveKnown = false
 
   /** @param texts  as in the setting `keyring_keys` */
-  constructor(texts: readonly string[] = []) {
+  constructor(texts: readonly string[]) {
     this.replace(texts)
   }
 

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, type Timer, withTimeout } from '../base/clock.ts'
 import type { Json, Row } from '../base/json.ts'
-import { Keyring } from '../base/keyring.ts'
+import type { Keyring } from '../base/keyring.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { noteIfSealed } from '../base/sealed-row.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
@@ -72,8 +72,8 @@ export interface AgentCatalogOptions {
   /** Every thread has the whole tables of these entities, or what `Table.whole` says. */
   readonly projected: readonly Table[]
   readonly store: StampedReader
-  /** Opens the row images of events. Default: no keys. */
-  readonly keyring?: Keyring
+  /** Opens the row images of events. */
+  readonly keyring: Keyring
   readonly follower: LogFollower
   /**
    * True while the datastore is known to be unreachable. Lookups then turn to the other sources at once,
@@ -172,7 +172,7 @@ export class AgentCatalog implements Subscriber {
 
   constructor(options: AgentCatalogOptions) {
     this.#options = options
-    this.#keyring = options.keyring ?? new Keyring()
+    this.#keyring = options.keyring
     this.#copy = options.copy
     this.#projected = new Map(options.projected.map((entity) => [entity.name, entity]))
     this.#entities = byName(options.entities)

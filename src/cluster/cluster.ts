@@ -87,9 +87,7 @@ export interface ClusterOptions {
    * Time without proof of freshness after which the node logs a warning. With `deadline`, its workers also
    * refuse requests. Undefined means no limit.
    */
-  readonly staleness?:
-    | { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined }
-    | undefined
+  readonly staleness: { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined } | undefined
   /** Undefined without a local copy. */
   readonly receipts?: Receipts | undefined
   /** Compares this node's cache with the datastore. Returns JSON. */

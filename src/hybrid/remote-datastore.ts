@@ -1,6 +1,6 @@
 // The interfaces of the datastore on a data plane. Each method is a call to the carrier.
 import type { Row } from '../base/json.ts'
-import { Keyring } from '../base/keyring.ts'
+import type { Keyring } from '../base/keyring.ts'
 import { noteIfSealed } from '../base/sealed-row.ts'
 import type { Position, Stamped } from '../base/stamp.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
@@ -47,7 +47,7 @@ export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
  * The store of a data plane has the catalog's reads. Lists, counts and writes serve only the Admin API.
  * @param keyring  is told of the rows that the carrier could not open
  */
-export function remoteStore(calls: Calls, keyring = new Keyring()): Store {
+export function remoteStore(calls: Calls, keyring: Keyring): Store {
   const noted = (table: string, rows: readonly Row[]) => {
     for (const row of rows) noteIfSealed(keyring, table, row)
     return rows

@@ -50,6 +50,13 @@ import { RequestWatches } from './stats/request-watches.ts'
 import { forEachKind, SubjectCounters, type SubjectKind } from './stats/subject-counters.ts'
 import { BusiestCounts } from './stats/traffic-counts.ts'
 
+/** A host whose guards are stated. `NodeHost` has them optional, as it extends a public type. */
+interface GuardedHost extends NodeHost {
+  readonly calls: NodeHost['calls']
+  readonly lua: NodeHost['lua']
+  readonly verifiesLogReceivers: boolean
+}
+
 export interface ProxyOptions {
   readonly catalog: Catalog
   /** Projections of `catalog`. */
@@ -65,39 +72,39 @@ export interface ProxyOptions {
   readonly kong08: (chains: PluginChains, product: string) => Kong08Routing
   /** The plugins for those APIs. */
   readonly kong08Plugins: readonly Plugin[]
-  readonly host: NodeHost
+  readonly host: GuardedHost
   readonly outbound: Outbound
   /** True sends a PROXY header to the services of stream routes. */
   readonly sendsProxyHeader?: boolean | undefined
   /** Addresses and ranges of proxies whose `X-Forwarded-For` and similar headers are trusted. */
   readonly trustedIps: readonly string[]
-  /** Where these proxies send the client's address. Default: `X-Forwarded-For`, recursively. */
-  readonly realIp?: RealIp | undefined
+  /** Where these proxies send the client's address. Undefined: `X-Forwarded-For`, recursively. */
+  readonly realIp: RealIp | undefined
   /** Maximum wait of a request with `X-Troop-Min-Position`. */
   readonly minPositionWaitMs: number
   /** Bounds a request or response body that is buffered for a plugin. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
-  /** Bounds all bodies that the worker holds, and outlives a reload. Default: no bound. */
-  readonly bodyBudget?: BodyBudget | undefined
-  /** Default: only their time-outs end stalled uploads. */
-  readonly uploadRoom?: UploadRoom | undefined
+  /** Bounds all bodies that the worker holds, and outlives a reload. Undefined: no bound. */
+  readonly bodyBudget: BodyBudget | undefined
+  /** Undefined: only their time-outs end stalled uploads. */
+  readonly uploadRoom: UploadRoom | undefined
   /** Applies to responses without the plugin compression. Default: they are not compressed. */
   readonly compression?: CompressionRule | undefined
   /** Outlives a reload, so that its bound holds for the worker. */
   readonly compressors?: Compressors
-  /** Requests with a larger body get 413. Default: no limit. */
-  readonly bodyBytesMax?: number | undefined
+  /** Requests with a larger body get 413. Undefined: no limit. */
+  readonly bodyBytesMax: number | undefined
   readonly headers?: HeaderOptions | undefined
   /** Requests get 503 once it has passed. Undefined: the state of this node may have any age. */
-  readonly freshness?: Deadline | undefined
+  readonly freshness: Deadline | undefined
   /** Version of Troop, for `Server` and `Via`. */
   readonly version: string
   /** Memory of ProxyCounters. */
   readonly counters: Float64Array
   /** Default: requests are not counted by API, route and service. */
   readonly subjects?: Readonly<Record<SubjectKind, SubjectCounters>> | undefined
-  /** Default: no request is shed. */
-  readonly fairShare?: FairShare
+  /** Undefined: no request is shed. */
+  readonly fairShare: FairShare | undefined
   /** Default: objects that no one else reads. */
   readonly routeCounts?: BusiestCounts
   readonly targetCounts?: BusiestCounts<number>

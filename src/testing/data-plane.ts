@@ -26,6 +26,7 @@ import type { RequestHandler } from '../proxy/inbound/inbound.ts'
 import { type ClientLimits, defaultLimits } from '../proxy/inbound/limits.ts'
 import type { TlsOptions } from '../proxy/inbound/tls-server.ts'
 import { HttpOutbound, type HttpOutboundOptions } from '../proxy/outbound/http-outbound.ts'
+import { UpstreamTlsContext } from '../proxy/outbound/upstream-tls-context.ts'
 import { FairShare } from '../proxy/pipeline/fair-share.ts'
 import { createProxy, type Gateway, type ProxyOptions } from '../proxy/proxy.ts'
 import type { HeaderOptions } from '../proxy/routing/dialect/gateway-headers.ts'
@@ -63,7 +64,7 @@ export interface DataPlaneOptions {
   readonly uploadRoom?: ProxyOptions['uploadRoom']
   readonly headers?: HeaderOptions | undefined
   readonly freshness?: ProxyOptions['freshness']
-  readonly outbound?: Omit<HttpOutboundOptions, 'clock'> | undefined
+  readonly outbound?: Partial<Omit<HttpOutboundOptions, 'clock'>> | undefined
   readonly limits?: Partial<ClientLimits> | undefined
   /** Connections that are accepted beyond `limits.connectionsMax`. Default 0. */
   readonly reserve?: number | undefined
@@ -87,7 +88,7 @@ export interface DataPlaneOptions {
   /** Bounds the open calls of plugins. Default: there is no bound. */
   readonly callsMax?: number | undefined
   /** Adds a TLS listener. */
-  readonly tls?: TlsOptions | undefined
+  readonly tls?: (Pick<TlsOptions, 'pair'> & Partial<TlsOptions>) | undefined
 }
 
 const version = '1.2.3'
@@ -132,6 +133,9 @@ export class DataPlane {
       clock,
       counters: this.counters,
       heldBytesMax,
+      freshness: undefined,
+      retryBudget: undefined,
+      tlsContext: new UpstreamTlsContext({ verify: true }),
       ...options.outbound,
     })
     const { counters, subjects } = this
@@ -174,13 +178,15 @@ export class DataPlane {
           clock,
         }),
         caCertificate: (id) => this.routes.authority(id),
+        verifiesLogReceivers: false,
         ...options.trust,
         ...(options.responseCache && { responseCache: options.responseCache }),
-        ...(options.lua && { lua: options.lua }),
+        lua: options.lua,
       },
       outbound: this.outbound,
       sendsProxyHeader: options.sendsProxyHeader,
       trustedIps: options.trustedIps ?? [],
+      realIp: undefined,
       minPositionWaitMs: options.minPositionWaitMs ?? 1000,
       heldBytesMax,
       bodyBudget: new BodyBudget({
@@ -223,7 +229,7 @@ export class DataPlane {
       options.tls &&
       new HttpInbound({
         ...inboundOptions,
-        tls: { contextFor, clientAuthoritiesFor, needsHellos, ...options.tls },
+        tls: { contextFor, clientAuthoritiesFor, needsHellos, policy: undefined, ...options.tls },
       })
   }
 

@@ -274,7 +274,7 @@ class MemoryTransaction extends MemoryReader implements StoreTransaction {
   #refuse(sqlState: string, owner: Table, constraint: string, entity: Table, row: Row): never {
     const cause = { table: owner.name, constraint: `${owner.name}_${constraint}` }
     const refusal = Object.assign(new Error(`violates ${cause.constraint}`), { sqlState, cause })
-    this.failure = toViolation(refusal, entity, [row]) as Error
+    this.failure = toViolation(refusal, entity, [row], { open: (_, values) => values }) as Error
     throw this.failure
   }
 }

@@ -1,5 +1,6 @@
 // A bench for plugin tests, in this process. Requests pass through a real gateway and Admin API, over
 // sockets; only the datastore is replaced by memory.
+
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,6 +8,7 @@ import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http/http.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
+import { Keyring } from '../base/keyring.ts'
 import { systemRandom } from '../base/random.ts'
 import { entitiesOf, shippedParts } from '../node/host/plugins.ts'
 import { makeSelfSigned } from '../node/host/self-signed.ts'
@@ -103,6 +105,7 @@ export class Bench {
     const writer = rowWriter({
       store: this.#store,
       entities: () => entities,
+      keyring: new Keyring([]),
       logger,
       // The catalog is updated by `onChange`.
       publish: async () => {},

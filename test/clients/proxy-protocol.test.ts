@@ -115,7 +115,7 @@ describe('the PROXY protocol', () => {
         clock: systemClock,
         logger: collect(gateway.lines),
         counters: gateway.counters,
-        ...(route !== 'tcp' && { tls: { pair: { certificate, key: certificateKey } } }),
+        ...(route !== 'tcp' && { tls: { pair: { certificate, key: certificateKey }, policy: undefined } }),
       })
       const { port } = await inbound.start({ host, port: 0 })
       const { id } = gateway.add('services', {

@@ -1,4 +1,5 @@
 // Gives the same connection strings to libpq's psql and to Troop, and compares the sessions that they get.
+
 import { execFile } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { once } from 'node:events'
@@ -16,6 +17,7 @@ import { Database } from '../../src/datastore/postgres/database.ts'
 import { certificate, chain, chainKey, rootCertificate } from '../support/network/certificate.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
+import { plainDatabase } from '../support/unguarded.ts'
 
 const session = `select concat_ws(' ', current_user, current_database(), current_setting('port'), current_setting('work_mem'),
   case when inet_server_addr() is null then 'socket' when ssl then 'tls' else 'plain' end, client_dn,
@@ -121,7 +123,7 @@ describe('a connection string, beside psql', () => {
 
   async function byTroop(url: string, readUrl?: string): Promise<string | undefined> {
     const unused = { host: '127.0.0.1', port: closed, user: 'unused', database: 'unused' }
-    const database = new Database({ ...unused, url, readUrl }, { logger: silentLogger })
+    const database = new Database({ ...plainDatabase, ...unused, url, readUrl }, { logger: silentLogger })
     const query = sql.raw<{ session: string }>(session).execute(database.replica)
     return (await query.finally(() => database.stop())).rows[0]?.session
   }

@@ -80,6 +80,7 @@ describe('cluster and control ports with random input', () => {
     const server = await createControlServer({
       listen: { host: '127.0.0.1', port: 0 },
       token: 'secret',
+      requireStarted() {},
       methods,
       logger: silentLogger,
       clock: hasty,

@@ -55,7 +55,7 @@ export function simulatedForms(session: Session, watcher = session.watcher): Mes
     subscribe: session.subscribe,
     store: new SimulatedStore(session, watcher),
     registry: new SimulatedRegistry(session, watcher),
-    keyring: new Keyring(),
+    keyring: new Keyring([]),
     gate: session.gate,
   }
 }
@@ -86,7 +86,7 @@ function pageOfLog({ events, head }: Datastore, { after, size, operation }: LogR
   const searched = events.filter(({ position }) => position > after && position <= after + size)
   return {
     events: searched
-      .map((event) => toLoggedChange(event, new Keyring()))
+      .map((event) => toLoggedChange(event, new Keyring([])))
       .filter((event) => !operation || event.operation === operation),
     until: searched.at(-1)?.position ?? after,
     digest: events.find(({ position }) => position === after)?.digest ?? null,

@@ -1,4 +1,5 @@
 // The two ends of a link in a simulated node: the real carrier and the real uplink, on simulated sockets.
+
 import type { Clock } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
 import { Keyring } from '../../src/base/keyring.ts'
@@ -25,6 +26,7 @@ import { commonFields, defineEntity, type Table } from '../../src/model/tables/d
 import type { Agent } from '../../src/node/agent/agent.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { rowWriter } from '../../src/node/workers/row-writer.ts'
+import { noKeys } from '../support/unguarded.ts'
 import type { State } from './datastore.ts'
 import { simulatedForms, watchPages } from './forms.ts'
 import type { Process } from './process.ts'
@@ -83,6 +85,7 @@ export function carrierOf(
       rowWriter({
         store: agent.store,
         entities,
+        keyring: noKeys(),
         publish(written, waitMs) {
           onWritten(written.stamp)
           return agent.publish(written, waitMs)
@@ -122,7 +125,7 @@ export class SimulatedDataPlane {
   readonly #machine: Machine
 
   constructor(machine: Machine, carriers: readonly string[], name: () => string, watcher: SessionWatcher) {
-    const keyring = new Keyring()
+    const keyring = new Keyring([])
     const addresses = carriers.map((host) => ({ host, port: linkPort }))
     this.#machine = machine
     this.uplink = new Uplink({ ...machine, streams: wireOf(machine), addresses })
@@ -131,7 +134,7 @@ export class SimulatedDataPlane {
       log: remoteLog(this.calls),
       eventPages: remoteEventPages(this.calls),
       subscribe: this.uplink.subscribe,
-      store: remoteStore(this.calls),
+      store: remoteStore(this.calls, keyring),
       registry: remoteRegistry(this.calls, async () => name()),
       keyring,
       gate: this.calls.gate,

@@ -158,8 +158,8 @@ export type Statement = <T>(key: string | null, look: () => T) => Promise<T>
 export class Session {
   readonly server: Server
   readonly watcher: SessionWatcher
-  readonly gate = new Gate()
-  readonly #replicaGate = new Gate()
+  readonly gate = new Gate(undefined)
+  readonly #replicaGate = new Gate(undefined)
   readonly #process: Process
   readonly #host: string
   readonly #only: OnlyConnection

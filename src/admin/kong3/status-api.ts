@@ -1,4 +1,5 @@
 // The routes of `status_listen`: probes and metrics, for any Host and without a token. They only read.
+import assert from 'node:assert/strict'
 import type Koa from 'koa'
 import { createOpenServer, dispatch, type OpenServerOptions, routerOf } from '../server/admin-server.ts'
 import { AdminError } from '../server/errors.ts'
@@ -11,7 +12,8 @@ export interface StatusSources extends Pick<Information, 'health' | 'status' | '
 }
 
 export function createStatusApi(options: OpenServerOptions, sources: StatusSources): Koa {
-  const router = routerOf([...probeRoutes(sources), statusRoute(sources), metricsRoute(sources.metrics)])
+  const routes = [...probeRoutes(sources), statusRoute(sources), metricsRoute(sources.metrics)]
+  const router = routerOf(routes, () => assert.fail('the status listener has a route that writes'))
   return createOpenServer(options).use(
     dispatch(router, (_, allowed) => {
       throw new AdminError(405, 'Method not allowed', { Allow: allowed.join(', ') })

@@ -20,8 +20,8 @@ export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'
 }
 
 export interface AdminServerOptions extends OpenServerOptions, GuardOptions {
-  /** Throws while the node takes no changes. Default: it always takes them. */
-  readonly requireWritable?: () => Promise<void>
+  /** Throws while the node takes no changes. */
+  readonly requireWritable: () => Promise<void>
 }
 
 /**
@@ -46,7 +46,7 @@ export function createOpenServer(options: OpenServerOptions): Koa {
   return app
 }
 
-export function routerOf(routes: readonly AdminOperation[], requireWritable?: () => Promise<void>): Router {
+export function routerOf(routes: readonly AdminOperation[], requireWritable: () => Promise<void>): Router {
   const router = new Router({ sensitive: true })
   for (const route of routes) router[route.method](route.path, checkingRights(route, requireWritable))
   return router
@@ -54,12 +54,12 @@ export function routerOf(routes: readonly AdminOperation[], requireWritable?: ()
 
 function checkingRights(
   { method, path, handle, right = 'admin' }: AdminOperation,
-  requireWritable?: () => Promise<void>,
+  requireWritable: () => Promise<void>,
 ): AdminOperation['handle'] {
   return async (ctx) => {
     ctx.state.route = path
     requireRight(ctx, right)
-    if (method !== 'get' && includesRight(right, 'consumers')) await requireWritable?.()
+    if (method !== 'get' && includesRight(right, 'consumers')) await requireWritable()
     return handle(ctx)
   }
 }

@@ -154,7 +154,7 @@ export function findExposed(
   return options.listens.find(({ host }) => !isLoopback(host))
 }
 
-export function needsToken({ tokens, readTokens, requiresToken = false, users }: TokenOptions): boolean {
+export function needsToken({ tokens, readTokens, requiresToken, users }: TokenOptions): boolean {
   return requiresToken || users !== undefined || tokens.length + readTokens.length > 0
 }
 

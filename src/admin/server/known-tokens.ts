@@ -16,10 +16,10 @@ export interface TokenOptions {
   readonly tokens: readonly string[]
   /** Like `tokens`, but they only read, and see no secret. */
   readonly readTokens: readonly string[]
-  /** With true, two empty lists admit nobody. By default, they admit everybody. */
-  readonly requiresToken?: boolean
+  /** With true, two empty lists admit nobody. With false, they admit everybody. */
+  readonly requiresToken: boolean
   /** With it, the tokens of users pass, too. */
-  readonly users?: UserSource | undefined
+  readonly users: UserSource | undefined
 }
 
 export class KnownTokens {

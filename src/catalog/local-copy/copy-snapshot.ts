@@ -35,11 +35,7 @@ const walHeaderBytes = 32
 const attemptsMax = 10
 
 /** @throws {CopyUnusable} if the copy is missing, incomplete or damaged, or if its key is missing */
-export async function readSnapshot(
-  folder: string,
-  clock: Clock,
-  keyring = new Keyring(),
-): Promise<CopySnapshot> {
+export async function readSnapshot(folder: string, clock: Clock, keyring: Keyring): Promise<CopySnapshot> {
   // A container may have no other writable folder than the working directory.
   const scratch = await makeScratch(tmpdir()).catch(() => makeScratch(dirname(folder)))
   const storage = new SqliteStorage(scratch, clock, keyring)
@@ -48,7 +44,9 @@ export async function readSnapshot(
     const state = requireComplete(await storage.readState())
     const rows = new Map<string, readonly Row[]>()
     for (const { name } of state.entities) rows.set(name, await readTable(storage, name))
-    return { state, rows, receipt: await readReceipt(join(scratch, receiptFile), state.id) }
+    // Readers of a snapshot do not need the cluster's secret, so it stays sealed.
+    const receipt = await readReceipt(join(scratch, receiptFile), state.id, new Keyring([]))
+    return { state, rows, receipt }
   } catch (error) {
     const reason = describeError(error).replace(scratch, folder)
     throw new CopyUnusable(`the local copy in ${folder} cannot be used: ${reason}`)

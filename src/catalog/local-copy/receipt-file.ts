@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import { constants, type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
-import { Keyring, keyIdOf } from '../../base/keyring.ts'
+import { type Keyring, keyIdOf } from '../../base/keyring.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import { type Receipt, type ReceiptStorage, receiptSchema } from './receipt.ts'
@@ -76,7 +76,7 @@ export class ReceiptFile implements ReceiptStorage {
 export async function readReceipt(
   path: string,
   sealedId: string | undefined,
-  keyring = new Keyring(),
+  keyring: Keyring,
 ): Promise<Receipt | undefined> {
   const [line = ''] = (await ifExists(readFile(path, 'utf8')))?.split('\n') ?? []
   const text = line.slice(line.indexOf(' ') + 1)

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
-import { Keyring } from '../../base/keyring.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
@@ -42,7 +42,7 @@ export class SqliteStorage implements CopyStorage {
   /**
    * @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone.
    */
-  constructor(folder: string, clock: Clock, keyring = new Keyring()) {
+  constructor(folder: string, clock: Clock, keyring: Keyring) {
     this.#path = join(folder, rowsFile)
     this.#clock = clock
     this.#keyring = keyring

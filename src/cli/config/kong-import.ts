@@ -93,8 +93,8 @@ async function transferOf(request: ImportRequest): Promise<Transfer> {
  */
 async function sourceOptions({ from, loaded: { config } }: ImportRequest): Promise<DatabaseOptions> {
   const connectTimeoutMs = config['postgres.connect_timeout']
-  if (from !== undefined)
-    return { url: from, host: '127.0.0.1', port: 5432, user: 'kong', database: 'kong', connectTimeoutMs }
+  const kongDefaults = { host: '127.0.0.1', port: 5432, user: 'kong', database: 'kong', ssl: false }
+  if (from !== undefined) return { ...kongDefaults, url: from, keyringKeys: [], connectTimeoutMs }
   if (config.database === undefined)
     throw new KongNotFound(
       'the configuration names no Postgres server',

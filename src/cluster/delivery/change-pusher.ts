@@ -24,7 +24,7 @@ export interface Applier {
    * Waits, within a short limit, for running requests that still use something that a change has removed,
    * such as a target. Returns undefined if there are none.
    */
-  settle?(): Promise<void> | undefined
+  settle(): Promise<void> | undefined
 }
 
 export interface PushTarget {
@@ -138,7 +138,7 @@ export class ChangePusher {
     const { applier, receipts, self } = this.#deps
     const outcome = events.length > 0 ? applier.offer(events) : 'gap'
     if (outcome === 'gap') await applier.waitForPosition(to, pullTimeoutMs, 'push')
-    const settled = applier.settle?.()
+    const settled = applier.settle()
     if (settled) await settled
     // A full reload may have skipped `to`. Then the applied position is acknowledged.
     const position = applier.digestAt(to) === undefined ? applier.applied().position : to

@@ -33,7 +33,7 @@ export class Freshness {
   /** Heads not applied yet. Applying one proves freshness as of `asOf`. */
   readonly #pending = new Map<Position, { readonly digest: string; readonly asOf: ClockReading }>()
 
-  constructor(deps: FreshnessDeps, bound?: FreshnessBound) {
+  constructor(deps: FreshnessDeps, bound: FreshnessBound | undefined) {
     this.#deps = deps
     this.#bound = bound
   }

@@ -9,8 +9,8 @@ export interface DatabaseOptions {
   readonly user: string
   readonly password?: string | undefined
   readonly database: string
-  /** False, true (verified against the system's authorities), or node:tls options. Default false. */
-  readonly ssl?: boolean | ConnectionOptions | undefined
+  /** False, true (verified against the system's authorities), or node:tls options. */
+  readonly ssl: boolean | ConnectionOptions
   /** A PEM file of authorities for the server's certificate, in place of the system's. */
   readonly authorityPath?: string | undefined
   /**
@@ -34,8 +34,8 @@ export interface DatabaseOptions {
   readonly mayIdleInTransaction?: boolean | undefined
   /** A postgres:// URL of a replica for stamped reads. Default: the primary. */
   readonly readUrl?: string | undefined
-  /** The keys of the keyring in base64, from the setting `keyring_keys`. Default: none. */
-  readonly keyringKeys?: readonly string[] | undefined
+  /** The keys of the keyring in base64, from the setting `keyring_keys`. */
+  readonly keyringKeys: readonly string[]
   /** Shown in pg_stat_activity. Default `troop`. */
   readonly applicationName?: string | undefined
 }

@@ -141,7 +141,7 @@ export class Database {
     })
     this.sealing = new SealingSource(this.urgent, this.keyring)
     // Stamps show whether the replica is ours, but not whether it is whole.
-    this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate())) : this.primary
+    this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate(undefined))) : this.primary
   }
 
   /**

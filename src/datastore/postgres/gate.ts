@@ -75,8 +75,8 @@ export class Gate {
   #inspecting: Promise<string> | undefined
   #wasIncomplete = false
 
-  /** @param keyring  must have the active key, and is told which one that is */
-  constructor(keyring?: Keyring) {
+  /** @param keyring  must have the active key, and is told which one that is; undefined for a replica */
+  constructor(keyring: Keyring | undefined) {
     this.#keyring = keyring
   }
 

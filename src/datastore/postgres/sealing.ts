@@ -85,7 +85,7 @@ export class Sealing {
 }
 
 /** For a process without keys. The gate keeps it away from a datastore with an active key. */
-export const noSealing = new Sealing(new Keyring(), noActivation)
+export const noSealing = new Sealing(new Keyring([]), noActivation)
 
 /**
  * Returns undefined for null.

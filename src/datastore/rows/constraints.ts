@@ -5,7 +5,7 @@
 import type { Json, Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
-import { noSealing } from '../postgres/sealing.ts'
+import type { Sealing } from '../postgres/sealing.ts'
 import { AlreadyExists, DoesNotExist, NodesTooOld, StillReferenced } from './errors.ts'
 
 /** For constraints on several columns. */
@@ -32,7 +32,7 @@ export function toViolation(
   error: unknown,
   entity: Table,
   rows: readonly Row[],
-  sealing = noSealing,
+  sealing: Pick<Sealing, 'open'>,
 ): unknown {
   const { sqlState, cause = {} } = (error ?? {}) as { sqlState?: unknown; cause?: Refusal }
   const { constraint = '', table = entity.name, detail = '' } = cause

@@ -14,7 +14,7 @@ export interface TrustOptions {
   readonly mode: 'shared' | 'pki'
   readonly accepted: readonly X509Certificate[]
   /** The common names that are allowed. Undefined allows any. */
-  readonly names?: readonly string[] | undefined
+  readonly names: readonly string[] | undefined
 }
 
 /** The other end of an open link. */

@@ -33,13 +33,22 @@ export interface AdminSetup
     GuardOptions,
     'tokens' | 'readTokens' | 'requiresToken' | 'users' | 'origins' | 'logger' | 'clock'
   > {
-  readonly tlsPolicy?: TlsPolicy
-  /** The trusted senders of PROXY headers. Default: no load balancer. */
-  readonly trustedIps?: readonly string[]
+  readonly tlsPolicy: TlsPolicy
+  /** The trusted senders of PROXY headers. */
+  readonly trustedIps: readonly string[]
   /** A reload does not replace it. Default: requests are not logged. */
   readonly accessLog?: AccessLog | undefined
   readonly createApp: (streams: EventStreams) => Koa
 }
+
+/** The access rules of a server that only answers probes, for which nobody needs a token. */
+export const openToAll = {
+  tokens: [],
+  readTokens: [],
+  requiresToken: false,
+  users: undefined,
+  origins: [],
+} as const satisfies Partial<AdminSetup>
 
 export class AdminServer {
   readonly #servers: Server[] = []
@@ -124,7 +133,7 @@ export class AdminServer {
 
   #expectProxyHeaders(server: Server): void {
     const protocol = new ProxyProtocol(server, {
-      isTrusted: (peer) => trustRule(this.#setup.trustedIps ?? [])(peer),
+      isTrusted: (peer) => trustRule(this.#setup.trustedIps)(peer),
       // The guard would take the clients of a load balancer on this machine for local ones.
       unknownClient: { host: '0.0.0.0', port: 0 },
       timeoutMs: this.#limits.headMs,

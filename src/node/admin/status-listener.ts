@@ -10,7 +10,7 @@ import { nameListeners } from '../../base/net/listener.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import { tlsPolicyOf } from '../host/network-options.ts'
-import { AdminServer, type AdminSetup } from './admin-server.ts'
+import { AdminServer, type AdminSetup, openToAll } from './admin-server.ts'
 
 export interface StatusListenerOptions extends OpenServerOptions {
   readonly config: Config
@@ -63,7 +63,7 @@ export class StatusListener {
     const createApp = () => createStatusApi(this.#options, sources)
     const { config } = this.#options
     const transport = { tlsPolicy: tlsPolicyOf(config), trustedIps: config.trusted_ips }
-    return { ...this.#options, ...transport, tokens: [], readTokens: [], origins: [], createApp }
+    return { ...this.#options, ...transport, ...openToAll, createApp }
   }
 
   #startingSources(): StatusSources {

@@ -13,7 +13,7 @@ import type { SystemServices } from '../host/datastore.ts'
 import { withObstacle } from '../host/errors.ts'
 import { tlsPolicyOf } from '../host/network-options.ts'
 import { adminListeners } from './admin-apis.ts'
-import { AdminServer } from './admin-server.ts'
+import { AdminServer, openToAll } from './admin-server.ts'
 
 export interface WaitingRoomOptions {
   readonly config: Config
@@ -121,9 +121,7 @@ export class WaitingRoom {
     const { config, pair, services } = this.#options
     const logger = services.logger.scope('admin')
     const setup = {
-      tokens: [],
-      readTokens: [],
-      origins: [],
+      ...openToAll,
       trustedIps: config.trusted_ips,
       logger,
       clock: services.clock,

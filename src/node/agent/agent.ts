@@ -60,8 +60,8 @@ export interface AgentOptions {
    */
   readonly bringsConfiguration?: () => Promise<boolean>
   readonly retention: Retention
-  /** See `Applier`. Default: changes remove nothing that requests need. */
-  readonly settle?: () => Promise<void> | undefined
+  /** See `Applier`. */
+  readonly settle: () => Promise<void> | undefined
   /** Undefined if lost changes are not reported. */
   readonly saveLoss?: LostChangesDeps['save']
   readonly services: SystemServices
@@ -87,12 +87,12 @@ export class Agent {
   readonly #prune: LogPruner
   readonly #resumption: Resumption | undefined
   readonly #startup: Startup
-  readonly #settle: NonNullable<AgentOptions['settle']>
+  readonly #settle: AgentOptions['settle']
 
   constructor(options: AgentOptions) {
     const { datastore, entities, heartbeatIntervalMs, cluster, retention, services } = options
     const { clock, random } = services
-    this.#settle = options.settle ?? (() => undefined)
+    this.#settle = options.settle
     const logger = services.logger.scope('event-log')
     const { log, eventPages, subscribe, store, registry, keyring, gate } = datastore
     this.events = new EventFeed(eventPages, keyring)

@@ -1,7 +1,7 @@
 // The log for the Admin API: past events from the datastore, and new ones as this node applies them.
 
 import type { LogView, LogWatcher } from '../../admin/server/log-view.ts'
-import { Keyring } from '../../base/keyring.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import {
@@ -23,7 +23,7 @@ export class EventFeed implements LogView {
   readonly #watchers = new Set<LogWatcher>()
   #applied: Stamp = { position: -1, digest: '' }
 
-  constructor(eventPages: Pick<EventPages, 'read'>, keyring = new Keyring()) {
+  constructor(eventPages: Pick<EventPages, 'read'>, keyring: Keyring) {
     this.#keyring = keyring
     this.#eventPages = eventPages
   }

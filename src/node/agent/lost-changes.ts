@@ -8,7 +8,7 @@
 
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { Keyring } from '../../base/keyring.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { Comparison, Difference } from '../../catalog/local-copy/copy-comparer.ts'
@@ -39,7 +39,7 @@ export interface Loss extends LostEvents {
 export interface LostChangesDeps {
   /** True if the node keeps a local copy, so that `onCompared` follows each load. */
   readonly hasCopy: boolean
-  readonly keyring?: Keyring
+  readonly keyring: Keyring
   readonly eventPages: Pick<EventPages, 'read'>
   /** Stores the report without secrets, and returns the path of its file. */
   readonly save: (loss: Loss) => Promise<string>
@@ -137,7 +137,7 @@ export class LostChanges {
    * Digests chain, so everything after the first lost transaction is lost too, and a binary search finds it.
    */
   async #findLoss({ base, transactions }: AppliedTail): Promise<LostEvents> {
-    const { keyring = new Keyring() } = this.#deps
+    const { keyring } = this.#deps
     const stamps = [base, ...transactions.map((events) => events.at(-1) as LogEvent)]
     let [low, firstLost] = [0, stamps.length]
     // Most reloads lose nothing, which the newest stamp shows in one read.

@@ -8,10 +8,10 @@ import {
  * Returns TLS options for probes, which trust the same authorities as the proxy. A reload can change these.
  */
 export function probeTls(trusted: () => UpstreamTlsContextOptions): HealthMonitorOptions['tlsFor'] {
-  let context = new UpstreamTlsContext()
+  let context = new UpstreamTlsContext({ verify: true })
   return (clientCertificate) => {
-    const { authorities } = trusted()
-    if (!context.hasOptions({ authorities, verify: true })) context = new UpstreamTlsContext({ authorities })
+    const options = { authorities: trusted().authorities, verify: true }
+    if (!context.hasOptions(options)) context = new UpstreamTlsContext(options)
     const service = { clientCertificate, verifiesTls: true, verifyDepth: null, authorities: undefined }
     return context.forService(service).options
   }

@@ -24,7 +24,7 @@ export interface ControlServerOptions {
   readonly token: string
   readonly methods: ControlMethods
   /** Throws while the node takes only `status`, `stop` and `quit`. */
-  readonly requireStarted?: () => void
+  readonly requireStarted: () => void
   readonly logger: Logger
   readonly clock: Clock
 }
@@ -106,7 +106,7 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
       }
       const command = commands.get(method)
       if (!command) throw new ControlUnknown(method)
-      if (!earlyMethods.has(method)) requireStarted?.()
+      if (!earlyMethods.has(method)) requireStarted()
       return command(params)
     },
   })

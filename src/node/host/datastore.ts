@@ -84,7 +84,7 @@ export async function openPostgres(
     const server = resources.use('embedded postgres', new EmbeddedPostgres({ dir, clock, random, logger }))
     const address = await server.start(signal)
     return {
-      options: { ...address, ...common },
+      options: { ...address, ...common, ssl: false },
       description: `embedded postgres on port ${address.port} in ${dir}${inSchema}`,
     }
   }

@@ -66,7 +66,10 @@ export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust>
   const own = (isShared && listed.find((one) => one.checkPrivateKey(privateKey))) || listed[0]
   const text = isShared ? String(own) : listed.join('')
   const pair = await loadConfiguredPair({ certificate: { ...file, text }, key })
-  if (isShared) return { trust: new Trust({ pair, mode: 'shared', accepted: listed }), own, authorities: [] }
+  if (isShared) {
+    const trust = new Trust({ pair, mode: 'shared', accepted: listed, names: undefined })
+    return { trust, own, authorities: [] }
+  }
   const authorities = ca ? withoutCircles(parseCertificates(ca).map(String)).flatMap(certificatesIn) : []
   const accepted = ca ? authorities : trustedAuthorities(upstreamAuthorities).flatMap(certificatesIn)
   return { trust: new Trust({ pair, mode: 'pki', accepted, names }), own, authorities }

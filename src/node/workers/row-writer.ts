@@ -2,7 +2,7 @@
 
 import { onBehalfOfCaller } from '../../base/actor.ts'
 import type { Row } from '../../base/json.ts'
-import { Keyring } from '../../base/keyring.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { opened } from '../../catalog/opened-rows.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
@@ -18,8 +18,7 @@ export interface RowWriterOptions {
   readonly publish: (written: WriteResult, waitMs: number) => Promise<unknown>
   /** Limit of the wait for a new row. */
   readonly ackTimeoutMs: () => number
-  /** Default: no keys. */
-  readonly keyring?: Keyring
+  readonly keyring: Keyring
   readonly logger: Logger
 }
 
@@ -27,7 +26,7 @@ export interface RowWriterOptions {
 const actor = () => onBehalfOfCaller('plugins')
 
 export function rowWriter(options: RowWriterOptions): RowWriter {
-  const { store, entities, publish, ackTimeoutMs, keyring = new Keyring(), logger } = options
+  const { store, entities, publish, ackTimeoutMs, keyring, logger } = options
   const entityOf = (name: string): Table => {
     const entity = entities().find((entity) => entity.name === name)
     if (!entity) throw new TypeError(`no plugin has rows ${name}`)

@@ -111,7 +111,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #hosts: HostResolver
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
-  #upstreamTls = new UpstreamTlsContext()
+  #upstreamTls = new UpstreamTlsContext({ verify: true })
   #gateway: Gateway | undefined
   /** Gateways that a reload has replaced, until their last requests finish. */
   readonly #replaced = new Set<Gateway>()

@@ -42,7 +42,7 @@ export interface PluginHost {
   /** @deprecated Only Lua needs it. */
   readonly hasUpstream?: (name: string) => boolean
   /** @deprecated Only Lua needs it. */
-  readonly lua?: LuaOptions
+  readonly lua?: LuaOptions | undefined
 }
 
 /** The settings `outgoing_proxy` and `outgoing_proxy_exceptions`. */

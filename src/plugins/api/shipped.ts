@@ -126,7 +126,7 @@ export interface NodeHost extends PluginHost {
    * The same object for all plugins of a thread, until the next reload. Default: the defaults of the
    * settings.
    */
-  readonly lua?: LuaOptions
+  readonly lua?: LuaOptions | undefined
   /** Undefined if errors have their usual bodies. Plugins need it only for errors in the phase `headers`. */
   readonly errorTemplates?: ErrorTemplates | undefined
   /** For limit-conn; undefined outside of a node. */

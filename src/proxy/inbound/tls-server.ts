@@ -45,8 +45,8 @@ export type TlsPolicy = Pick<SecureContextOptions, 'minVersion' | 'ciphers'>
 
 export interface TlsOptions {
   readonly pair: KeyPair
-  /** Default: TLS 1.2 and 1.3, with Node's ciphers. */
-  readonly policy?: TlsPolicy | undefined
+  /** Undefined: TLS 1.2 and 1.3, with Node's ciphers. */
+  readonly policy: TlsPolicy | undefined
   /** Default: `pair` for all names. Not called for clients without a server name. */
   readonly contextFor?: ContextFor
   /** Called only while `needsHellos` returns true. Default: no client is asked for a certificate. */

@@ -25,7 +25,7 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly timeouts: Timeouts
   readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
-  readonly freshness?: Deadline | undefined
+  readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget?: RetryBudget | undefined
   readonly counters: ProxyCounters

@@ -39,7 +39,7 @@ import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
 import type { AttemptOwner, UpstreamAttempt } from './upstream-attempt.ts'
-import { UpstreamTlsContext } from './upstream-tls-context.ts'
+import type { UpstreamTlsContext } from './upstream-tls-context.ts'
 import { UpstreamTraits } from './upstream-traits.ts'
 
 export interface HttpOutboundOptions {
@@ -51,12 +51,11 @@ export interface HttpOutboundOptions {
   readonly resolver?: HostResolver
   /** Default: no upstream has several targets. */
   readonly balancing?: Pick<Balancing, 'find'> | undefined
-  /** After it, targets get no requests. Default: they always do. */
-  readonly freshness?: Deadline | undefined
-  /** Default: each request gets all `retries` of its service. */
-  readonly retryBudget?: RetryBudget | undefined
-  /** Default: the system's authorities. */
-  readonly tlsContext?: UpstreamTlsContext
+  /** After it, targets get no requests. Undefined: they always do. */
+  readonly freshness: Deadline | undefined
+  /** Undefined: each request gets all `retries` of its service. */
+  readonly retryBudget: RetryBudget | undefined
+  readonly tlsContext: UpstreamTlsContext
   /**
    * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports.
    * Default 4096: further requests wait, and get 503 after the connect timeout.
@@ -143,7 +142,7 @@ export class HttpOutbound implements Outbound {
       clock,
       random: systemRandom,
     })
-    this.#tlsContext = options.tlsContext ?? new UpstreamTlsContext()
+    this.#tlsContext = options.tlsContext
     this.#now = clock.monotonic()
     const counters = new ProxyCounters(options.counters)
     this.#context = {

@@ -15,8 +15,8 @@ import type { ClientCertificate, ServiceConnection } from '../http/upstream.ts'
 export interface UpstreamTlsContextOptions {
   /** Authorities (PEM) in addition to the system's. */
   readonly authorities?: string | undefined
-  /** False accepts any certificate for any name. Default true. */
-  readonly verify?: boolean
+  /** False accepts any certificate for any name. */
+  readonly verify: boolean
 }
 
 /** What a service can have of its own. */
@@ -41,11 +41,7 @@ export class UpstreamTlsContext {
   readonly #byKey = new QuickLRU<string, UpstreamTlsContext>({ maxSize: servicesMax })
   #options: ConnectionOptions | undefined
 
-  constructor(
-    { authorities, verify = true }: UpstreamTlsContextOptions = {},
-    service?: ServiceTls,
-    key = '',
-  ) {
+  constructor({ authorities, verify }: UpstreamTlsContextOptions, service?: ServiceTls, key = '') {
     this.#authorities = authorities
     this.#verify = verify
     this.#service = service

@@ -68,7 +68,7 @@ export interface Resolution {
 export interface RequestResolverDeps extends OpenOptions, AttemptDeps {
   readonly clientAddress: ClientAddress
   /** Undefined without a limit. */
-  readonly bodyBytesMax?: number | undefined
+  readonly bodyBytesMax: number | undefined
   readonly logger: Logger
   readonly logThrottle: LogThrottle
 }

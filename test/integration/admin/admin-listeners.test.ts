@@ -1,4 +1,5 @@
 // Which Admin APIs of a node listen, and how they name each other.
+
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { inspect } from 'node:util'
@@ -15,6 +16,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { textHeader } from '../../support/proxy/proxy-headers.ts'
 import { exchange } from '../../support/proxy/raw-http.ts'
+import { plainListener } from '../../support/unguarded.ts'
 import { nextEvent } from '../../support/wait.ts'
 
 describe('Admin APIs of a node', () => {
@@ -86,7 +88,7 @@ describe('Admin APIs of a node', () => {
     const peerFor = async (trustedIps: string[], header: string) => {
       const server = resources.use(
         'admin',
-        new AdminServer({ ...standaloneAdminOptions, trustedIps, createApp }),
+        new AdminServer({ ...standaloneAdminOptions, ...plainListener, trustedIps, createApp }),
       )
       const { port } = await server.start({ ...anyPort, proxyProtocol: true })
       return (await exchange(port, `${header}GET / HTTP/1.0\r\n\r\n`)).split('\r\n').at(-1)
@@ -101,7 +103,7 @@ describe('Admin APIs of a node', () => {
     const clock = new ManualClock()
     const logged: unknown[] = []
     const logger = captureLines((line) => logged.push(line))
-    const setup = { ...standaloneAdminOptions, clock, logger, createApp: () => new Koa() }
+    const setup = { ...standaloneAdminOptions, ...plainListener, clock, logger, createApp: () => new Koa() }
     const server = new AdminServer(setup, { certificate, key: certificateKey })
     const address = await server.start({ ...anyPort, ssl: true })
     const silent = connect(address).on('error', () => {})

@@ -1,4 +1,5 @@
 // The guard's rights: read tokens, wrong tokens, and an Admin API that is for its own machine only.
+
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,6 +16,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { plainDatabase } from '../../support/unguarded.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
 describe('rights at the Admin API', () => {
@@ -143,7 +145,7 @@ describe('rights at the Admin API', () => {
 
     it('still has a process for a writer', async () => {
       // The children are asked nothing, so they never connect.
-      const database = { host: '127.0.0.1', port: 0, user: 'troop', database: 'troop' }
+      const database = { ...plainDatabase, host: '127.0.0.1', port: 0, user: 'troop', database: 'troop' }
       const apiTimeouts = { connect_timeout: 1, write_timeout: 1, read_timeout: 1 }
       const setup = {
         database,

@@ -1,4 +1,5 @@
 // The Admin API over the local copy, and the snapshots that exports read.
+
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,6 +27,7 @@ import { CopyNode } from '../../support/catalog/copy-node.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { markedFile } from '../../support/model/marked-secrets.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 const requestOf = (text: string) => configurationRequest.parse({ files: [{ name: 'gateway.yml', text }] })
 const reasonOf = (work: Promise<unknown>) => work.then(() => 'no error', describeError)
@@ -130,7 +132,7 @@ describe('reads of the local copy', () => {
       node.copy.apply([change], stamp)
       const paths = ['/jwts', '/jwts/absent', '/consumers/mira/jwt', '/consumers/mira']
       const responses = await Promise.all(paths.map((path) => fetch(cutOff.origin + path)))
-      const reason = await reasonOf(readSnapshot(folder, parts.clock))
+      const reason = await reasonOf(readSnapshot(folder, parts.clock, noKeys()))
       unlock.resolve()
       await holding
       await node.filled()
@@ -145,13 +147,15 @@ describe('reads of the local copy', () => {
       const contents = async () =>
         Promise.all((await readdir(killed)).map((name) => readFile(join(killed, name))))
       const before = Buffer.concat(await contents())
-      expect((await readSnapshot(killed, parts.clock)).rows.get('gateway_consumers')).to.have.length(1201)
+      expect(
+        (await readSnapshot(killed, parts.clock, noKeys())).rows.get('gateway_consumers'),
+      ).to.have.length(1201)
       expect(Buffer.concat(await contents()).equals(before)).to.equal(true)
     })
 
     it('has the rows of one position while SQLite moves its log into the main file @slow', async () => {
       const busy = await mkdtemp(join(dir, 'busy-'))
-      const storage = new SqliteStorage(busy, parts.clock)
+      const storage = new SqliteStorage(busy, parts.clock, noKeys())
       const entities = [{ name: 'rows', version: 1, columns: [], lookups: [], isComplete: true }]
       // Each commit rewrites one of the parts, and is large enough that SQLite begins a new log after it.
       const [partCount, partRows] = [4, 50]
@@ -165,7 +169,7 @@ describe('reads of the local copy', () => {
       while (position < partCount) await commit(++position)
       for (let round = 0; round < 3; round++) {
         const commits = [commit(++position), commit(++position)]
-        const [{ state, rows }] = await Promise.all([readSnapshot(busy, parts.clock), ...commits])
+        const [{ state, rows }] = await Promise.all([readSnapshot(busy, parts.clock, noKeys()), ...commits])
         const ages = rows.get('rows')?.map((row) => state.stamp.position - Number(row.position))
         expect(ages?.sort()).to.eql([0, 1, 2, 3].flatMap((age) => Array(partRows).fill(age)))
       }
@@ -175,7 +179,7 @@ describe('reads of the local copy', () => {
     it('refuses a damaged or missing copy by its folder @slow', async () => {
       const damaged = await duplicate()
       // Closing moves the log into the main file.
-      const storage = new SqliteStorage(damaged, parts.clock)
+      const storage = new SqliteStorage(damaged, parts.clock, noKeys())
       await storage.readState().finally(() => storage.stop())
       const path = join(damaged, 'rows.db')
       await writeFile(
@@ -183,8 +187,10 @@ describe('reads of the local copy', () => {
         (await readFile(path, 'latin1')).replaceAll('hushhush-hmac', 'hushhush-hmaC'),
         'latin1',
       )
-      expect(await reasonOf(readSnapshot(damaged, parts.clock))).to.include(`${path}: a row is damaged`)
-      expect(await reasonOf(readSnapshot(dir, parts.clock))).to.include(
+      expect(await reasonOf(readSnapshot(damaged, parts.clock, noKeys()))).to.include(
+        `${path}: a row is damaged`,
+      )
+      expect(await reasonOf(readSnapshot(dir, parts.clock, noKeys()))).to.include(
         `${dir} cannot be used: there is no rows.db`,
       )
     })
@@ -195,7 +201,7 @@ describe('reads of the local copy', () => {
       const receipts = new ReceiptFile(
         join(behind, 'receipt'),
         { copyId, setCopyId: async () => {} },
-        new Keyring(),
+        new Keyring([]),
       )
       const registration = {
         name: 'a',

@@ -17,6 +17,7 @@ import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow, removeRow, updateRow } from '../../support/datastore/single-writes.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 const limitMs = 10_000
 
@@ -36,6 +37,7 @@ describe('consistency check on Postgres', () => {
     catalog = new AgentCatalog({
       entities: [api, consumer, plugin, keyauthCredential],
       projected: [api],
+      keyring: noKeys(),
       store,
       follower: {
         waitForPosition: (position) => follower.waitForPosition(position, limitMs),

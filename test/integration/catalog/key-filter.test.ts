@@ -14,6 +14,7 @@ import { consumer } from '../../../src/model/tables/consumer.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { insertRow } from '../../support/datastore/single-writes.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 const byKey = keyauthCredential.lookups[0]
@@ -52,6 +53,7 @@ describe('key filter on Postgres', () => {
     catalog = new AgentCatalog({
       entities: [api, consumer, keyauthCredential, jwtSecret],
       projected: [api],
+      keyring: noKeys(),
       store: counted,
       follower: {
         waitForPosition: (position) => follower.waitForPosition(position, 10_000),

@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { StoredCopy } from '../../../src/catalog/local-copy/copy-storage.ts'
 import { SqliteStorage } from '../../../src/catalog/local-copy/sqlite-storage.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 describe('the storage of the local copy', () => {
   let folder: string
@@ -12,7 +13,7 @@ describe('the storage of the local copy', () => {
 
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'troop-copy-'))
-    storage = new SqliteStorage(folder, systemClock)
+    storage = new SqliteStorage(folder, systemClock, noKeys())
   })
 
   afterEach(async () => {

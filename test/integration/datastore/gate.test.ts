@@ -1,4 +1,5 @@
 // The test of whether a datastore is whole and ours, on a real Postgres.
+
 import { expect } from 'chai'
 import { sql } from 'kysely'
 import pg from 'pg'
@@ -8,6 +9,7 @@ import { neededMigrations, ownModules } from '../../../src/datastore/postgres/mi
 import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { parts } from '../../support/event-log/log.ts'
+import { plainDatabase } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 describe('the gate of the datastore', () => {
@@ -20,7 +22,7 @@ describe('the gate of the datastore', () => {
     owned = await testDatabase()
     const { host, port, user, password, database: name } = owned
     database = new Database(
-      { host, port, user, password, database: name, queryTimeoutMs: 10_000 },
+      { ...plainDatabase, host, port, user, password, database: name, queryTimeoutMs: 10_000 },
       { logger: silentLogger, needed: () => neededMigrations(ownModules) },
     )
     held = undefined

@@ -1,5 +1,6 @@
 // Far from Postgres, the cost of a task is its number of round trips. `npm run bench -- far` counts them on
 // real nodes.
+
 import { expect } from 'chai'
 import { stringify } from 'yaml'
 import { createRun } from '../../../src/admin/declarative/configuration-service.ts'
@@ -25,6 +26,7 @@ import { configurationRequest } from '../../../src/reports/configuration-change.
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 const badges = definePlugin({
   name: 'badges',
@@ -76,6 +78,7 @@ describe('round trips to Postgres', () => {
       catalog = new AgentCatalog({
         entities: entitiesOf(plugins),
         projected: [gatewayTables.consumer_groups],
+        keyring: noKeys(),
         store: {
           async find(...query) {
             const found = await store.find(...query)

@@ -1,4 +1,5 @@
 // The rows that an import takes from Kong's tables, and the conditions under which a start imports by itself.
+
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,6 +22,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { countImports, type KongVersion, kongDatabase } from '../../support/node/kong-database.ts'
 import { fillKong, insertKongRows, kongConfigs, kongId } from '../../support/node/kong-rows.ts'
+import { plainDatabase } from '../../support/unguarded.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }
@@ -40,7 +42,7 @@ describe("the import of Kong's tables @slow", () => {
   }
 
   function connect(test: TestDatabase): Database {
-    const patient = { ...test, connectTimeoutMs: 60_000, queryTimeoutMs: 60_000 }
+    const patient = { ...plainDatabase, ...test, connectTimeoutMs: 60_000, queryTimeoutMs: 60_000 }
     return releases.adopt(new Database(patient, { ...services, needed: () => new Map() }), (made) =>
       made.stop(),
     )
@@ -52,7 +54,7 @@ describe("the import of Kong's tables @slow", () => {
     const findings: string[] = []
     const transfer: Transfer = {
       ...options,
-      source: { options: { ...kong, connectTimeoutMs: 60_000 } },
+      source: { options: { ...plainDatabase, ...kong, connectTimeoutMs: 60_000 } },
       onFinding: ({ severity, text }) => findings.push(`${severity} ${text}`),
     }
     const rowOf = async (table: string, name = table) =>
@@ -374,7 +376,7 @@ describe("the import of Kong's tables @slow", () => {
     await own(`insert into consumers (username) values ('ann')`)
     await own('delete from consumers')
     expect(await start()).to.equal('0 silent')
-    const source = { options: await filledKong('3.9', 3) }
+    const source = { options: { ...plainDatabase, ...(await filledKong('3.9', 3)) } }
     await transferKong(database, { ...options, source, onFinding: () => {} })
     expect(await start()).to.equal('1 silent')
   })

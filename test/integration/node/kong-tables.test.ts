@@ -1,4 +1,5 @@
 // A database that Kong has used: Troop keeps to a schema of its own.
+
 import { expect } from 'chai'
 import { CompiledQuery } from 'kysely'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -11,6 +12,7 @@ import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { reportKongTables } from '../../../src/node/kong-import/kong-tables.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { plainDatabase } from '../../support/unguarded.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 
@@ -51,7 +53,7 @@ describe("a database with Kong's tables", () => {
   async function withDatabase<T>(schema: string | undefined, use: (database: Database) => Promise<T>) {
     const { host, port, user, password, database: name } = test
     const options = { host, port, user, password, database: name, schema, queryTimeoutMs: 60_000 }
-    const database = new Database(options, services)
+    const database = new Database({ ...plainDatabase, ...options }, services)
     return use(database).finally(() => database.stop())
   }
 

@@ -107,7 +107,7 @@ describe('a worker that is full', () => {
       logger: collect([]),
       counters,
       connectionLimit,
-      ...(isEncrypted && { tls: { pair: { certificate, key: certificateKey } } }),
+      ...(isEncrypted && { tls: { pair: { certificate, key: certificateKey }, policy: undefined } }),
     })
     cleanups.push(() => inbound.stop())
     return (await inbound.start({ host: '127.0.0.1', port: 0 })).port

@@ -1,4 +1,5 @@
 // An Admin API on its own port, with a client that sends requests like those of 0.8.
+
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
@@ -15,6 +16,7 @@ import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { emptyCluster, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { openDatabase } from '../event-log/log.ts'
+import { plainListener } from '../unguarded.ts'
 import { nextEvent } from '../wait.ts'
 import { patientDatabase } from './gateway-admin.ts'
 
@@ -66,7 +68,7 @@ export function flattened(body: JsonObject, prefix = ''): Record<string, string>
 
 /** For an `AdminServer`. */
 export function adminSetup(options: Omit<Kong08AdminOptions, 'streams'>): AdminSetup {
-  return { ...options, createApp: (streams) => createKong08Admin({ ...options, streams }) }
+  return { ...plainListener, ...options, createApp: (streams) => createKong08Admin({ ...options, streams }) }
 }
 
 export async function startAdmin(

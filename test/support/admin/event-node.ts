@@ -44,7 +44,7 @@ export async function startEventNode(
   options: Partial<Kong08AdminOptions> = {},
 ): Promise<EventNode> {
   const database = openDatabase(test)
-  const feed = new EventFeed(new EventPages(database))
+  const feed = new EventFeed(new EventPages(database), database.keyring)
   const node = await startNode(test, { makeSubscriber: (log) => new Teller(log, feed) })
   const admin = await startAdmin(new PostgresStore(database), { log: feed, ...options })
   return {

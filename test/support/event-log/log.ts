@@ -10,12 +10,16 @@ import { eventDigest } from '../../../src/event-log/digest.ts'
 import { type LogEvent, parseChange } from '../../../src/event-log/event.ts'
 import type { EventLog, Page, Subscriber } from '../../../src/event-log/event-log.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
+import { plainDatabase } from '../unguarded.ts'
 
 export const parts = { clock: systemClock, random: systemRandom, logger: silentLogger }
 
 export function openDatabase(test: TestDatabase, options: Partial<DatabaseOptions> = {}): Database {
   const { host, port, user, password, database } = test
-  return new Database({ host, port, user, password, database, ...options }, { logger: silentLogger })
+  return new Database(
+    { ...plainDatabase, host, port, user, password, database, ...options },
+    { logger: silentLogger },
+  )
 }
 
 /** Records applied events and reloads. Like those of a store, loads are stamped with the log's head. */
@@ -117,5 +121,5 @@ function event(position: number, first: number, before: string, text: string): L
 
 /** Parses an event as it is stored. */
 export function changeOf(event: LogEvent) {
-  return parseChange(event, new Keyring())
+  return parseChange(event, new Keyring([]))
 }

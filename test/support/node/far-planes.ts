@@ -1,5 +1,6 @@
 // Data planes as in a DMZ. Each has a network namespace from which it reaches its link and the upstream, but
 // neither Postgres nor another data plane.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -11,6 +12,7 @@ import { NodeNetwork } from '../network/node-network.ts'
 import { TcpProxy } from '../network/tcp-proxy.ts'
 import { requireNamespaces } from '../programs/namespaces.ts'
 import { runProgram } from '../programs/run-program.ts'
+import { noKeys } from '../unguarded.ts'
 import { eventually } from '../wait.ts'
 import type { Answer, NodeProcess } from './node-process.ts'
 import { linkAddress, Planes } from './planes.ts'
@@ -135,7 +137,7 @@ export function untilCurrent(controlPlane: NodeProcess, nodes: number): Promise<
 export function untilResumable(node: NodeProcess): Promise<void> {
   const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
   return eventually(async () => {
-    const receipt = await readReceipt(receiptFile, await readCopyId(controlFile))
+    const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())
     expect(receipt?.leaseEndsAt ?? 0, `the lease in ${receiptFile}`).to.be.above(0)
   })
 }

@@ -1,4 +1,5 @@
 // Waits for nodes to recover from a fault. It only reads, so a test can then write once and expect success.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { copyHeader } from '../../../src/admin/server/copy-reads.ts'
@@ -6,6 +7,7 @@ import type { JsonObject } from '../../../src/base/json.ts'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
+import { noKeys } from '../unguarded.ts'
 import { eventually } from '../wait.ts'
 import type { HeaderValues, NodeProcess } from './node-process.ts'
 
@@ -42,7 +44,7 @@ export async function untilWhole(nodes: readonly AskedNode[], headers?: HeaderVa
 async function expectRegistered(node: AskedNode, headers?: HeaderValues): Promise<void> {
   const { digest } = (await node.askGateway('GET', '/cluster/positions', undefined, headers)).body
   const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
-  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile))
+  const receipt = await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())
   expect(receipt?.stamp.digest, `the digest in ${receiptFile}`).to.equal(digest)
   expect(receipt?.leaseEndsAt, `the lease in ${receiptFile}`).to.be.above(0)
 }

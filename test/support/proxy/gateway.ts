@@ -44,7 +44,7 @@ export interface TestGatewayOptions
   readonly minPositionWaitMs?: number
   /** Default: the proxy's. */
   readonly heldBytesMax?: number
-  readonly outbound?: Omit<HttpOutboundOptions, 'clock'>
+  readonly outbound?: Partial<Omit<HttpOutboundOptions, 'clock'>>
   /** Time limit for heads, stalled uploads and stalled downloads. */
   readonly inboundTimeoutMs?: number
   readonly limits?: Partial<ClientLimits>

@@ -94,6 +94,7 @@ export class TimedService {
         counters,
         tlsFault: () => undefined,
         isAskingAgain: () => false,
+        freshness: undefined,
         retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
         balancing: {
           find: ({ host }) => balancing.find(host),

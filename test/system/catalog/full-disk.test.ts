@@ -1,5 +1,6 @@
 // Disks that are full: the one of the working directory and the one of the datastore, both small file systems
 // in memory.
+
 import { execFile, execFileSync } from 'node:child_process'
 import { chown, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -18,6 +19,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 describe('full disk', () => {
@@ -110,7 +112,9 @@ describe('full disk', () => {
     const { receiptFile, controlFile } = workingDirAt(dir)
     node = await NodeProcess.start({ ...database, port: wire.port }, { working_dir: dir })
     await node.ask('POST', '/apis', { name: 'kept', request_path: '/kept', upstream_url: upstream.url })
-    await until(async () => !!(await readReceipt(receiptFile, await readCopyId(controlFile)))?.leaseEndsAt)
+    await until(
+      async () => !!(await readReceipt(receiptFile, await readCopyId(controlFile), noKeys()))?.leaseEndsAt,
+    )
     await wire.stop()
     await fill(dir)
 

@@ -1,5 +1,6 @@
 // Nodes restart while Postgres is away: they serve from their local copies, and never what they have
 // acknowledged as revoked.
+
 import { execFile } from 'node:child_process'
 import { cp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,6 +17,7 @@ import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, type ReleasedCheckout } from '../../support/node/released-checkout.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 /** The copy reads these in three pages. */
@@ -92,7 +94,7 @@ describe('restarts without Postgres', () => {
       const states = some.map(async (node) => {
         const { receiptFile, controlFile } = dirOf(node)
         const { leaseEndsAt, registration } =
-          (await readReceipt(receiptFile, await readCopyId(controlFile))) ?? {}
+          (await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())) ?? {}
         const isCurrent = rows.some(
           ({ name, life }) => name === registration?.name && life === registration?.life,
         )
@@ -333,7 +335,9 @@ describe('restarts without Postgres', () => {
     await node.configure({ cluster: { ...patientCluster, on_stale: 'refuse', max_staleness: '30s' } })
     await node.launch()
     const { receiptFile, controlFile } = dirOf(node)
-    await until(async () => (await readReceipt(receiptFile, await readCopyId(controlFile))) !== undefined)
+    await until(
+      async () => (await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())) !== undefined,
+    )
     await server.stop()
     expect((await command(node, 'stop')).stdout).to.not.include('stays a member')
     await node.ended()

@@ -1,4 +1,5 @@
 // The steps of docs/reference/recovery.md, and the reads of the Admin APIs while Postgres is away.
+
 import { execFile } from 'node:child_process'
 import { cp, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -22,6 +23,7 @@ import { type DatastoreAddress, NodeProcess, patientCluster } from '../../suppor
 import { untilWhole } from '../../support/node/recovery.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { root } from '../../support/sources.ts'
+import { noKeys, plainDatabase } from '../../support/unguarded.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const settings = {
@@ -107,7 +109,7 @@ describe('a lost database', () => {
     ) as string
     await until(async () => {
       const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
-      return Boolean((await readReceipt(receiptFile, await readCopyId(controlFile)))?.leaseEndsAt)
+      return Boolean((await readReceipt(receiptFile, await readCopyId(controlFile), noKeys()))?.leaseEndsAt)
     })
     rowsBefore = await readRows(lost)
     exportBefore = (await gateway('GET /config')).body.config
@@ -201,7 +203,7 @@ describe('a lost database', () => {
 
 /** An import sets the time of the last update, and keeps the time of expiry to the second. */
 async function readRows({ host, port, user, password, database: name }: DatastoreAddress): Promise<unknown> {
-  const database = new Database({ host, port, user, password, database: name }, parts)
+  const database = new Database({ ...plainDatabase, host, port, user, password, database: name }, parts)
   const store = new PostgresStore(database)
   const rows: Record<string, unknown> = {}
   for (const name of tables) {

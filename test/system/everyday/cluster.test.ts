@@ -1,5 +1,6 @@
 // The promise of a write on real nodes: every node has it or is named, also when Postgres or a node goes
 // away.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { SealingKey } from '../../../src/base/keyring.ts'
@@ -8,6 +9,7 @@ import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { asReader, asWriter, type SharedCluster, sharedCluster } from '../../support/node/shared-cluster.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 describe('a cluster of two nodes', () => {
@@ -142,7 +144,7 @@ describe('a cluster of two nodes', () => {
   async function hasLease(node: NodeProcess): Promise<boolean> {
     const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
     const { leaseEndsAt, registration } =
-      (await readReceipt(receiptFile, await readCopyId(controlFile))) ?? {}
+      (await readReceipt(receiptFile, await readCopyId(controlFile), noKeys())) ?? {}
     const current = `select from nodes where status = 'alive' and name = $1 and life = $2`
     const rows = await cluster.database.query(current, [registration?.name, registration?.life])
     return Boolean(leaseEndsAt) && rows.length === 1

@@ -63,7 +63,7 @@ describe('the rights of a data plane', () => {
     const { trust } = await parseLinkSources(await readLinkSources(config))
     uplink = createUplink(config, trust, parts).uplink
     uplink.start()
-    calls = new RemoteCalls(uplink, new Keyring())
+    calls = new RemoteCalls(uplink, new Keyring([]))
     const rows = await database.query(
       'select table_name from information_schema.tables where table_schema = current_schema()',
     )

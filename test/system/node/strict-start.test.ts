@@ -1,4 +1,5 @@
 // The setting strict_start beside the local copy. cli.test.ts has the starts without a copy.
+
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { describeError } from '../../../src/base/errors.ts'
@@ -7,6 +8,7 @@ import { readCopyId } from '../../../src/node/control/token.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 describe('a strict start without Postgres', () => {
@@ -25,7 +27,7 @@ describe('a strict start without Postgres', () => {
     node = await NodeProcess.start(database)
     const { receiptFile, controlFile } = workingDirAt(join(node.dir, 'work'))
     await until(async () =>
-      Boolean((await readReceipt(receiptFile, await readCopyId(controlFile)))?.leaseEndsAt),
+      Boolean((await readReceipt(receiptFile, await readCopyId(controlFile), noKeys()))?.leaseEndsAt),
     )
     node.signal('SIGKILL')
     await node.ended()

@@ -19,7 +19,7 @@ describe('LookupFallback', () => {
     const fallback = new LookupFallback({
       cache,
       copy: undefined,
-      keyring: new Keyring(),
+      keyring: new Keyring([]),
       applied: () => ({ position: 5, digest: '' }),
       clock,
       logger: silentLogger,

@@ -1,5 +1,6 @@
 // What those who wait for a position cost: the agent of a node, its real follower and several workers, with a
 // log in memory and a clock that a test moves.
+
 import { expect } from 'chai'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
@@ -10,6 +11,7 @@ import { Follower } from '../../../src/event-log/follower.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
 import { MemoryLog } from '../../support/event-log/log.ts'
+import { noKeys } from '../../support/unguarded.ts'
 import { api, entities, settle } from './world.ts'
 
 const patient = new AbortController().signal
@@ -29,6 +31,7 @@ describe('AgentCatalog.requestPosition', () => {
     const catalog: AgentCatalog = new AgentCatalog({
       entities,
       projected: [api],
+      keyring: noKeys(),
       store: {
         find: () => expect.fail(),
         page: () => expect.fail(),

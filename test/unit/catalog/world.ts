@@ -1,5 +1,6 @@
 // A datastore, its log and whoever follows it, as far as the catalog can tell, for tests that decide
 // themselves when an answer arrives and how old it is.
+
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
@@ -17,6 +18,7 @@ import { api } from '../../../src/kong08/entities/api.ts'
 import { plugin } from '../../../src/kong08/entities/plugin.ts'
 import { consumer } from '../../../src/model/tables/consumer.ts'
 import { commonFields, defineEntity, type Lookup, type Table } from '../../../src/model/tables/define.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 export const credential = defineEntity({
   name: 'keyauth_credentials',
@@ -306,6 +308,7 @@ export function makeWorld({
   const catalog = new AgentCatalog({
     entities,
     projected,
+    keyring: noKeys(),
     store: datastore,
     follower: follower,
     isAway: () => datastore.isAway,

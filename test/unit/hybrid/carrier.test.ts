@@ -1,5 +1,6 @@
 // A real carrier and a real data plane's end, on streams in memory, in front of a datastore that the tests
 // script.
+
 import { type Duplex, duplexPair } from 'node:stream'
 import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -43,6 +44,7 @@ import { consumer } from '../../../src/model/tables/consumer.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ticket } from '../../simulation/hybrid.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { noKeys } from '../../support/unguarded.ts'
 
 const name = 'edge_data-plane_1'
 const stamp = { position: 7, digest: 'a'.repeat(64) }
@@ -149,7 +151,7 @@ async function link(parts: Record<string, unknown> = {}) {
     client,
     permits,
     uplink,
-    calls: new RemoteCalls(uplink, new Keyring()),
+    calls: new RemoteCalls(uplink, new Keyring([])),
   }
 }
 
@@ -221,7 +223,7 @@ describe('a carrier', () => {
     })
     expect(JSON.stringify(await remoteLog(calls).read(stamp)) === JSON.stringify(page)).to.equal(true)
     const taken: unknown[] = []
-    const scanned = await remoteStore(calls).scan([consumer], (_, batch) => taken.push(...batch))
+    const scanned = await remoteStore(calls, noKeys()).scan([consumer], (_, batch) => taken.push(...batch))
     expect(scanned).to.deep.equal({ value: rows.length, stamp })
     expect(JSON.stringify(taken) === JSON.stringify(rows)).to.equal(true)
   })
@@ -241,7 +243,7 @@ describe('a carrier', () => {
         },
       }),
     })
-    expect(await remoteStore(calls).distinct(consumer, 'username')).to.deep.equal(['read 2'])
+    expect(await remoteStore(calls, noKeys()).distinct(consumer, 'username')).to.deep.equal(['read 2'])
     expect(codeOf(await rejection(calls.call('rows.insert', ['tickets', {}])))).to.equal('outcome-unknown')
     expect(reads).to.equal(3)
   })
@@ -295,7 +297,7 @@ describe('a carrier', () => {
       store: { distinct: hang },
       writer: () => ({ insert: () => (begun.resolve() as unknown) ?? hang() }),
     })
-    const reading = rejection(remoteStore(calls).distinct(consumer, 'username'))
+    const reading = rejection(remoteStore(calls, noKeys()).distinct(consumer, 'username'))
     const writing = rejection(remoteWriter(calls, async () => {}).insert('tickets', {}))
     await begun.promise
     ends[0]?.destroy()

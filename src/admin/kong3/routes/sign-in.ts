@@ -132,7 +132,7 @@ class SignIns {
   async finish(ctx: RouterContext): Promise<void> {
     ctx.set('Cache-Control', 'no-store')
     const { attempt, search } = parseReturn(await parametersOf(ctx, bodyBytesMax))
-    await this.#deps.requireWritable?.()
+    await this.#deps.requireWritable()
     const claims = await this.#redeem(ctx, attempt, search)
     const person = personOf(claims, this.#options.rules)
     if ('refusal' in person) {
@@ -147,7 +147,7 @@ class SignIns {
   async end(ctx: RouterContext): Promise<void> {
     const user = userOf(ctx)
     if (!user?.subject) throw badRequest('This token is not that of a sign-in')
-    await this.#deps.requireWritable?.()
+    await this.#deps.requireWritable()
     await this.#users.remove(ctx, user.id, signInActor)
     ctx.status = 204
   }

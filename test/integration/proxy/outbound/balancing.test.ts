@@ -98,7 +98,7 @@ describe('balancing', () => {
       random: systemRandom,
       clock: fairClock,
     })
-    const tlsContext = new UpstreamTlsContext({ authorities: certificate })
+    const tlsContext = new UpstreamTlsContext({ authorities: certificate, verify: true })
     freshness = new Deadline(deadlineBuffer(), fairClock)
     freshness.set({ monotonic: Number.POSITIVE_INFINITY, wall: Number.POSITIVE_INFINITY })
     gateway = await new TestGateway({ outbound: { balancing, freshness, tlsContext, resolver } }).start()

@@ -20,7 +20,7 @@ import { ask } from '../../../support/proxy/raw-http.ts'
 import { root } from '../../../support/sources.ts'
 
 forRoutesAndApis('HTTPS upstreams', (model) => {
-  const trusting = { tlsContext: new UpstreamTlsContext({ authorities: certificate }) }
+  const trusting = { tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }) }
   let gateway: TestGateway
   let server: https.Server
   /** What each request's connection was told by SNI, and the connections themselves. */
@@ -148,7 +148,7 @@ async function connectElsewhere(systems: string, authorities: string, ports: num
   const script = `
     import tls from 'node:tls'
     import { UpstreamTlsContext } from ${JSON.stringify(join(root, 'src/proxy/outbound/upstream-tls-context.ts'))}
-    const { options } = new UpstreamTlsContext({ authorities: ${JSON.stringify(authorities)} })
+    const { options } = new UpstreamTlsContext({ authorities: ${JSON.stringify(authorities)}, verify: true })
     const ask = (port) => new Promise((resolve) => {
       const socket = tls.connect({ ...options, host: '127.0.0.1', servername: 'localhost', port })
       socket.once('secureConnect', () => resolve('trusted')).once('error', ({ code }) => resolve(code))

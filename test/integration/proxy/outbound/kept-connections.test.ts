@@ -1,5 +1,6 @@
 // Which kept connection a request gets that can't be sent again, on real sockets and a clock that stands
 // still.
+
 import http from 'node:http'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
@@ -8,9 +9,10 @@ import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.t
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
-import { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
+import type { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { createOutbound } from '../../../support/proxy/outbound.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 describe('kept upstream connections', () => {
@@ -41,7 +43,7 @@ describe('kept upstream connections', () => {
     clock = new ManualClock()
     const numbers = new Float64Array(counterCount)
     counters = new ProxyCounters(numbers)
-    outbound = new HttpOutbound({ clock, counters: numbers })
+    outbound = createOutbound({ clock, counters: numbers })
     upstream = parseUpstreamUrl(`http://127.0.0.1:${(server.address() as AddressInfo).port}`) as UpstreamUrl
   })
   afterEach(() => {
@@ -106,7 +108,7 @@ describe('kept upstream connections', () => {
   it('keeps connections up to the limit, however many others wait for their responses', async () => {
     const numbers = new Float64Array(counterCount)
     counters = new ProxyCounters(numbers)
-    outbound = new HttpOutbound({ clock, counters: numbers, keptMax: 2 })
+    outbound = createOutbound({ clock, counters: numbers, keptMax: 2 })
     const hanging = Promise.withResolvers<void>()
     answering = hanging.promise
     let requests = 0
@@ -145,7 +147,7 @@ describe('kept upstream connections', () => {
       let address = '127.0.0.1'
       const resolver = new HostResolver({ clock })
       resolver.resolve = async () => [{ address, family: 4 }]
-      outbound = new HttpOutbound({ clock, resolver })
+      outbound = createOutbound({ clock, resolver })
       const { port } = server.address() as AddressInfo
       upstream = parseUpstreamUrl(`http://moves.test:${port}`) as UpstreamUrl
       expect(await send('GET')).equal(1)

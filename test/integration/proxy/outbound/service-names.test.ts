@@ -1,5 +1,6 @@
 // Requests to a service whose name changes its addresses, with a real name server and servers on 127.0.0.x.
 // The clock stands still.
+
 import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
@@ -11,13 +12,14 @@ import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.t
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { ServiceConnection, Upstream } from '../../../../src/proxy/http/upstream.ts'
 import { briefWaitMs, HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
-import { HttpOutbound, type HttpOutboundOptions } from '../../../../src/proxy/outbound/http-outbound.ts'
+import type { HttpOutbound, HttpOutboundOptions } from '../../../../src/proxy/outbound/http-outbound.ts'
 import type { StreamReceiver, StreamRequest } from '../../../../src/proxy/outbound/outbound.ts'
 import { RetryBudget, retryBudgetBuffer } from '../../../../src/proxy/outbound/retry-budget.ts'
 import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { createOutbound } from '../../../support/proxy/outbound.ts'
 import { askUntil, eventually, until } from '../../../support/wait.ts'
 
 type Protocol = 'HTTP/1.1' | 'HTTP/2' | 'TCP'
@@ -53,7 +55,7 @@ describe('names of services', () => {
     counters = new ProxyCounters(numbers)
     const files = { hostsFile: '/dev/null', resolvFile: '/dev/null' }
     resolver = new HostResolver({ clock, servers: [dns.address], counters, ...files })
-    outbound = new HttpOutbound({ clock, resolver, counters: numbers, ...options })
+    outbound = createOutbound({ clock, resolver, counters: numbers, ...options })
   }
 
   /** Starts a server that responds with its address. All servers of a test have the same port. */

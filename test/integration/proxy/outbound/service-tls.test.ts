@@ -1,5 +1,6 @@
 // What a service asks of TLS (Kong 3's `tls_verify`, `ca_certificates`, `client_certificate`), on real
 // sockets.
+
 import { once } from 'node:events'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -9,7 +10,7 @@ import { systemClock } from '../../../../src/base/clock.ts'
 import { parseUpstreamUrl } from '../../../../src/kong08/entities/upstream-url.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { ServiceConnection, UpstreamUrl } from '../../../../src/proxy/http/upstream.ts'
-import { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
+import type { HttpOutbound } from '../../../../src/proxy/outbound/http-outbound.ts'
 import {
   certificate,
   certificateKey,
@@ -17,6 +18,7 @@ import {
   chainKey,
   rootCertificate,
 } from '../../../support/network/certificate.ts'
+import { createOutbound } from '../../../support/proxy/outbound.ts'
 
 const defaults: ServiceConnection = {
   connectMs: 5000,
@@ -36,7 +38,7 @@ describe('TLS of services', () => {
 
   beforeEach(async () => {
     connections = 0
-    outbound = new HttpOutbound({ clock: systemClock })
+    outbound = createOutbound({ clock: systemClock })
     const options = { cert: chain, key: chainKey, requestCert: true, rejectUnauthorized: false }
     server = https.createServer(options, ({ socket }, response) => {
       response.end((socket as TLSSocket).getPeerCertificate().subject?.CN ?? 'nobody')

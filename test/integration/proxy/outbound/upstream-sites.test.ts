@@ -38,7 +38,7 @@ describe('HTTPS upstream with several sites', () => {
       response.end(String(headers.host ?? headers[':authority']))
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const trust = new UpstreamTlsContext({ authorities: certificate + sitesCertificate })
+    const trust = new UpstreamTlsContext({ authorities: certificate + sitesCertificate, verify: true })
     gateway = await new TestGateway({ outbound: { tlsContext: trust, sitesMax: 2 } }).start()
   })
 

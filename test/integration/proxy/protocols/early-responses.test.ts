@@ -20,7 +20,10 @@ forEachProtocol('early responses', (way) => {
     serve: (socket: Socket) => void,
     timeouts: Partial<Timeouts> = {},
   ): Promise<void> {
-    const outbound = { tlsContext: new UpstreamTlsContext({ authorities: certificate }), timeouts }
+    const outbound = {
+      tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }),
+      timeouts,
+    }
     const pair = { cert: certificate, key: certificateKey }
     server = scheme === 'http' ? net.createServer(serve) : tls.createServer(pair, serve)
     await once(server.listen(0, '127.0.0.1'), 'listening')

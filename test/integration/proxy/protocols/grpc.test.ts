@@ -138,7 +138,9 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
 
     it('forwards a call to a server with TLS', async () => {
       const secure = await new GrpcServer().start(tlsCredentials())
-      await restart({ outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate }) } })
+      await restart({
+        outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }) },
+      })
       forward({ url: `grpcs://localhost:${secure.port}` })
       expect(await client.one('one', 'hello')).include({ message: 'hello', code: status.OK })
       secure.stop()

@@ -28,7 +28,7 @@ forEachProtocol('large bodies', (way) => {
     const pair = { cert: certificate, key: certificateKey }
     server = scheme === 'http' ? http.createServer(echo) : https.createServer(pair, echo)
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const outbound = { tlsContext: new UpstreamTlsContext({ authorities: certificate }) }
+    const outbound = { tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }) }
     const plugins = phases ? [definePlugin({ name: 'keeping', phases })] : []
     gateway = await new TestGateway({ lane: way.lane, outbound, plugins }).start()
     const url = `${scheme}://localhost:${(server.address() as AddressInfo).port}`

@@ -74,7 +74,7 @@ describe('a stream route', () => {
     const plain = new StreamInbound(common)
     const secure = new StreamInbound({
       ...common,
-      tls: { pair: { certificate, key: certificateKey }, contextFor },
+      tls: { pair: { certificate, key: certificateKey }, policy: undefined, contextFor },
     })
     inbounds = [plain, secure]
     port = (await plain.start({ host, port: 0 })).port

@@ -145,7 +145,9 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       const secure = https.createServer({ cert: certificate, key: certificateKey })
       echoOn(secure)
       await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve))
-      await restart({ outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate }) } })
+      await restart({
+        outbound: { tlsContext: new UpstreamTlsContext({ authorities: certificate, verify: true }) },
+      })
       forward({ url: `https://localhost:${(secure.address() as AddressInfo).port}` })
       const socket = tlsClient()
       await nextEvent(socket, 'open')

@@ -86,7 +86,7 @@ function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log
     },
     eventPages: {
       async read({ after, operation }) {
-        const all = datastore.transaction(after + 1).map((event) => toLoggedChange(event, new Keyring()))
+        const all = datastore.transaction(after + 1).map((event) => toLoggedChange(event, new Keyring([])))
         const events = all.filter((event) => event.operation === operation)
         const digest = (after >= firstKept && datastore.stampAt(after).digest) || null
         return { events, until: after + all.length, head: datastore.head, firstKept, digest }
@@ -136,7 +136,7 @@ describe('the local copy', () => {
     }
     const copy = new LocalCopy({
       storage: disk,
-      keyring: new Keyring(),
+      keyring: new Keyring([]),
       isAskedFirst: false,
       pageRows: 2,
       onCompared,

@@ -212,7 +212,7 @@ describe('ReceiptFile', () => {
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop-receipt-'))
     path = join(dir, 'receipt')
-    file = new ReceiptFile(path, seal, new Keyring())
+    file = new ReceiptFile(path, seal, new Keyring([]))
     await file.write({ ...receipt, circumstances: { long: 'x'.repeat(5000) } })
     await file.write(receipt)
   })
@@ -233,7 +233,7 @@ describe('ReceiptFile', () => {
       ...receipt,
       registration: { ...registration, credentials: { id: 'c', secret: 's3cret' } },
     }
-    const keyring = new Keyring()
+    const keyring = new Keyring([])
 
     beforeEach(async () => {
       // The bytes 0 to 31.
@@ -271,7 +271,7 @@ describe('ReceiptFile', () => {
   })
 
   it('breaks the seal if the file cannot be deleted', async () => {
-    await new ReceiptFile(dir, seal, new Keyring()).write(undefined)
+    await new ReceiptFile(dir, seal, new Keyring([])).write(undefined)
     expect(seal.copyId).to.equal(undefined)
   })
 })

@@ -30,6 +30,7 @@ describe('the change pusher', () => {
     }
     const push = new ChangePusher({
       applier: {
+        settle: () => undefined,
         offer: () => 'applied',
         waitForPosition: async () => {},
         digestAt: (position) =>
@@ -92,6 +93,7 @@ describe('the change pusher', () => {
   it('counts an acknowledgement of the change after a reload cleared its digest', async () => {
     const { push } = make(acknowledging({}), {
       applier: {
+        settle: () => undefined,
         offer: () => 'applied',
         waitForPosition: async () => {},
         digestAt: (position) => (position === 9 ? later : undefined),
@@ -105,6 +107,7 @@ describe('the change pusher', () => {
   it('counts no node, this one included, after the datastore has lost the change', async () => {
     const { push } = make(acknowledging({ position: 9, digest: later }), {
       applier: {
+        settle: () => undefined,
         offer: () => 'applied',
         waitForPosition: async () => {},
         digestAt: () => later,

@@ -6,9 +6,10 @@ import { expect } from 'chai'
 import pg from 'pg'
 import { listCandidates, primaryOf, replicaOf } from '../../../../src/datastore/postgres/destination.ts'
 import { hideVariables } from '../../../../src/datastore/postgres/session.ts'
+import { plainDatabase } from '../../../support/unguarded.ts'
 
 describe('the routes to a server', () => {
-  const settings = { host: 'primary', port: 5432, user: 'troop', database: 'troop' }
+  const settings = { ...plainDatabase, host: 'primary', port: 5432, user: 'troop', database: 'troop' }
   let dir: string
 
   before(async () => {

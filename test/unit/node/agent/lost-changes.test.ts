@@ -9,6 +9,7 @@ import { LostChangesFiles } from '../../../../src/node/admin/lost-changes-files.
 import { type Loss, LostChanges } from '../../../../src/node/agent/lost-changes.ts'
 import { workingDirAt } from '../../../../src/node/host/working-dir.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { noKeys } from '../../../support/unguarded.ts'
 
 const stampAt = (position: number) => ({ position, digest: `old ${position}` })
 const transactionAt = (position: number, entity = 'keyauth_credentials') => {
@@ -39,6 +40,7 @@ describe('the report of lost changes', () => {
     const seen = { saved: [] as Loss[], errors: [] as unknown[], isAway: false, isFull: false }
     const lostChanges = new LostChanges({
       hasCopy,
+      keyring: noKeys(),
       eventPages: {
         async read({ after }) {
           if (seen.isAway) throw new DatastoreAway(undefined)

@@ -105,7 +105,14 @@ describe('the control port', () => {
       rotateKey: async () => ({ confirmed: ['a'], lagging: ['b'] }),
     }
     const listen = { host: '127.0.0.1', port: 0 }
-    server = await createControlServer({ listen, token, methods, logger: silentLogger, clock: systemClock })
+    server = await createControlServer({
+      listen,
+      token,
+      methods,
+      requireStarted() {},
+      logger: silentLogger,
+      clock: systemClock,
+    })
     await writeControlAccess(file, { address: formatAddress(server.address), token }, systemRandom)
   })
   afterEach(async () => {

@@ -1,4 +1,5 @@
 // Writes of plugins, from a worker over a message port to the store.
+
 import { MessageChannel } from 'node:worker_threads'
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
@@ -11,6 +12,7 @@ import { rowWriter } from '../../../../src/node/workers/row-writer.ts'
 import type { Writer } from '../../../../src/plugins/api/host.ts'
 import { MemoryStore } from '../../../../src/testing/memory-store.ts'
 import { insertRow } from '../../../support/datastore/single-writes.ts'
+import { noKeys } from '../../../support/unguarded.ts'
 
 const code = defineEntity({
   name: 'codes',
@@ -33,6 +35,7 @@ describe('writes of plugins', () => {
     const rows = rowWriter({
       store,
       entities: () => [consumer, code],
+      keyring: noKeys(),
       publish: ({ rows }, waitMs) => {
         published.push({ row: rows.at(-1)?.row, waitMs })
         return publishing

@@ -65,6 +65,7 @@ describe('request with X-Troop-Min-Position', () => {
     const clientAddress = clientAddressRule(trustedIps)
     return new RequestResolver({
       catalog,
+      bodyBytesMax: undefined,
       clientAddress,
       logger,
       routing: routingOf(router, logger, clock),
@@ -252,6 +253,7 @@ describe('request to a node with a maximum staleness', () => {
     const common = { catalog, clientAddress, clock, logger: collect([]) }
     const resolver = new RequestResolver({
       ...common,
+      bodyBytesMax: undefined,
       routing: routingOf(router, common.logger, clock),
       readConsistency: new ReadConsistency({
         ...common,

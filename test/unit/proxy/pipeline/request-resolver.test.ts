@@ -84,6 +84,7 @@ describe('RequestResolver', () => {
     const logThrottle = new LogThrottle(clock)
     const resolver = new RequestResolver({
       catalog,
+      bodyBytesMax: undefined,
       routing: new ApiRouting(router, chains, 'troop/1'),
       readConsistency,
       clientAddress,
