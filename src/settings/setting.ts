@@ -9,6 +9,11 @@ export interface Common {
   readonly reload?: boolean
   /** Masked as `******` in all output. */
   readonly secret?: true
+  /**
+   * The setting decides which requests, peers or readers a running node refuses. Time-outs and capacities do
+   * not count. Each guard needs a case in test/system/everyday/guards.test.ts.
+   */
+  readonly guard?: true
   /** Name in older configurations. */
   readonly alias?: string
   /** Kong's word for the default. In a list, this element is left out. */

@@ -59,6 +59,7 @@ export const adminSettings = {
     form: 'token',
     secret: true,
     reload: true,
+    guard: true,
     help: 'Bearer token that every request to an Admin API must carry.',
   },
   admin_api_token_file: {
@@ -66,6 +67,7 @@ export const adminSettings = {
     holds: 'admin_api_token',
     defaultText: 'none',
     reload: true,
+    guard: true,
     help: '[File](#secrets-from-files) with the value of `admin_api_token`.',
   },
   admin_api_tokens: {
@@ -74,6 +76,7 @@ export const adminSettings = {
     items: 'token',
     secret: true,
     reload: true,
+    guard: true,
     help: 'More accepted tokens. With `name:token`, events record the name of the caller.',
   },
   admin_api_tokens_file: {
@@ -81,6 +84,7 @@ export const adminSettings = {
     holds: 'admin_api_tokens',
     defaultText: 'none',
     reload: true,
+    guard: true,
     help: '[File](#secrets-from-files) with the values of `admin_api_tokens`, one in each line.',
   },
   admin_api_read_tokens: {
@@ -89,6 +93,7 @@ export const adminSettings = {
     items: 'token',
     secret: true,
     reload: true,
+    guard: true,
     help: 'Tokens that can only read, and see every secret as `******`. They can have a name, too. If there is no other token, nothing can be changed through the Admin APIs.',
   },
   admin_api_read_tokens_file: {
@@ -96,18 +101,21 @@ export const adminSettings = {
     holds: 'admin_api_read_tokens',
     defaultText: 'none',
     reload: true,
+    guard: true,
     help: '[File](#secrets-from-files) with the values of `admin_api_read_tokens`, one in each line.',
   },
   enforce_rbac: {
     type: 'boolean',
     default: false,
     reload: true,
+    guard: true,
     help: 'Accepts the tokens of users, and opens `/rbac/users`. It needs `admin_api_token` or `admin_api_tokens`, which have the role `super-admin` and work in an emergency.',
   },
   admin_api_insecure: {
     type: 'boolean',
     default: false,
     reload: true,
+    guard: true,
     help: 'Lets other machines reach the Admin APIs without a token. Anyone who reaches them controls the gateway. Clients may then call by any address, and by any name without a dot, such as `kong:8001`. Other names belong in `admin_api_origins`.',
   },
   admin_api_origins: {
@@ -115,6 +123,7 @@ export const adminSettings = {
     default: [],
     items: 'origin',
     reload: true,
+    guard: true,
     help: 'Web origins (`https://admin.example.com`) whose pages may call the Admin APIs, also by their host name.',
   },
   admin_gui_auth: {

@@ -8,6 +8,7 @@ export const bodySettings = {
     unit: 'bytes',
     minimum: 0,
     reload: true,
+    guard: true,
     help: 'Largest body of a request. Larger ones get 413. With `0` there is no limit.',
   },
   'proxy.gzip': {
@@ -64,6 +65,7 @@ export const bodySettings = {
     unit: 'bytes',
     minimum: 0,
     reload: true,
+    guard: true,
     help: 'Largest body that is [buffered](proxying.md#are-bodies-buffered) in memory. If a plugin needs a larger one, a request gets 413 and a response becomes 502.',
   },
   'proxy.body_budget': {

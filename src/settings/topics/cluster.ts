@@ -27,6 +27,7 @@ export const clusterSettings = {
     default: [],
     items: 'key',
     secret: true,
+    guard: true,
     help: 'Key for traffic between nodes: 16 or 32 bytes in base64. In a list, the first is used and all are accepted. A reload takes other keys. Without one, nodes use a key kept in Postgres.',
   },
   'cluster.encrypt_file': {
@@ -112,12 +113,14 @@ export const clusterSettings = {
     type: 'duration',
     defaultText: 'unlimited',
     minimum: '100ms',
+    guard: true,
     help: 'Time after which a node that could not confirm its configuration counts as outdated. Must exceed `cluster.heartbeat_interval`. Shorter also reacts to shorter outages of Postgres.',
   },
   'cluster.on_stale': {
     type: 'text',
     default: 'serve',
     choices: ['serve', 'refuse'],
+    guard: true,
     help: 'What a node then does: `serve` logs it and continues, `refuse` answers 503 ([outdated responses](cluster.md#how-do-i-prevent-outdated-responses)).',
   },
   'cluster.purge_on_join': {

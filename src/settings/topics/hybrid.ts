@@ -23,6 +23,7 @@ export const hybridSettings = {
     type: 'text',
     default: 'shared',
     choices: ['shared', 'pki', 'pki_check_cn'],
+    guard: true,
     help: 'How the two ends of a link [know each other](hybrid.md#certificates): by one `shared` certificate, by an authority (`pki`), or by an authority and a list of names (`pki_check_cn`).',
   },
   cluster_cert: {
@@ -59,6 +60,7 @@ export const hybridSettings = {
     type: 'list',
     default: [],
     reload: true,
+    guard: true,
     help: 'With `pki_check_cn`, a control plane accepts only certificates with one of these common names. A reload closes the links of removed names.',
   },
   cluster_use_proxy: {

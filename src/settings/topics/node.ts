@@ -26,11 +26,13 @@ export const nodeSettings = {
   vault_env_prefix: {
     type: 'text',
     defaultText: 'no prefix',
+    guard: true,
     help: 'Text that is put before the name of the variable in a [reference](vaults.md) such as `{vault://env/name}`. Give all nodes the same value.',
   },
   vault_fs_prefix: {
     type: 'path',
     defaultText: 'no vault `fs`',
+    guard: true,
     help: 'The folder whose [files](vaults.md#files) references such as `{vault://fs/name}` can read. Keep all other secrets out of it.',
   },
   apply: {
@@ -98,12 +100,14 @@ export const nodeSettings = {
     type: 'boolean',
     default: true,
     reload: true,
+    guard: true,
     help: 'Runs the [Lua in configurations](lua.md), such as that of pre-function. With `false`, the requests that need it get 500. Plugins of `custom_plugins` run in either case.',
   },
   'lua.modules': {
     type: 'list',
     default: [],
     reload: true,
+    guard: true,
     help: 'Modules with access to the network that Lua in configurations may require, such as `resty.http`, or `*` for all. Whoever can write a configuration can then reach every address that the node can.',
   },
   'lua.instructions_max': {
@@ -111,6 +115,7 @@ export const nodeSettings = {
     default: 10_000_000,
     minimum: 10_000,
     reload: true,
+    guard: true,
     help: 'Instructions that one call of Lua may run before its request gets 500. More lets an endless loop hold up the other requests of its worker for longer.',
   },
   'lua.cpu_time_max': {
@@ -127,6 +132,7 @@ export const nodeSettings = {
     minimum: 32,
     maximum: 1024,
     reload: true,
+    guard: true,
     help: 'Memory for the Lua of each worker. A request that needs more gets 500.',
   },
   memory_cache_size: {

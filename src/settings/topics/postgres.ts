@@ -69,11 +69,13 @@ export const postgresSettings = {
   'postgres.ssl.enabled': {
     type: 'boolean',
     default: false,
+    guard: true,
     help: 'Encrypts connections to Postgres.',
   },
   'postgres.ssl.verify': {
     type: 'boolean',
     default: true,
+    guard: true,
     help: 'Verifies certificate and name of the server. With `false`, anyone on the network path can read and change the traffic.',
   },
   'postgres.ssl.certificate_authority': {
@@ -126,6 +128,7 @@ export const postgresSettings = {
     items: 'keyring-key',
     secret: true,
     reload: true,
+    guard: true,
     help: 'Keys that [seal secrets](secrets.md) in Postgres and in the local copy: 32 bytes in base64 each. A new datastore takes the first. Without the active key, the configuration is lost.',
   },
   keyring_keys_file: {

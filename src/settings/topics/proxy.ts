@@ -27,6 +27,7 @@ export const proxySettings = {
     type: 'boolean',
     default: true,
     reload: true,
+    guard: true,
     help: 'Verifies certificate and name of HTTPS upstreams. With `false`, anyone on the network path can read and change the traffic.',
   },
   'proxy.upstream_certificate_authority': {
@@ -39,6 +40,7 @@ export const proxySettings = {
     type: 'boolean',
     default: false,
     reload: true,
+    guard: true,
     help: 'Verifies certificate and name of the receivers of http-log, tcp-log, opentelemetry and zipkin. With `false`, anyone on the network path can read the records.',
   },
   'proxy.trace_sampling_rate': {
@@ -118,6 +120,7 @@ export const proxySettings = {
     default: 8_192,
     unit: 'bytes',
     minimum: 256,
+    guard: true,
     help: 'Length of the request line. Longer ones get 414.',
   },
   'proxy.head_line_max': {
@@ -125,12 +128,14 @@ export const proxySettings = {
     default: 16_384,
     unit: 'bytes',
     minimum: 256,
+    guard: true,
     help: 'Length of a header line, except for cookies over HTTP/2. Longer ones get 400, or 431 while the gateway has no routes.',
   },
   'proxy.head_lines_max': {
     type: 'number',
     default: 256,
     minimum: 16,
+    guard: true,
     help: 'Number of header lines. More are refused as for `proxy.head_line_max`.',
   },
   'proxy.head_max': {
@@ -138,6 +143,7 @@ export const proxySettings = {
     default: 32_768,
     unit: 'bytes',
     minimum: 1024,
+    guard: true,
     help: 'Length of all header lines together. More is refused as for `proxy.head_line_max`.',
   },
   'proxy.connections_max': {

@@ -67,12 +67,14 @@ export const trafficSettings = {
     type: 'text',
     default: '1.2',
     choices: ['1.2', '1.3'],
+    guard: true,
     help: 'Oldest version of TLS that the listeners accept.',
   },
   ssl_ciphers: {
     type: 'text',
     form: 'ciphers',
     defaultText: "Node's list",
+    guard: true,
     help: 'Ciphers that the listeners accept for TLS 1.2, in the syntax of OpenSSL: `ECDHE+AESGCM:ECDHE+CHACHA20`.',
   },
   headers: {
@@ -129,6 +131,7 @@ export const trafficSettings = {
     default: [],
     items: 'ip-or-cidr',
     reload: true,
+    guard: true,
     help: 'Addresses and CIDR ranges of your load balancers, whose `Forwarded` and `X-Forwarded-*` headers and PROXY headers are trusted. List no clients: they could forge their address. If set, only these can use `X-Troop-Min-Position`.',
   },
   real_ip_header: {
@@ -136,6 +139,7 @@ export const trafficSettings = {
     default: 'X-Forwarded-For',
     form: 'header',
     reload: true,
+    guard: true,
     help: "Header in which the proxies of `trusted_ips` send the client's address, such as `X-Real-IP`. With `proxy_protocol`, no header counts, but only the [PROXY protocol](listeners.md#the-proxy-protocol). Kong's default is `X-Real-IP`.",
   },
   real_ip_recursive: {
