@@ -121,6 +121,13 @@ describe('WorkerCatalog', () => {
     }
   })
 
+  it("applies the agent's changes before it opens a view", async () => {
+    const { datastore, follower, worker } = await loaded()
+    const position = datastore.commit(create(api, apiRow(2)))
+    follower.apply()
+    expect(worker.view().position).to.equal(position)
+  })
+
   it("applies the agent's changes before a later lookup of an open view", async () => {
     const { datastore, follower, worker, findKey } = await loaded()
     datastore.commit(create(credential, cred(1, 'k')))
