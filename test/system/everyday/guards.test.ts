@@ -2,7 +2,7 @@
 // node has all guards on, and each must refuse one request and pass a similar one. Each setting with
 // `guard: true` needs a case here.
 import { readdir, readFile, symlink } from 'node:fs/promises'
-import { Agent, type ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { expect } from 'chai'
@@ -25,7 +25,6 @@ import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 type Cases = Partial<Record<SettingName, readonly [claim: string, check: () => Promise<void>]>>
 
-const loadBalancer = '127.0.0.2'
 const ownPage = 'https://admin.example.com'
 
 /** The limits of size are below their defaults, so that a case fails if its setting does not arrive. */
@@ -33,7 +32,7 @@ const guards = {
   enforce_rbac: true,
   admin_api_insecure: false,
   admin_api_origins: [ownPage],
-  trusted_ips: [loadBalancer],
+  trusted_ips: ['127.0.0.1'],
   real_ip_header: 'X-Real-IP',
   ssl_min_version: '1.3',
   vault_env_prefix: 'shared_',
@@ -116,16 +115,18 @@ const clientCases: Cases = {
     'ignores the address that another peer claims',
     async () => {
       await guarded.addRoute('office', { name: 'ip-restriction', config: { allow: ['10.1.2.3'] } })
-      expect(await statusOfClaim('/office', '127.0.0.1', 'X-Real-IP')).to.equal(403)
-      expect(await statusOfClaim('/office', loadBalancer, 'X-Real-IP')).to.equal(200)
+      expect(await statusOfClaim('/office', 'X-Real-IP')).to.equal(200)
+      await guarded.reloadedWith({ trusted_ips: ['192.0.2.1'] }, async () => {
+        expect(await statusOfClaim('/office', 'X-Real-IP')).to.equal(403)
+      })
     },
   ],
   real_ip_header: [
     'ignores an address in another header',
     async () => {
       await guarded.addRoute('branch', { name: 'ip-restriction', config: { allow: ['10.1.2.3'] } })
-      expect(await statusOfClaim('/branch', loadBalancer, 'X-Forwarded-For')).to.equal(403)
-      expect(await statusOfClaim('/branch', loadBalancer, 'X-Real-IP')).to.equal(200)
+      expect(await statusOfClaim('/branch', 'X-Forwarded-For')).to.equal(403)
+      expect(await statusOfClaim('/branch', 'X-Real-IP')).to.equal(200)
     },
   ],
   ssl_min_version: [
@@ -418,11 +419,8 @@ async function proxyStatus(target: string, request?: RawRequest): Promise<number
   return (await ask(addressOf('proxy_listen').port, target, request)).status
 }
 
-function statusOfClaim(path: string, localAddress: string, header: string): Promise<number> {
-  return proxyStatus(path, {
-    agent: new Agent({ localAddress }),
-    headers: ['Host', 'test', header, '10.1.2.3'],
-  })
+function statusOfClaim(path: string, header: string): Promise<number> {
+  return proxyStatus(path, { headers: ['Host', 'test', header, '10.1.2.3'] })
 }
 
 function withHeaders(count: number, length: number): RawRequest {
