@@ -1,66 +1,89 @@
 import { expect } from 'chai'
 import { requireProgram } from '../support/programs/program.ts'
-import { root } from '../support/sources.ts'
-import { benchmarks, runBenchmark } from './bench.ts'
+import { type BenchOptions, benchmarks, runBenchmark } from './bench.ts'
 
-/**
- * Those that are not run here: each starts many nodes or other programs, or loads a machine with all that it
- * has for most of a minute. They are to be run at toy size by whoever changes them; `memory` has one size,
- * and is a test of the cache as it is.
- */
-const left = [
-  'access-log',
-  'balancing',
-  'cluster',
-  'compression',
-  'consumer-groups',
-  'everyday',
-  'far',
-  'files',
-  'fleet',
-  'flood',
-  'followers',
-  'footprint',
-  'kong-import',
-  'memory',
-  'overload',
-  'page',
-  'scale',
-  'steady',
-  'uploads',
-  'workers',
-]
+interface ToyRun {
+  readonly programs?: readonly string[]
+  readonly options?: Partial<BenchOptions>
+  /** The output must match each of these. None depends on the speed of the machine. */
+  readonly prints: readonly RegExp[]
+}
+
+const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
+  cluster: [
+    {
+      prints: [
+        /served by all p50.*\n +2( +[\d.]+){4} +0$/m,
+        /2 +pull +\d/,
+        /2 +SIGKILL +\d/,
+        /2 +SIGCONT +\d/,
+      ],
+    },
+  ],
+  'config-file': [
+    { programs: ['nginx'], prints: [/\| 50 entities/, /\| create \| \d/, /\| delete \| \d/] },
+    { options: { only: ['unchanged'] }, prints: [/\| this checkout \| \d/, /\| floor \| \d/] },
+  ],
+  copy: [{ prints: [/^ +1000( +-?[\d.]+){7}$/m] }],
+  everyday: [
+    {
+      programs: ['nginx', 'haproxy'],
+      options: { peers: ['nginx', 'haproxy', 'node'] },
+      prints: [
+        /five plugins \| \*\*\d/,
+        /upload of 10 MB \| \*\*\d/,
+        /callers \| \*\*\d/,
+        /\| HAProxy \| \d/,
+      ],
+    },
+  ],
+  far: [{ prints: [/\| A single write \| – \| [1-9]/, /\| Stale requests \| 0 of [1-9]/] }],
+  files: [
+    {
+      programs: ['deck'],
+      // An apply is one transaction, and leaves nothing after an error. decK writes each entity by itself.
+      prints: [/\| troop config apply \| \S+ s \| 1 \| \S+ s \| 0 \|/, /\| deck sync 1.4 \| \S+ s \| 6 \|/],
+    },
+  ],
+  fleet: [
+    {
+      programs: ['setpriv', 'ss'],
+      prints: [
+        /writer CPU ms.*\n +this +2 +-?\d/,
+        /Postgres restarts +0 +0 +0 +[1-9]/,
+        /No response was stale/,
+      ],
+    },
+  ],
+  followers: [{ programs: ['setpriv'], prints: [/both start again +\d/, /A write took \d/] }],
+  keyring: [{ prints: [/\| 100 \| [\d.]+ \| [\d.]+ \|/] }],
+  memory: [{ prints: [/ [1-9]\d+ +[1-9]\d+ +[01]\.\d{3}$/m] }],
+  overload: [
+    {
+      programs: ['nginx', 'haproxy', 'wrk'],
+      prints: [
+        /stall \| nginx \| [1-9]/,
+        /stall \| haproxy \| [1-9]/,
+        /stall \| Troop \| [1-9]/,
+        /^\| Troop \| \d/m,
+      ],
+    },
+  ],
+  soak: [
+    { programs: ['nginx'], prints: [/\d{4} requests, 0 wrong responses/, /^[1-9]\d+ writes/m, /^Passed/m] },
+  ],
+  uploads: [{ prints: [/\| Troop \| chunked \| \d+ \| \d+ \| 0 \| holds \|/] }],
+  upstreams: [{ prints: [/no probes \| \d+ MB \| \S+ % \| 0 \|/, /probes every 0.5 s \| \d+ MB/] }],
+}
 
 describe('benchmarks', () => {
-  before(function () {
-    for (const program of ['nginx', 'wrk']) requireProgram(this, program)
-  })
-
-  it('runs every benchmark at toy size', async () => {
-    const names = await benchmarks()
-    expect(names).to.have.members([
-      ...left,
-      'changes',
-      'config-file',
-      'copy',
-      'history',
-      'keyring',
-      'log',
-      'plugins',
-      'proxy',
-      'routing',
-    ])
-    for (const name of names.filter((one) => !left.includes(one)))
-      expect(await runBenchmark(name, { toy: true }), name)
-        .to.be.a('string')
-        .and.not.match(/^$|nothing was measured/)
-  })
-
-  it('measures an unchanged file beside its floor', async () => {
-    expect(await runBenchmark('config-file', { toy: true, only: ['unchanged'] })).match(/\| floor \| \d/)
-  })
-
-  it('compares two checkouts', async () => {
-    expect(await runBenchmark('proxy', { toy: true, against: [root] })).match(/GET, no plugin/)
-  })
+  for (const name of benchmarks())
+    it(`runs ${name} at toy size`, async function () {
+      const runs = toyRuns[name] ?? expect.fail(`toyRuns does not say what ${name} must print`)
+      for (const { programs = [], options, prints } of runs) {
+        for (const program of programs) requireProgram(this, program)
+        const output = await runBenchmark(name, { ...options, toy: true })
+        for (const pattern of prints) expect(output, `\n${output}\n`).to.match(pattern)
+      }
+    })
 })

@@ -1,7 +1,7 @@
 // Runs one benchmark: `npm run bench -- <name> [--toy | --quick | --long] [--nodes 3] [--only cost]
 // [--against ../other]`. Each lies beside this file under its name, its parts in a folder of that name, and
 // exports `bench`; toy size shows in seconds that it still works, and says nothing about speed.
-import { readdir } from 'node:fs/promises'
+import { readdirSync } from 'node:fs'
 import { removeServers } from '../support/datastore/postgres.ts'
 import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
 
@@ -13,6 +13,8 @@ export interface BenchOptions {
   readonly long?: boolean | undefined
   /** Of how many nodes, where a benchmark takes several sizes; default: all of them. */
   readonly nodes?: number | undefined
+  /** How long `soak` runs. */
+  readonly minutes?: number | undefined
   /** Which parts, where a benchmark has several; default: all of them. */
   readonly only?: readonly string[] | undefined
   /** Other checkouts to compare this one with, where a benchmark can. */
@@ -35,12 +37,11 @@ export interface Benchmark {
 }
 
 /** Names of all benchmarks. */
-export async function benchmarks(): Promise<string[]> {
-  const files = await readdir(import.meta.dirname)
+export function benchmarks(): string[] {
+  const files = readdirSync(import.meta.dirname)
   return files.flatMap((file) => /^(?!bench\.|.*\.test\.)(.+)\.ts$/.exec(file)?.[1] ?? []).sort()
 }
 
-/** Runs one, and stops whatever servers it started. */
 export async function runBenchmark(name: string, options: BenchOptions): Promise<string> {
   const { bench } = (await import(`./${name}.ts`)) as Benchmark
   return bench(options)
@@ -48,14 +49,15 @@ export async function runBenchmark(name: string, options: BenchOptions): Promise
 
 async function main(): Promise<void> {
   const report = (line: string) => process.stderr.write(`${line}\n`)
-  const names = await benchmarks()
-  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--only PART,…] [--against CHECKOUT]… [--peers PROGRAM,…] [--profile DIRECTORY] [--chart FILE.svg]`
+  const names = benchmarks()
+  const usage = `npm run bench -- <${names.join('|')}> [--toy | --quick | --long] [--nodes N] [--minutes N] [--only PART,…] [--against CHECKOUT]… [--peers PROGRAM,…] [--profile DIRECTORY] [--chart FILE.svg]`
   const { values, positionals } = toolArgs(usage, {
     options: {
       toy: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       long: { type: 'boolean', default: false },
       nodes: { type: 'string' },
+      minutes: { type: 'string' },
       only: { type: 'string' },
       against: { type: 'string', multiple: true },
       peers: { type: 'string' },
@@ -68,10 +70,13 @@ async function main(): Promise<void> {
   if (name === undefined) misused(usage, 'say which one')
   if (!names.includes(name)) misused(usage, `no benchmark is called ${name}`)
   try {
-    const nodes = values.nodes === undefined ? undefined : numberOf(usage, 'nodes', values.nodes)
+    const [nodes, minutes] = (['nodes', 'minutes'] as const).map((option) => {
+      const text = values[option]
+      return text === undefined ? undefined : numberOf(usage, option, text)
+    })
     const only = values.only?.split(',')
     const peers = values.peers?.split(',')
-    process.stdout.write(`${await runBenchmark(name, { ...values, nodes, only, peers, report })}\n`)
+    process.stdout.write(`${await runBenchmark(name, { ...values, nodes, minutes, only, peers, report })}\n`)
   } finally {
     await removeServers()
   }

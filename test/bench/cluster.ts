@@ -1,14 +1,11 @@
-// What a cluster of real nodes takes to make a change known and to see that one of them is gone, and what it
-// takes to sit idle. The nodes, their Postgres and what asks them share one machine.
+// How long a cluster of real nodes takes to make a change known, and to see that a node is gone. The nodes,
+// their Postgres and the clients share one machine.
 import { availableParallelism, loadavg } from 'node:os'
-import { systemClock } from '../../src/base/clock.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'
 import { inMs, median, p50p99, table } from '../support/measure.ts'
 import type { BenchOptions } from './bench.ts'
 import { timeDetection } from './cluster/detection.ts'
 import { type Fleet, type FleetOptions, withFleet } from './cluster/fleet.ts'
-import { measureIdle } from './cluster/idle.ts'
-import { compareReceipts } from './cluster/receipts.ts'
 import { type ServingOptions, timeServing } from './cluster/serving.ts'
 import { timeWrites } from './cluster/writes.ts'
 
@@ -20,9 +17,6 @@ interface Plan {
   readonly faults: number
   /** Between two faults. */
   readonly calmMs: number
-  /** How long nodes stay idle before it counts: young ones look for others more often. */
-  readonly settleMs: number
-  readonly idleMs: number
   /** Nodes of each size, and what is measured on them. */
   readonly fleets: readonly (Omit<FleetOptions, 'size'> & { readonly sections: readonly Section[] })[]
 }
@@ -49,17 +43,13 @@ class Results {
       title: 'Milliseconds until other nodes know',
       rows: ['nodes,what,by one p50,p99,by all p50,p99,false alarms'.split(',')],
     },
-    idle: {
-      title: 'A node that has nothing to do',
-      rows: ['nodes,CPU ms/s,memory MB,sent B/s,transactions/s,false alarms'.split(',')],
-    },
   }
 
   constructor(report: (line: string) => void) {
     this.#report = report
   }
 
-  add(name: 'answers' | 'served' | 'ways' | 'members' | 'idle', fleet: Fleet, ...cells: string[]): void {
+  add(name: 'answers' | 'served' | 'ways' | 'members', fleet: Fleet, ...cells: string[]): void {
     const row = [String(fleet.nodes.length), ...cells]
     this.#tables[name].rows.push(row)
     this.#report(`${name}  ${row.join('  ')}`)
@@ -78,46 +68,33 @@ const full: Plan = {
   pulls: 30,
   faults: 20,
   calmMs: 3000,
-  settleMs: 65_000,
-  idleMs: 60_000,
   fleets: [
     { sections: [timeAnswers, timeServed, timeMembers] },
     // Nobody reads the log but who is told to.
     { settings: { heartbeat_interval: '1h' }, sections: [timePushed] },
     // Probes would tell who has more: whoever pulls first would hurry the others.
     { apart: true, sections: [timeNotified, timePulled] },
-    { relayed: true, sections: [countIdle] },
   ],
 }
 const toySize: Plan = {
-  sizes: [3],
+  sizes: [2],
   writes: 3,
   pulls: 1,
   faults: 1,
   calmMs: 500,
-  settleMs: 0,
-  idleMs: 500,
-  fleets: [
-    {
-      relayed: true,
-      sections: [timeAnswers, timeServed, timeNotified, timePushed, timePulled, timeMembers, countIdle],
-    },
-  ],
+  fleets: [{ sections: [timeAnswers, timeServed, timeNotified, timePushed, timePulled, timeMembers] }],
 }
 
 /** Some ten minutes instead of most of an hour. */
-const quickly: Plan = { ...full, writes: 60, pulls: 8, faults: 4, idleMs: 20_000 }
+const quickly: Plan = { ...full, writes: 60, pulls: 8, faults: 4 }
 
-/** `--only receipts` measures only what the local copy adds to a write. */
-export async function bench({ toy, quick, nodes, only, report = () => {} }: BenchOptions): Promise<string> {
+export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptions): Promise<string> {
   const all = toy ? toySize : quick ? quickly : full
   const plan = nodes === undefined ? all : { ...all, sizes: [nodes] }
   const machine = `${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`
   const results = new Results(report)
   const server = await testServer(durable)
   try {
-    const receipts = await compareReceipts(server, plan.writes)
-    if (only?.includes('receipts')) return `${machine}\n\n${receipts}`
     for (const size of plan.sizes) {
       for (const { sections, ...options } of plan.fleets) {
         await withFleet(server, { size, ...options }, async (fleet) => {
@@ -125,7 +102,7 @@ export async function bench({ toy, quick, nodes, only, report = () => {} }: Benc
         })
       }
     }
-    return `${machine}\n\n${results}\n\n${receipts}`
+    return `${machine}\n\n${results}`
   } finally {
     await server.remove()
   }
@@ -184,13 +161,4 @@ function firstAndLast(rounds: readonly (readonly number[])[]): readonly string[]
   const first = rounds.map((times) => Math.min(...times))
   const last = rounds.map((times) => Math.max(...times))
   return [...p50p99(first), ...p50p99(last)]
-}
-
-async function countIdle(fleet: Fleet, { settleMs, idleMs }: Plan, results: Results): Promise<void> {
-  await systemClock.sleep(settleMs)
-  const { cpuMsPerS, residentBytes, sentBytesPerS, transactionsPerS } = await measureIdle(fleet, idleMs)
-  const memoryMb = residentBytes && residentBytes / 1e6
-  const usage = [cpuMsPerS?.toFixed(1) ?? '?', memoryMb?.toFixed(0) ?? '?']
-  const rates = [sentBytesPerS.toFixed(0), transactionsPerS.toFixed(2)]
-  results.add('idle', fleet, ...usage, ...rates, String(fleet.takeAlarms()))
 }

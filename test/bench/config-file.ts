@@ -8,12 +8,12 @@ import { systemClock } from '../../src/base/clock.ts'
 import { durable, testServer } from '../support/datastore/postgres.ts'
 import { markdownTable, median, quantile } from '../support/measure.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
+import { Nginx, type NginxPlace } from '../support/programs/nginx.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
+import { askAtRate } from './config-file/rate.ts'
 import { compareUnchanged } from './config-file/unchanged.ts'
-import { startUpstream } from './proxy/answering.ts'
-import { askAtRate } from './proxy/rate.ts'
 
 const requestsPerS = 200
 /** Between the other writes. They take their processor time from the apply. */
@@ -48,7 +48,7 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
   releases.defer(() => server.remove())
   const database = await server.database()
   // In a process of its own: this one stands still while it reads the report of an apply.
-  const upstream = await startUpstream(nginx)
+  const upstream = await Nginx.start(nginx, answering)
   releases.defer(() => upstream.stop())
   const { host, port, user, password, database: name } = database
   // With the usual time limits.
@@ -86,6 +86,11 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
   return markdownTable([[`${services * 5} entities`, ...columns], ...rows])
 }
 
+function answering({ port }: NginxPlace): string {
+  return `keepalive_requests 1000000000;
+    server { listen 127.0.0.1:${port}; location / { return 200 "${'x'.repeat(128)}"; } }`
+}
+
 /**
  * Returns the figures of `columns`. The usual latency is that right before the work, since it drifts on
  * shared machines.
@@ -93,10 +98,10 @@ async function measureUnderLoad(services: number, options: BenchOptions): Promis
 async function measure(node: NodeProcess, work: () => Promise<unknown>, quietMs: number): Promise<number[]> {
   const timed = timeAfter(quietMs, work)
   const port = Number(new URL(node.proxy).port)
-  const plan = { port, path: '/asked/128b', headers: {}, requestsPerS, seconds: 120, connections: 20 }
+  const plan = { port, path: '/asked', headers: {}, requestsPerS, seconds: 120, connections: 20 }
   const [{ startMs, endMs }, { dueMs, tookMs }, longestWriteMs] = await Promise.all([
     timed,
-    askAtRate(plan, [], timed),
+    askAtRate(plan, timed),
     writeUntil(node, timed),
   ])
   const p99Of = (isIn: (ms: number) => boolean) =>

@@ -8,6 +8,7 @@ import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { chartOf } from './everyday/chart.ts'
 import type { Field } from './everyday/contenders.ts'
+import { Cores } from './everyday/cores.ts'
 import { type Comparison, compareCosts, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
 import { profileWorker } from './everyday/profile.ts'
@@ -23,13 +24,16 @@ const plans = {
   full: { starts: 3, restMs, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
 } satisfies Record<string, Plan>
 
+/** Each kind of traffic starts all proxies again. The toy run of `soak` sends the other kinds too. */
+const toyTraffics = ['plugins', 'upload', 'jwt']
+
 export async function bench(options: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
   if (nginx === undefined) return 'needs nginx: nothing was measured'
-  const chosen = options.only?.map(trafficOf) ?? traffics
+  const chosen = (options.only ?? (options.toy ? toyTraffics : undefined))?.map(trafficOf) ?? traffics
   const plan = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
   await using releases = new AsyncDisposableStack()
-  const stage = await setSplitStage(nginx, releases)
+  const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
   const result =
     options.profile === undefined
       ? await compare(stage, chosen, plan, options)

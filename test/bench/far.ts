@@ -26,8 +26,10 @@ export async function bench({ toy, only = ['round-trips', 'cut'] }: BenchOptions
 }
 
 async function compareProfiles(toy: boolean): Promise<string> {
-  const [lan, wan] = [await measure('lan', toy), await measure('wan', toy)]
-  const rows = [...lan].map(([task, result]) => [task, result, wan.get(task) ?? ''])
+  // Both profiles run the same code of the benchmark, so one is enough for a toy run.
+  const lan = toy ? undefined : await measure('lan', toy)
+  const wan = await measure('wan', toy)
+  const rows = [...wan].map(([task, result]) => [task, lan?.get(task) ?? '–', result])
   return markdownTable([['Round trips (time)', '`lan`', '`wan`'], ...rows])
 }
 

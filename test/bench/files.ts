@@ -5,10 +5,10 @@ import { stringify } from 'yaml'
 import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import { markdownTable, median } from '../support/measure.ts'
+import { troopProgram } from '../support/node/bundle.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
-import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 
 type Tool = readonly [name: string, apply: (path: string) => Promise<unknown>]
@@ -34,7 +34,7 @@ export async function bench({ toy }: BenchOptions): Promise<string> {
     for (let i = 0; i < (toy ? 1 : 3); i++) await group.start()
     const [{ dir, gatewayAdmin }] = group.nodes as [(typeof group.nodes)[0]]
     const program = findProgram('deck')
-    const troop = [join(root, 'src/bin.ts'), 'config', 'apply', '--prune', '--yes', '--admin', gatewayAdmin]
+    const troop = [troopProgram, 'config', 'apply', '--prune', '--yes', '--admin', gatewayAdmin]
     const tools: Tool[] = [['troop config apply', (path) => runProgram(process.execPath, ...troop, path)]]
     if (program)
       tools.push([

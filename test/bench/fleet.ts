@@ -6,17 +6,14 @@ import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { describeError } from '../../src/base/errors.ts'
 import { table } from '../support/measure.ts'
-import { bundleProgram } from '../support/node/bundle.ts'
+import { bundleProgram, troopProgram } from '../support/node/bundle.ts'
 import type { BenchOptions } from './bench.ts'
 import { type CostsPlan, type CostsTable, costsTables, measureCosts } from './fleet/costs.ts'
-import { compareCpu } from './fleet/cpu.ts'
 import { type FaultsPlan, faultsHead, runFaults } from './fleet/faults.ts'
-import { compareWithMesh } from './fleet/hybrid.ts'
 import { type Version, withStage } from './fleet/stage.ts'
 
 interface Plan extends CostsPlan, FaultsPlan {
   readonly sizes: readonly number[]
-  readonly cpuSize: number
   readonly faultsSize: number
 }
 
@@ -24,7 +21,6 @@ type Report = (line: string) => void
 
 const full: Plan = {
   sizes: [3, 20, 60, 100],
-  cpuSize: 20,
   faultsSize: 60,
   settleMs: 65_000,
   idleMs: 60_000,
@@ -34,40 +30,36 @@ const full: Plan = {
 }
 const quickly: Plan = { ...full, idleMs: 20_000, writes: 60, calmMs: 8000, outageMs: 5000 }
 const toySize: Plan = {
-  sizes: [3],
-  cpuSize: 3,
+  sizes: [2],
   faultsSize: 3,
   settleMs: 0,
-  idleMs: 2000,
-  writes: 5,
-  calmMs: 2000,
-  outageMs: 2000,
+  idleMs: 500,
+  writes: 3,
+  calmMs: 300,
+  outageMs: 300,
 }
 
-const usualParts = ['costs', 'faults']
-const parts = [...usualParts, 'cpu', 'hybrid']
+const parts = ['costs', 'faults']
 
-/** @throws if a gate of `faults` or `hybrid` is not met; the message has all tables */
+/** @throws if a gate of `faults` is not met; the message has all tables */
 export async function bench(options: BenchOptions): Promise<string> {
-  const { toy, quick, nodes, only = usualParts, against = [], report = () => {} } = options
+  const { toy, quick, nodes, only = parts, against = [], report = () => {} } = options
   const unknown = only.find((part) => !parts.includes(part))
   if (unknown !== undefined) throw new Error(`--only: expected ${parts.join(', ')}, got "${unknown}"`)
   const usual = toy ? toySize : quick ? quickly : full
-  const plan = nodes === undefined ? usual : { ...usual, sizes: [nodes], cpuSize: nodes, faultsSize: nodes }
-  const fewest = only.every((part) => part === 'costs' || part === 'cpu') ? 2 : 3
+  const plan = nodes === undefined ? usual : { ...usual, sizes: [nodes], faultsSize: nodes }
+  const fewest = only.includes('faults') ? 3 : 2
   if (plan.faultsSize < fewest) throw new Error(`--nodes: expected at least ${fewest}, got ${nodes}`)
 
   const sections = [`${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`]
   const dir = await mkdtemp(join(tmpdir(), 'troop-fleet-'))
   try {
-    const [program] = Object.values(await bundleProgram(dir))
-    const own = { name: 'this', how: { program: program as string } }
+    const [program = troopProgram] = toy ? [] : Object.values(await bundleProgram(dir))
+    const own = { name: 'this', how: { program } }
     const others = await Promise.all(against.map((path) => versionAt(resolve(path), dir)))
     if (only.includes('costs')) sections.push(...(await compareCosts([own, ...others], plan, report)))
-    if (only.includes('cpu')) sections.push(await compareCpu([own, ...others], plan.cpuSize, plan))
-    for (const [part, check] of Object.entries({ faults: checkFaults, hybrid: checkHybrid })) {
-      if (!only.includes(part)) continue
-      const { text, isPassed } = await check(own, plan, report)
+    if (only.includes('faults')) {
+      const { text, isPassed } = await checkFaults(own, plan, report)
       sections.push(text)
       if (!isPassed) throw new Error(`a gate is not met\n\n${sections.join('\n\n')}`)
     }
@@ -127,12 +119,6 @@ async function checkFaults({ how }: Version, plan: Plan, report: Report) {
     text: `${plan.faultsSize} nodes under traffic and writes\n\n${table(rows)}\n\n${verdict}`,
     isPassed: breaches.length === 0,
   }
-}
-
-function checkHybrid({ how }: Version, plan: Plan, report: Report) {
-  return compareWithMesh({ size: plan.faultsSize, how }, plan, (name, head, row) =>
-    report(`${name}: ${labelled(head, row)}`),
-  )
 }
 
 /** Formats a row that is printed without its table. */

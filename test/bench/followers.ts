@@ -5,7 +5,7 @@ import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { systemClock, withTimeout } from '../../src/base/clock.ts'
 import { p50p99, table } from '../support/measure.ts'
-import { bundleProgram } from '../support/node/bundle.ts'
+import { bundleProgram, troopProgram } from '../support/node/bundle.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { linkAddress } from '../support/node/planes.ts'
 import type { BenchOptions } from './bench.ts'
@@ -25,7 +25,7 @@ type Report = (line: string) => void
 
 const full: Plan = { followers: 1000, settleMs: 65_000, idleMs: 60_000, writes: 100 }
 const quickly: Plan = { ...full, settleMs: 15_000, idleMs: 20_000, writes: 30 }
-const toySize: Plan = { followers: 10, settleMs: 0, idleMs: 1000, writes: 3 }
+const toySize: Plan = { followers: 4, settleMs: 0, idleMs: 1000, writes: 3 }
 
 const controlPlanes = 2
 /** Bounds each wait for all followers, however starved the machine is. */
@@ -40,8 +40,8 @@ export async function bench({ toy, quick, nodes, report = () => {} }: BenchOptio
   const dir = await mkdtemp(join(tmpdir(), 'troop-followers-'))
   const crowd = new Crowd()
   try {
-    const [program] = Object.values(await bundleProgram(dir))
-    const options = { size: controlPlanes, controlPlanes, how: { program: program as string } }
+    const [program = troopProgram] = toy ? [] : Object.values(await bundleProgram(dir))
+    const options = { size: controlPlanes, controlPlanes, how: { program } }
     const results = await withStage(options, async (stage) => {
       const link = { cluster_control_plane: stage.controlPlanes.map(linkAddress), ...stage.certificate }
       await crowd.load(plan.followers, { role: 'data_plane', ...link }, dir)
@@ -75,10 +75,10 @@ async function runPhases(stage: Stage, crowd: Crowd, plan: Plan, report: Report)
   report(writer.summary)
 
   await measure('one control plane is killed', async () => {
-    await stage.end(stage.writers.slice(1), 'SIGKILL')
+    await stage.end(stage.nodes.slice(1), 'SIGKILL')
     await writer.untilComplete()
   })
-  await stage.end(stage.writers, 'SIGKILL')
+  await stage.end(stage.nodes, 'SIGKILL')
   await measure('both start again', async () => {
     const { failures } = await stage.launch(stage.controlPlanes)
     if (failures.length > 0) throw new Error(`a control plane cannot start: ${failures[0]}`)
@@ -122,14 +122,14 @@ class Writer {
 
   /** Returns true if the write was complete. */
   async #write(): Promise<boolean> {
-    const { writers } = this.#stage
+    const { nodes } = this.#stage
     const route = { paths: [`/route-${this.#routes++}`] }
     const { headers } = await this.#stage.write(
-      writers[0] as NodeProcess,
+      nodes[0] as NodeProcess,
       'POST',
       '/services/shop/routes',
       route,
     )
-    return Number.parseInt(String(headers['x-troop-applied']), 10) === this.#followers + writers.length
+    return Number.parseInt(String(headers['x-troop-applied']), 10) === this.#followers + nodes.length
   }
 }

@@ -1,28 +1,74 @@
-// What a keyring costs: the CPU time of a node with one beside that of a node without (`--only costs`), and
-// how long an activation stops writes (`--only pause`).
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { durable, testServer } from '../support/datastore/postgres.ts'
+// The longest time without a successful write, while a node switches the keyring on and rotates it.
+import assert from 'node:assert/strict'
+import { systemClock } from '../../src/base/clock.ts'
+import { pastTheLog } from '../support/datastore/past-the-log.ts'
+import { durable, type TestDatabase, testServer } from '../support/datastore/postgres.ts'
 import { markdownTable } from '../support/measure.ts'
-import { bundleProgram, troopProgram } from '../support/node/bundle.ts'
+import { testKey } from '../support/node/keyring.ts'
+import { NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import type { BenchOptions } from './bench.ts'
-import { measureCosts } from './keyring/costs.ts'
-import { measurePauses } from './keyring/pause.ts'
 
-export async function bench(options: BenchOptions): Promise<string> {
-  await using releases = new AsyncDisposableStack()
+const [first, second] = [testKey('first'), testKey('second')]
+
+/** The writes take their processor time from the activation. */
+const writePauseMs = 50
+
+export async function bench({ toy, quick, long, report = () => {} }: BenchOptions): Promise<string> {
+  await using servers = new AsyncDisposableStack()
   // The default of Postgres. Tests have less.
   const server = await testServer({ ...durable, shared_buffers: '128MB' })
-  releases.defer(() => server.remove())
-  const dir = await mkdtemp(join(tmpdir(), 'troop-bundle-'))
-  releases.defer(() => rm(dir, { recursive: true }))
-  // A start from the sources takes much longer, which would hide the share of the keyring.
-  const [program = troopProgram] = options.toy ? [] : Object.values(await bundleProgram(dir))
+  servers.defer(() => server.remove())
+  const rows = [['API keys', 'Switching on stops writes for, s', 'Rotating, s']]
+  for (const count of toy ? [100] : quick ? [100_000] : [100_000, 1_000_000]) {
+    await using releases = new AsyncDisposableStack()
+    const database = releases.adopt(await server.database(), (made) => made.drop())
+    await addKeys(database, count)
+    // The first fill of a copy would take a minute per million keys, and compete with the activation.
+    const settings = {
+      keyring_keys: [first.text, second.text],
+      cluster: { ...patientCluster, start_without_postgres: 'never' },
+    }
+    const node = releases.adopt(await NodeProcess.prepare(database, settings), (made) => made.remove())
+    await node.launch()
+    const switchingOn = await pauseOf(node, first.id)
+    rows.push([
+      String(count),
+      switchingOn,
+      count < 1_000_000 || long ? await pauseOf(node, second.id) : 'with --long',
+    ])
+    report(String(rows.at(-1)?.join('  ')))
+  }
+  return markdownTable(rows)
+}
 
-  const tables: string[] = []
-  for (const [name, measure] of Object.entries({ costs: measureCosts, pause: measurePauses }))
-    if (options.only?.includes(name) ?? true)
-      tables.push(markdownTable(await measure(server, program, options)))
-  return tables.join('\n\n')
+/** The consumers have events, so the datastore is not new, and takes no key by itself. */
+async function addKeys(database: TestDatabase, count: number): Promise<void> {
+  await database.query(
+    `insert into gateway_consumers (id, username) select md5('c' || i)::uuid, 'user-' || i from generate_series(0, 99) i`,
+  )
+  await pastTheLog(database, 'gateway_keyauth_credentials', () =>
+    database.query(`insert into gateway_keyauth_credentials (consumer, key)
+      select md5('c' || i % 100)::uuid, md5(i::text) from generate_series(1, ${count}) i`),
+  )
+}
+
+async function pauseOf(node: NodeProcess, key: string): Promise<string> {
+  let isOver = false
+  const activation = node.askGateway('POST', '/keyring/activate', { key }).finally(() => {
+    isOver = true
+  })
+  let [lastMs, longestMs] = [systemClock.monotonic(), 0]
+  for (let isLast = false; !isLast; await systemClock.sleep(writePauseMs)) {
+    isLast = isOver
+    const { status, text } = await node.askGateway('PATCH', '/consumers/user-0', {
+      custom_id: String(lastMs),
+    })
+    assert(status === 200 || (status === 503 && !isLast), text)
+    if (status === 503) continue
+    longestMs = Math.max(longestMs, systemClock.monotonic() - lastMs)
+    lastMs = systemClock.monotonic()
+  }
+  const { status, text } = await activation
+  assert.equal(status, 200, text)
+  return (longestMs / 1000).toFixed(1)
 }

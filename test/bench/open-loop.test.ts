@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { quantile } from '../support/measure.ts'
-import { askAtRate } from './proxy/rate.ts'
+import { askAtRate } from './config-file/rate.ts'
 
 describe('HTTP client with a fixed request rate', () => {
   const stallMs = 200

@@ -4,30 +4,39 @@ import { resolve } from 'node:path'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
-import { measureCrowd } from './overload/crowd.ts'
-import { measureNeighbour } from './overload/neighbour.ts'
+import { Cores } from './everyday/cores.ts'
+import { type CrowdPlan, measureCrowd } from './overload/crowd.ts'
+import { measureNeighbour, type NeighbourPlan } from './overload/neighbour.ts'
 import { contendersOf } from './overload/proxies.ts'
 import { startServices } from './overload/services.ts'
-import { Cores } from './proxy/cores.ts'
+import { faultNames } from './overload/sick-clients.ts'
+
+const neighbour: NeighbourPlan = { connections: 300, faults: faultNames, warmUpS: 3, rounds: 3, seconds: 8 }
+const crowd: CrowdPlan = { connections: 500, warmUpS: 6, fittingS: 6, probeS: 3, seconds: 60 }
 
 const plans = {
-  toy: { rounds: 1, neighbourS: 2, crowdS: 3 },
-  quick: { rounds: 1, neighbourS: 8, crowdS: 15 },
-  full: { rounds: 3, neighbourS: 8, crowdS: 60 },
+  toy: {
+    neighbour: { connections: 20, faults: faultNames.slice(-1), warmUpS: 0, rounds: 1, seconds: 0.5 },
+    // A shorter run of wrk has no whole second.
+    crowd: { connections: 10, warmUpS: 0, fittingS: 2, probeS: 0.2, seconds: 2 },
+  },
+  quick: { neighbour: { ...neighbour, rounds: 1 }, crowd: { ...crowd, seconds: 15 } },
+  full: { neighbour, crowd },
 }
 
 export async function bench(options: BenchOptions): Promise<string> {
   if (findProgram('wrk') === undefined) return 'needs wrk: nothing was measured'
   const { only = ['neighbour', 'crowd'], peers, against = [] } = options
-  const { rounds, neighbourS, crowdS } = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
+  const plan = options.toy ? plans.toy : options.quick ? plans.quick : plans.full
   await using releases = new AsyncDisposableStack()
-  const cores = new Cores()
+  const cores = new Cores(options.toy)
   // The services and the clients inherit this core.
   await cores.pin(process.pid, 'others')
   const stage = { cores, services: await startServices(releases) }
   const contenders = contendersOf(stage, peers, [...against.map((checkout) => resolve(checkout)), root])
   const parts = [cores.machine]
-  if (only.includes('neighbour')) parts.push(await measureNeighbour(contenders, rounds, neighbourS))
-  if (only.includes('crowd')) parts.push(await measureCrowd(contenders, crowdS))
+  if (only.includes('neighbour')) parts.push(await measureNeighbour(contenders, plan.neighbour))
+  if (only.includes('crowd'))
+    parts.push(await measureCrowd(options.toy ? contenders.slice(-1) : contenders, plan.crowd))
   return parts.join('\n\n')
 }

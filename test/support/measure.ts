@@ -33,24 +33,6 @@ export function quantile(values: readonly number[], share: number): number {
   return values.toSorted((a, b) => a - b)[Math.ceil(share * values.length) - 1] ?? Number.NaN
 }
 
-/**
- * Returns a 95 % confidence interval of the median for any distribution: the number of values below the true
- * median is binomially distributed. With fewer than six values it is their whole range.
- */
-export function medianInterval(values: readonly number[]): readonly [number, number] {
-  const sorted = values.toSorted((a, b) => a - b)
-  const { length } = sorted
-  let outside = 0
-  let chance = 0.5 ** length
-  let low = 0
-  for (let below = chance; below <= 0.025; below += chance) {
-    low = outside
-    outside++
-    chance *= (length - outside + 1) / outside
-  }
-  return [sorted[low] ?? Number.NaN, sorted[length - 1 - low] ?? Number.NaN]
-}
-
 /** Rounds milliseconds to the significant digits. */
 export function inMs(value: number): string {
   return value.toFixed(Math.abs(value) < 10 ? 2 : Math.abs(value) < 100 ? 1 : 0)

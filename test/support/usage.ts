@@ -37,17 +37,9 @@ async function statOf(pid: number): Promise<string[]> {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }
 
-/** User and system time of all threads except the main one. */
-export function othersCpuMs(pid: number): Promise<number> {
-  return threadsCpuMs(pid, (thread) => thread !== String(pid))
-}
-
-/**
- * User and system time of the threads that `isCounted` chooses by id; by default of all. It is finer than
- * `usageOf`.
- */
-export async function threadsCpuMs(pid: number, isCounted = (_thread: string) => true): Promise<number> {
-  const threads = (await readdir(`/proc/${pid}/task`)).filter(isCounted)
+/** User and system time of all threads. It is finer than `usageOf`. */
+export async function threadsCpuMs(pid: number): Promise<number> {
+  const threads = await readdir(`/proc/${pid}/task`)
   // The first of three numbers is the CPU time in nanoseconds.
   const times = threads.map(async (thread) => {
     const text = await readFile(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').catch(() => '0')

@@ -4,7 +4,6 @@ import { Agent } from 'node:http'
 import { systemClock, withTimeout } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { TestDatabase, TestServer } from '../../support/datastore/postgres.ts'
-import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, type RawRequest, type RawResponse } from '../../support/proxy/raw-http.ts'
@@ -14,8 +13,6 @@ export interface FleetOptions {
   readonly size: number
   /** Of `cluster`. */
   readonly settings?: JsonObject
-  /** Whether nodes reach each other by relays, which count what passes, and take their time for it. */
-  readonly relayed?: boolean
   /** Whether nodes do not look for each other: each is in a cluster of its own, on the same datastore. */
   readonly apart?: boolean
 }
@@ -45,7 +42,6 @@ export async function withFleet<T>(
 }
 
 export class Fleet {
-  readonly relays: TcpProxy[] = []
   readonly #group: NodeGroup
   readonly #agents = new Set<Agent>()
   /** How much of each node's output has been looked through for alarms. */
@@ -70,11 +66,11 @@ export class Fleet {
     return this.#group.upstream.url
   }
 
-  async start({ size, settings, relayed = false, apart = false }: FleetOptions): Promise<void> {
+  async start({ size, settings, apart = false }: FleetOptions): Promise<void> {
     let left = size
     const cluster = { ...settings, 'auto-join': !apart }
     const startInTurn = async () => {
-      while (left-- > 0) await (relayed ? this.#startRelayed(cluster) : this.#startNode(cluster))
+      while (left-- > 0) await this.#startNode(cluster)
     }
     // All have ended before one that failed is reported: none starts behind the back of `remove`.
     const lanes = await Promise.allSettled(Array.from({ length: starters }, startInTurn))
@@ -130,28 +126,12 @@ export class Fleet {
   async remove(): Promise<void> {
     for (const agent of this.#agents) agent.destroy()
     await this.#group.remove()
-    await Promise.all(this.relays.map((relay) => relay.stop()))
   }
 
   #startNode(cluster: JsonObject): Promise<NodeProcess> {
     const { host, port, user, password, database } = this.database
     const postgres = { host, port, user, password, database, pool_size: poolSize }
     return this.#group.start({ ...leastMemory, postgres, cluster })
-  }
-
-  /** A node that tells the others a relay's address for its own. */
-  async #startRelayed(cluster: JsonObject): Promise<void> {
-    const listening = Promise.withResolvers<number>()
-    const relay = await TcpProxy.to('127.0.0.1', listening.promise)
-    this.relays.push(relay)
-    let port = 0
-    try {
-      const node = await this.#startNode({ ...cluster, advertise: `127.0.0.1:${relay.port}` })
-      port = Number(node.clusterAddress.split(':')[1])
-    } finally {
-      // Nobody is there if it did not start: whoever waits at the relay learns it.
-      listening.resolve(port)
-    }
   }
 
   #lookThrough(node: NodeProcess): void {

@@ -1,11 +1,11 @@
 // The load on one proxy: as much as it takes, or a fixed rate. Every response is checked.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
-import { gapMs, napMs } from '../proxy/open-loop.ts'
 import { shuffledTokens } from './callers.ts'
 import { type Connection, openSocket } from './connection.ts'
 import { Http1Connection } from './http1-connection.ts'
 import { Http2Connection } from './http2-connection.ts'
+import { gapMs, napMs } from './pace.ts'
 import { type Exchange, exchangeOf, type Traffic } from './traffic.ts'
 
 const requestsAtOnce = 50

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/network/free-port.ts'
 import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
-import { Cores } from '../proxy/cores.ts'
-import { type CertificateFiles, end, startProgram, writeCertificate } from '../proxy/rivals.ts'
+import type { Cores } from './cores.ts'
+import { type CertificateFiles, end, startProgram, writeCertificate } from './programs.ts'
 import { browsing, exchangeOf, type Traffic, trafficOf } from './traffic.ts'
 
 export interface Stage {
@@ -21,8 +21,11 @@ export interface SplitStage extends Stage {
  * Leaves one core to the proxies: this process, which makes the load, moves to another one, and the upstreams
  * inherit that.
  */
-export async function setSplitStage(nginx: string, releases: AsyncDisposableStack): Promise<SplitStage> {
-  const cores = new Cores()
+export async function setSplitStage(
+  nginx: string,
+  cores: Cores,
+  releases: AsyncDisposableStack,
+): Promise<SplitStage> {
   await cores.pin(process.pid, 'others')
   return { ...(await setStage(nginx, releases)), cores }
 }

@@ -1,38 +1,64 @@
 // A node with a route for each kind of traffic.
 import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { pastTheLog } from '../../support/datastore/past-the-log.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
-import { pastTheLog } from '../scale/population.ts'
 import { callers, publicKey } from './callers.ts'
 import type { Stage } from './stage.ts'
 import { apiKey, exchangeOf, origin, type Traffic } from './traffic.ts'
 
-export interface TroopOptions extends Launch {
-  readonly traffics: readonly Traffic[]
+export interface NodeOptions extends Launch {
   /** Default: 1. */
   readonly workers?: number
   readonly settings?: JsonObject
 }
 
 /** Requests per year. No run reaches this limit. */
-export const rateLimit = 1_000_000_000
+const rateLimit = 1_000_000_000
 
+/** Starts a node on a database of its own. */
 export async function startTroop(
   stage: Stage,
-  { traffics, workers = 1, settings: more, ...how }: TroopOptions,
+  { traffics, ...options }: NodeOptions & { readonly traffics: readonly Traffic[] },
   releases: AsyncDisposableStack,
 ): Promise<NodeProcess> {
+  const node = await startNode(stage, await databaseFor(traffics, releases), options, releases)
+  await addRoutes(stage, node, traffics)
+  return node
+}
+
+/** Returns a new database, with the callers if one of `traffics` has tokens. */
+export async function databaseFor(
+  traffics: readonly Traffic[],
+  releases: AsyncDisposableStack,
+): Promise<TestDatabase> {
   const database = await testDatabase()
   releases.defer(() => database.drop())
   if (traffics.some(({ hasTokens }) => hasTokens)) await addCallers(database)
+  return database
+}
+
+export async function startNode(
+  stage: Stage,
+  database: TestDatabase,
+  { workers = 1, settings: more, ...how }: NodeOptions,
+  releases: AsyncDisposableStack,
+): Promise<NodeProcess> {
   const { certificate, key } = stage.files
   const settings = { workers, admin_listen: '127.0.0.1:0', ssl_cert_path: certificate, ssl_key_path: key }
   const node = await NodeProcess.prepare(database, { ...settings, ...more }, how)
   releases.defer(() => node.remove())
   await node.launch()
-  for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
   return node
+}
+
+export async function addRoutes(
+  stage: Stage,
+  node: NodeProcess,
+  traffics: readonly Traffic[],
+): Promise<void> {
+  for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
 }
 
 export function portOf(node: NodeProcess, { protocol }: Traffic): number {

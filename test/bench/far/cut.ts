@@ -25,7 +25,7 @@ export async function measureCut(toy: boolean): Promise<string> {
   const run = new Run(near, far)
   await run.untilCounted()
 
-  const halfMs = toy ? 5000 : 60_000
+  const halfMs = toy ? 1000 : 60_000
   sites.cut()
   const cutAtMs = systemClock.monotonic()
   await run.revokeUntil(cutAtMs + halfMs)

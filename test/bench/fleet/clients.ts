@@ -94,7 +94,7 @@ export class Clients {
   /** Writes through the next node in turn. Returns undefined if the write was not acknowledged. */
   async #write(method: string, path: string, body?: JsonObject): Promise<{ lagging: string[] } | undefined> {
     await systemClock.sleep(writePauseMs)
-    const nodes = this.#stage.writers
+    const nodes = this.#stage.nodes
     const node = nodes[this.#turn++ % nodes.length]
     const response = node && (await this.#stage.write(node, method, path, body).catch(() => undefined))
     this.#counts.writes++
@@ -133,7 +133,7 @@ export class Clients {
   }
 
   async #onAll(act: (node: NodeProcess) => Promise<unknown>): Promise<void> {
-    await Promise.all(this.#stage.proxies.map(act))
+    await Promise.all(this.#stage.nodes.map(act))
   }
 
   /**

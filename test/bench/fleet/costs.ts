@@ -2,7 +2,6 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, mean, median, p50p99 } from '../../support/measure.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { linkAddress } from '../../support/node/planes.ts'
 import { usageOf } from '../../support/usage.ts'
 import { readSentBytes, sentBetween } from './sent-bytes.ts'
 import type { Stage } from './stage.ts'
@@ -36,9 +35,9 @@ export const costsTables = {
 export type CostsTable = keyof typeof costsTables
 
 /** The first writes load code and make connections, and are not counted. */
-export const warmUps = 10
+const warmUps = 10
 /** Between two writes, so that nodes do not handle several as one. */
-export const pauseMs = 50
+const pauseMs = 50
 /** After the last write, so that the work which nodes have put off is counted. */
 const tailMs = 1500
 
@@ -74,7 +73,7 @@ async function measureStart(stage: Stage): Promise<string[]> {
 }
 
 async function measureIdle(stage: Stage, idleMs: number) {
-  const addresses = stage.writers.flatMap((node) => [node.clusterAddress, linkAddress(node)])
+  const addresses = stage.nodes.map((node) => node.clusterAddress)
   const read = async () => ({
     sent: await readSentBytes(addresses),
     transactions: await stage.monitor.transactions(),
@@ -91,8 +90,7 @@ async function measureIdle(stage: Stage, idleMs: number) {
     String(median(connections)),
     String(Math.max(...connections)),
     ((after.transactions - before.transactions) / seconds).toFixed(1),
-    // The control planes come first, and are left out.
-    mean(cpuMsPerS.slice(stage.controlPlanes.length)).toFixed(1),
+    mean(cpuMsPerS).toFixed(1),
     (after.residentBytes / 1e6).toFixed(0),
     before.sent && after.sent
       ? (sentBetween(before.sent, after.sent) / seconds / stage.size).toFixed(0)

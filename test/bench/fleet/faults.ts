@@ -9,8 +9,6 @@ export interface FaultsPlan {
   readonly calmMs: number
   /** How long killed nodes and Postgres stay away. */
   readonly outageMs: number
-  /** Default: all. */
-  readonly faults?: readonly FaultName[]
 }
 
 /** Returns the reasons of the starts that gave up. */
@@ -22,8 +20,6 @@ const faults = {
   'all are replaced': replaceAll,
   'Postgres restarts': restartPostgres,
 } satisfies Record<string, Fault>
-
-export type FaultName = keyof typeof faults
 
 export const faultsHead: readonly string[] = [
   'fault',
@@ -56,8 +52,8 @@ export async function runFaults(
   stage.verdicts.takeFalse()
   stage.monitor.takeConnections()
   try {
-    for (const name of plan.faults ?? (Object.keys(faults) as FaultName[])) {
-      const outcome = await runFault(stage, clients, faults[name], plan)
+    for (const [name, fault] of Object.entries(faults)) {
+      const outcome = await runFault(stage, clients, fault, plan)
       add([name, ...outcome.cells])
       breaches.push(...outcome.breaches.map((breach) => `Fault "${name}": ${breach}`))
     }
@@ -105,7 +101,6 @@ function tally(kinds: readonly string[]): string {
   return groups.map(([kind, { length }]) => `${length} × ${kind}`).join(', ') || '0'
 }
 
-/** The victims include the second control plane, if there is one. */
 async function killThird(stage: Stage, { outageMs }: FaultsPlan): Promise<readonly string[]> {
   const victims = [...stage.serving].filter((_, i) => i % 3 === 1)
   await stage.end(victims, 'SIGKILL')

@@ -22,7 +22,7 @@ export interface Version {
 export interface StageOptions {
   readonly size: number
   readonly how: Launch
-  /** With control planes, which count in `size`, all other nodes are data planes. Default: 0. */
+  /** How many nodes of `size` are control planes. Default: 0. */
   readonly controlPlanes?: number
 }
 
@@ -95,14 +95,9 @@ export class Stage {
     return this.#planes.certificate
   }
 
-  /** The serving nodes that have an Admin API. */
-  get writers(): NodeProcess[] {
-    return [...this.serving].filter((node) => !this.#planes.dataPlanes.includes(node))
-  }
-
-  /** The serving nodes that have a proxy. */
-  get proxies(): NodeProcess[] {
-    return [...this.serving].filter((node) => !this.controlPlanes.includes(node))
+  /** The serving nodes, in the order in which they became ready. */
+  get nodes(): NodeProcess[] {
+    return [...this.serving]
   }
 
   /** Each control plane keeps its port for data planes when it is launched again. */
@@ -123,12 +118,8 @@ export class Stage {
 
   /** Makes new nodes, and starts them all at once. */
   async add(count: number): Promise<Starts> {
-    const prepare = () =>
-      this.controlPlanes.length > 0
-        ? this.#planes.prepareDataPlane(this.controlPlanes, { cluster: {} }, this.#how)
-        : this.#prepare({})
     const nodes: NodeProcess[] = []
-    for (let i = 0; i < count; i++) nodes.push(await prepare())
+    for (let i = 0; i < count; i++) nodes.push(await this.#prepare({}))
     return this.launch(nodes)
   }
 
@@ -159,9 +150,9 @@ export class Stage {
     await Promise.all(endings)
   }
 
-  /** Waits until each writer has listed all serving nodes as alive. Returns false if that takes too long. */
+  /** Waits until each node has listed all serving nodes as alive. Returns false if that takes too long. */
   formed(): Promise<boolean> {
-    const waiting = new Set(this.writers)
+    const waiting = new Set(this.nodes)
     return this.eventually(async () => {
       for (const node of waiting) {
         const { body } = await this.ask(node.admin, '/cluster?status=alive')
@@ -192,7 +183,7 @@ export class Stage {
 
   /** Stores an entity that a benchmark needs, with as many attempts as that takes. */
   async put(path: string, body: JsonObject): Promise<void> {
-    const [node] = this.writers
+    const [node] = this.nodes
     let status = 0
     const isStored = await this.eventually(async () => {
       status = (await this.write(node as NodeProcess, 'PUT', path, body)).status
@@ -217,8 +208,8 @@ export class Stage {
 
   /** Does not drop the database, since its server may be stopped, and is removed next. */
   async remove(): Promise<void> {
-    const { group, dataPlanes, dir } = this.#planes
-    await Promise.all([...group.nodes, ...dataPlanes].map((node) => node.remove()))
+    const { group, dir } = this.#planes
+    await Promise.all(group.nodes.map((node) => node.remove()))
     this.#agent.destroy()
     await Promise.all([this.monitor.stop(), group.upstream.stop(), rm(dir, { recursive: true })])
   }

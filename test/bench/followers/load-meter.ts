@@ -40,12 +40,12 @@ export async function measureLoad(stage: Stage, crowd: Crowd, phase: () => Promi
   ]
 }
 
-async function read({ writers, monitor, server }: Stage, crowd: Crowd) {
+async function read({ nodes, monitor, server }: Stage, crowd: Crowd) {
   const followers = await Promise.all(crowd.pids.map(usageOf))
   return {
     atMs: systemClock.monotonic(),
     controlPlanes: new Map(
-      await Promise.all(writers.map(async ({ pid }) => [pid, await usageOf(pid)] as const)),
+      await Promise.all(nodes.map(async ({ pid }) => [pid, await usageOf(pid)] as const)),
     ),
     followersCpuMs: followers.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
     transactions: await monitor.transactions(),

@@ -9,17 +9,27 @@ import type { Contender } from './proxies.ts'
 import { sickPath } from './services.ts'
 import { countSuccesses } from './successes.ts'
 
-const connections = 500
+export interface CrowdPlan {
+  readonly connections: number
+  /** A node compiles its code during this time. */
+  readonly warmUpS: number
+  /** Of each run whose clients fit into the connections. */
+  readonly fittingS: number
+  /** Of the probe before and after the crowd. */
+  readonly probeS: number
+  /** Of the crowd. */
+  readonly seconds: number
+}
+
 const memoryBytes = 512 * 1024 * 1024
 const path = sickPath(100)
 
-/** The peak is the best rate with these numbers of clients, or with the crowd. */
-const fittingClients = [0.7 * connections, 0.9 * connections]
-const fittingS = 6
+/** The peak is the best rate with clients for these shares of the connections, or with the crowd. */
+const fittingShares = [0.7, 0.9]
 
 const recoveryMs = 2000
 
-export async function measureCrowd(contenders: readonly Contender[], seconds: number): Promise<string> {
+export async function measureCrowd(contenders: readonly Contender[], plan: CrowdPlan): Promise<string> {
   const head = ['Proxy', 'Peak, 200s/s', 'With the crowd, % of it', 'Worst second, %', 'Most memory, MB']
   const rows = [
     [...head, 'Healthy route: failed; over 5 s; all', 'p99 before; 2 s after, ms', '200s/s after, %'],
@@ -27,18 +37,19 @@ export async function measureCrowd(contenders: readonly Contender[], seconds: nu
   await using releases = new AsyncDisposableStack()
   const through = await limitMemory(memoryBytes, releases)
   for (const contender of contenders)
-    rows.push([contender.name, ...(await cellsOf(contender, through, seconds))])
+    rows.push([contender.name, ...(await cellsOf(contender, through, plan))])
   const limit = through ? 'A node had 512 MB.' : 'A node had no limit of memory, since only root can set one.'
   return `${markdownTable(rows)}\n\n${limit}`
 }
 
-async function cellsOf(contender: Contender, through: readonly string[] = [], seconds: number) {
+async function cellsOf(contender: Contender, through: readonly string[] = [], plan: CrowdPlan) {
+  const { connections, warmUpS, fittingS, probeS, seconds } = plan
+  const fittingClients = fittingShares.map((share) => Math.round(share * connections))
   await using releases = new AsyncDisposableStack()
   const { pid, port } = await contender.start({ connections, through }, releases)
   const rateOf = async (clients: number) => mean(await countSuccesses(port, path, clients, fittingS))
-  // A node compiles its code during the first run.
-  await rateOf(connections)
-  const before = await probe(port, 3)
+  if (warmUpS > 0) await countSuccesses(port, path, connections, warmUpS)
+  const before = await probe(port, probeS)
   const fitting: number[] = []
   for (const clients of fittingClients) fitting.push(await rateOf(clients))
   const [crowded, during] = await Promise.all([
@@ -46,7 +57,7 @@ async function cellsOf(contender: Contender, through: readonly string[] = [], se
     probe(port, seconds),
   ])
   await systemClock.sleep(recoveryMs)
-  const after = await probe(port, 3)
+  const after = await probe(port, probeS)
   const rateAfter = await rateOf(fittingClients[0] as number)
   const peak = Math.max(...fitting, mean(crowded))
   return [

@@ -2,38 +2,42 @@
 import { inMs, markdownTable, quantile } from '../../support/measure.ts'
 import { type Probed, probe } from './probe.ts'
 import type { Contender } from './proxies.ts'
-import { type Fault, faultNames, startSickClients } from './sick-clients.ts'
+import { type Fault, startSickClients } from './sick-clients.ts'
 import { countSuccesses } from './successes.ts'
 
-const connections = 300
-const sickClients = 2 * connections
-
-/** A node compiles its code during this time, first for kept connections and then for new ones. */
-const warmUpS = 3
+export interface NeighbourPlan {
+  readonly connections: number
+  readonly faults: readonly Fault[]
+  /** A node compiles its code during this time, first for kept connections and then for new ones. */
+  readonly warmUpS: number
+  readonly rounds: number
+  /** Of each phase. */
+  readonly seconds: number
+}
 
 export async function measureNeighbour(
   contenders: readonly Contender[],
-  rounds: number,
-  seconds: number,
+  plan: NeighbourPlan,
 ): Promise<string> {
   const rows = [['The other service', 'Proxy', 'Requests', 'Lost', 'p99, ms', 'Usual p99, ms', 'Ratio']]
-  for (const fault of faultNames)
+  for (const fault of plan.faults)
     for (const contender of contenders)
-      rows.push([fault, contender.name, ...(await cellsOf(contender, fault, rounds, seconds))])
+      rows.push([fault, contender.name, ...(await cellsOf(contender, fault, plan))])
   return markdownTable(rows)
 }
 
 /** Calm and troubled phases take turns, so that a machine whose speed drifts affects both. */
-async function cellsOf(contender: Contender, fault: Fault, rounds: number, seconds: number) {
+async function cellsOf(contender: Contender, fault: Fault, plan: NeighbourPlan) {
+  const { connections, warmUpS, rounds, seconds } = plan
   await using releases = new AsyncDisposableStack()
   const { port } = await contender.start({ connections }, releases)
-  await countSuccesses(port, '/healthy', 10, warmUpS)
+  if (warmUpS > 0) await countSuccesses(port, '/healthy', 10, warmUpS)
   await probe(port, warmUpS)
   const calm: Probed[] = []
   const troubled: Probed[] = []
   for (let round = 0; round < rounds; round++) {
     calm.push(await probe(port, seconds))
-    await using _clients = await startSickClients(port, fault, sickClients)
+    await using _clients = await startSickClients(port, fault, 2 * connections)
     troubled.push(await probe(port, seconds))
   }
   const [usualMs, p99Ms] = [p99Of(calm), p99Of(troubled)]

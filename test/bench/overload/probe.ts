@@ -2,7 +2,7 @@
 // connections, and half new ones.
 import { Agent, get } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
-import { gapMs } from '../proxy/open-loop.ts'
+import { gapMs } from '../everyday/pace.ts'
 
 export interface Probed {
   /** Infinity for a request that got no 200 in time. No request is repeated. */

@@ -8,11 +8,11 @@ import { NodeProcess } from '../../support/node/node-process.ts'
 import { Nginx } from '../../support/programs/nginx.ts'
 import { findProgram } from '../../support/programs/program.ts'
 import { nameOf } from '../everyday/contenders.ts'
+import type { Cores } from '../everyday/cores.ts'
 import type { Listening } from '../everyday/peers.ts'
+import { end, startProgram } from '../everyday/programs.ts'
 import { temporaryDirectory } from '../everyday/stage.ts'
 import { create } from '../everyday/troop.ts'
-import type { Cores } from '../proxy/cores.ts'
-import { end, startProgram } from '../proxy/rivals.ts'
 import type { Services } from './services.ts'
 
 export interface Limits {

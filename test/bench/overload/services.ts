@@ -2,7 +2,7 @@
 import { createServer, type RequestListener } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { freePort } from '../../support/network/free-port.ts'
-import { end, startProgram } from '../proxy/rivals.ts'
+import { end, startProgram } from '../everyday/programs.ts'
 
 /** The ports, by the first segment of the paths that lead there. */
 export type Services = Readonly<Record<'healthy' | 'sick', number>>

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { Agent, type ClientRequest, request } from 'node:http'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { end } from '../proxy/rivals.ts'
+import { end } from '../everyday/programs.ts'
 import { sickPath } from './services.ts'
 
 const uploaded = Buffer.alloc(512 * 1024)

@@ -16,8 +16,9 @@ export const troopProgram = process.env[bundleVariable] ?? sourceProgram
 /** The file that `node` runs as `kong`. */
 export const kongProgram = troopProgram.replace(/bin(?=\.[jt]s$)/, 'kong-bin')
 
-/** Returns the file that `node` runs as the `troop` of another checkout, which may have only a bundle. */
+/** Returns the file that `node` runs as the `troop` of a checkout. Another one may have only a bundle. */
 export function programOf(checkout: string): string {
+  if (checkout === root) return troopProgram
   const source = join(checkout, 'src', 'bin.ts')
   return existsSync(source) ? source : join(checkout, 'dist', 'src', 'bin.js')
 }

@@ -1,0 +1,28 @@
+// Which core does what: the proxies have one for themselves, so that whatever else runs takes none of theirs.
+import { execFile } from 'node:child_process'
+import { availableParallelism, loadavg } from 'node:os'
+import { promisify } from 'node:util'
+import { findProgram } from '../../support/programs/program.ts'
+
+const cores = { proxy: 1, others: 0 }
+
+export class Cores {
+  readonly #isSplit: boolean
+  /** The machine, as a benchmark says it before its table. */
+  readonly machine = `${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)} before it began`
+
+  /** A toy run pins nothing, since it shares the cores and its process with other tests. */
+  constructor(toy: boolean) {
+    this.#isSplit = !toy && availableParallelism() > 1 && findProgram('taskset') !== undefined
+  }
+
+  /** Words before a command that is to run on this core. */
+  commandFor(what: keyof typeof cores): readonly string[] {
+    return this.#isSplit ? ['taskset', '-c', String(cores[what])] : []
+  }
+
+  /** All threads of a process. */
+  async pin(pid: number, what: keyof typeof cores): Promise<void> {
+    if (this.#isSplit) await promisify(execFile)('taskset', ['-acp', String(cores[what]), String(pid)])
+  }
+}

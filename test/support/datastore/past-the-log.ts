@@ -1,0 +1,13 @@
+import type { TestDatabase } from './postgres.ts'
+
+/** Fills a table without events, which would take a minute per million rows. No node may run yet. */
+export async function pastTheLog(
+  database: TestDatabase,
+  table: string,
+  write: () => Promise<unknown>,
+): Promise<void> {
+  await database.query(`alter table ${table} disable trigger log_change`)
+  await write()
+  await database.query(`alter table ${table} enable always trigger log_change`)
+  await database.query(`analyze ${table}`)
+}
