@@ -129,7 +129,7 @@ function sharingFiles(): string[][] {
     onCluster,
     system.filter((file) => !onCluster.includes(file)),
     ...deal(testsIn('integration'), 3),
-    ...deal([...testsIn('unit'), ...others, ...testsOf('test/*.test.ts'), ...testsIn('soak')], 2),
+    ...deal([...testsIn('unit'), ...others, ...testsOf('test/*.test.ts')], 2),
   ]
 }
 

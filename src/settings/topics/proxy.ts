@@ -184,7 +184,7 @@ export const proxySettings = {
   'proxy.fast_lane': {
     type: 'boolean',
     default: true,
-    help: "Handles plain HTTP/1.1 requests with Troop's own parser, which takes less than half the CPU time of Node's HTTP server.",
+    help: "Handles plain HTTP/1.1 requests with Troop's own parser, which takes less CPU time than Node's HTTP server.",
   },
   'proxy.http2': {
     type: 'boolean',
