@@ -89,7 +89,7 @@ export interface ClusterOptions {
    */
   readonly staleness: { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined } | undefined
   /** Undefined without a local copy. */
-  readonly receipts?: Receipts | undefined
+  readonly receipts: Receipts | undefined
   /** Compares this node's cache with the datastore. Returns JSON. */
   readonly verify: (limitMs: number) => Promise<unknown>
   /** Handles the queries that nodes send with `Cluster.ask`, by method name. */

@@ -123,7 +123,7 @@ export class DataPlane {
   constructor(options: DataPlaneOptions) {
     const { logger, clock = systemClock, pluginClock = systemClock } = options
     const { heldBytesMax } = options
-    this.routes = new RouteTables({ logger })
+    this.routes = new RouteTables({ logger, envPrefix: undefined })
     const hasUnseenPlugins = () => !this.router.isEmpty
     const accessLog = options.accessLog && new AccessLog({ ...options.accessLog, clock, hasUnseenPlugins })
     const { projections } = this.routes

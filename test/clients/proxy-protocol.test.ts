@@ -111,6 +111,7 @@ describe('the PROXY protocol', () => {
           return 200 "$proxy_protocol_addr $proxy_protocol_server_port"; }`,
       )
       const inbound = new StreamInbound({
+        limits: {},
         handler: gateway.gateway.handleStream,
         clock: systemClock,
         logger: collect(gateway.lines),

@@ -228,6 +228,7 @@ class ScriptedInbound {
 
   constructor(lane: Lane) {
     this.#inbound = new HttpInbound({
+      limits: {},
       handler: (incoming, reply) => this.#take(incoming, reply),
       clock: systemClock,
       logger: silentLogger,

@@ -35,6 +35,7 @@ import { HealthMonitor } from '../../src/proxy/balancing/health-monitor.ts'
 import { createProxy, type Gateway } from '../../src/proxy/proxy.ts'
 import { RouteTables } from '../../src/proxy/routing/plans/route-tables.ts'
 import { counterCount, ProxyCounters } from '../../src/proxy/stats/proxy-counters.ts'
+import { anyVariable } from '../support/unguarded.ts'
 import type { Disk } from './disk.ts'
 import { simulatedForms } from './forms.ts'
 import { carrierOf, SimulatedDataPlane, ticket } from './hybrid.ts'
@@ -231,7 +232,8 @@ export class SimulatedNode {
     })
     const { ackTimeoutMs } = settings
     this.#carrier = links && carrierOf(machine, this.#session, this.agent, { links, entities, ackTimeoutMs })
-    if (settings.hasTargets) this.agent.catalog.attach(new UpstreamFeed(this.agent.catalog, this.#upstreams))
+    if (settings.hasTargets)
+      this.agent.catalog.attach(new UpstreamFeed(this.agent.catalog, this.#upstreams, () => anyVariable))
   }
 
   /** As node.ts: the agent first, then the workers, then traffic. Rejects with what kept it from starting. */
@@ -318,7 +320,7 @@ export class SimulatedNode {
       onLost: () => this.killWorker(link),
     })
     const router = new Router()
-    const routes = new RouteTables()
+    const routes = new RouteTables(anyVariable)
     const catalog = new WorkerCatalog({
       end: { port: theirs.link, counts, takeNext: () => theirs.takeNext() as never },
       projections: { apis: router, ...(hasGateway(this.settings) && routes.projections) },

@@ -12,3 +12,6 @@ export const plainDatabase = { ssl: false, keyringKeys: [] } as const
 
 /** For an `AdminServer` with Node's versions of TLS, and without a load balancer. */
 export const plainListener = { tlsPolicy: {}, trustedIps: [] } as const
+
+/** References to the vault `env` may read any variable. */
+export const anyVariable = { envPrefix: undefined }

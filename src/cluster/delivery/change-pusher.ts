@@ -35,7 +35,7 @@ export interface PushTarget {
 export interface ChangePusherDeps {
   readonly applier: Applier
   /** Undefined without a local copy. */
-  readonly receipts?: Pick<Receipts, 'cover'> | undefined
+  readonly receipts: Pick<Receipts, 'cover'> | undefined
   readonly peer: (name: string) => PushTarget | undefined
   readonly connectedNames: () => readonly string[]
   /** Returns false for failed, left and unknown nodes. Writes do not wait for them. */

@@ -11,7 +11,7 @@ export type Departure = 'left' | 'paused'
 
 export interface DepartureDeps {
   /** Undefined without a local copy. */
-  readonly receipts?: Receipts | undefined
+  readonly receipts: Receipts | undefined
   readonly log: { head(): Promise<Stamp> }
   readonly registry: Pick<Registry, 'requireWritable'>
   readonly isAway: () => boolean

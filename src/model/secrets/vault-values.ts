@@ -54,7 +54,7 @@ export interface VaultValue {
 /** What the settings give to the vaults `env` and `fs`, which have no rows. */
 export interface VaultSources {
   /** The setting `vault_env_prefix`. */
-  readonly envPrefix?: string | undefined
+  readonly envPrefix: string | undefined
   /** Undefined without the setting `vault_fs_prefix`. */
   readonly files?: VaultFiles | undefined
 }
@@ -72,7 +72,7 @@ export function readReference(
   reference: string,
   findVault: (prefix: string) => Row | undefined,
   environment: Readonly<Record<string, string | undefined>>,
-  { envPrefix = '', files }: VaultSources = {},
+  { envPrefix = '', files }: VaultSources,
 ): VaultValue {
   const { host = '', pathname = '', searchParams } = URL.parse(reference.slice(1, -1)) ?? {}
   // Released versions allow a stored vault with the prefix `fs`, so it comes before the built-in one.

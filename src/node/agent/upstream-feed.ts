@@ -26,7 +26,7 @@ export class UpstreamFeed implements ChangeListener {
   constructor(
     catalog: Pick<AgentCatalog, 'rows'>,
     monitor: Pick<HealthMonitor, 'update'>,
-    vaultOptions: () => VaultOptions = () => ({}),
+    vaultOptions: () => VaultOptions,
   ) {
     this.#catalog = catalog
     this.#monitor = monitor

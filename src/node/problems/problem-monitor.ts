@@ -26,7 +26,7 @@ export interface ProblemMonitorDeps {
    * Returns problems that no check of a row finds: failed jobs of plugins, lost changes, and damaged rows.
    */
   readonly otherProblems?: () => readonly RowProblem[]
-  readonly vaultSources?: () => VaultSources
+  readonly vaultSources: () => VaultSources
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -213,7 +213,7 @@ export class ProblemMonitor {
 
   /** The vaults get no logger, since a missing value is reported as a problem. */
   #newVaults(): Vaults {
-    return new Vaults(() => this.#deps.vaultSources?.() ?? {})
+    return new Vaults(() => this.#deps.vaultSources())
   }
 }
 

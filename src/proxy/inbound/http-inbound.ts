@@ -66,8 +66,8 @@ export interface HttpInboundOptions {
   readonly counters: Float64Array
   /** Several threads listen on one port, and the system distributes connections. Default false. */
   readonly reusePort?: boolean
-  /** Default: `defaultLimits`. */
-  readonly limits?: Partial<ClientLimits>
+  /** `defaultLimits` has those that are missing. */
+  readonly limits: Partial<ClientLimits>
   /**
    * Shared by the listeners of a worker. Default: `limits.connectionsMax` for this listener alone, without a
    * reserve.

@@ -146,6 +146,7 @@ export const trafficSettings = {
     type: 'boolean',
     default: true,
     reload: true,
+    guard: true,
     help: "The client is the last address in `real_ip_header` that is not in `trusted_ips`. With `false`, which is Kong's default, it is the last address, trusted or not.",
   },
 } as const satisfies Record<string, Setting>

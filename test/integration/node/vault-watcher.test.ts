@@ -1,4 +1,5 @@
 // The vault `fs` on a real folder, with a clock that the test turns.
+
 import { execFileSync } from 'node:child_process'
 import { link, mkdir, mkdtemp, realpath, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -20,6 +21,7 @@ import {
   rsaCertificateKey,
 } from '../../support/network/certificate.ts'
 import { testKey } from '../../support/node/keyring.ts'
+import { anyVariable } from '../../support/unguarded.ts'
 import { until } from '../../support/wait.ts'
 
 describe('the vault fs', () => {
@@ -62,7 +64,7 @@ describe('the vault fs', () => {
       logger: workerLogger(() => undefined, 'error'),
     })
     await watcher.start()
-    vaults = new Vaults(() => ({ files: watcher?.files }))
+    vaults = new Vaults(() => ({ ...anyVariable, files: watcher?.files }))
   }
 
   /** @param betweenReads  runs before each read that is to confirm a change */
@@ -136,7 +138,9 @@ describe('the vault fs', () => {
   })
 
   it('does not exist without the setting, and yields to a stored vault with its prefix', async () => {
-    expect(new Vaults(() => ({})).read('{vault://fs/path}').cause).to.equal('vault_fs_prefix is not set')
+    expect(new Vaults(() => anyVariable).read('{vault://fs/path}').cause).to.equal(
+      'vault_fs_prefix is not set',
+    )
     await write({ path: 'of the file' })
     await start()
     vaults.insert({ id: 'v', prefix: 'fs', name: 'env', config: { prefix: null } })
@@ -261,7 +265,7 @@ describe('the vault fs', () => {
   it('keeps a certificate until its key fits, also for a thread that never had it', async () => {
     await write({ 'tls.crt': certificate, 'tls.key': certificateKey })
     await start()
-    const inUse = () => new Vaults(() => ({ files: watcher?.files })).fillCertificate(pair)
+    const inUse = () => new Vaults(() => ({ ...anyVariable, files: watcher?.files })).fillCertificate(pair)
     const first = inUse()
     for (const change of [
       { 'tls.crt': rsaCertificate.slice(0, 99) },

@@ -102,6 +102,7 @@ describe('a worker that is full', () => {
   async function openStreamListener(isEncrypted: boolean): Promise<number> {
     const { connectionLimit, counters } = gateway
     const inbound = new StreamInbound({
+      limits: {},
       handler: gateway.gateway.handleStream,
       clock,
       logger: collect([]),

@@ -139,7 +139,7 @@ export class GuardedNode {
       admin_api_read_tokens_file: await this.writeFile('read-tokens', `oncall:${tokens.reader}`),
       keyring_keys_file: await this.writeFile('keyring', keyringKey),
       vault_fs_prefix: join(this.dir, 'vault'),
-      'cluster.encrypt': clusterKey,
+      'cluster.encrypt_file': await this.writeFile('cluster-keys', clusterKey),
       'proxy.upstream_certificate_authority': authority,
       'postgres.ssl.certificate_authority': authority,
       role: 'control_plane',

@@ -20,6 +20,7 @@ import { asking, tokenHeader } from '../../support/admin/users.ts'
 import type { Issued } from '../../support/network/issuing.ts'
 import { clusterKey, GuardedNode, keyringKey, tokens } from '../../support/node/guarded-node.ts'
 import { testKey } from '../../support/node/keyring.ts'
+import { requireProgram } from '../../support/programs/program.ts'
 import { ask, connectTls, type RawRequest } from '../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../support/wait.ts'
 
@@ -34,6 +35,7 @@ const guards = {
   admin_api_origins: [ownPage],
   trusted_ips: ['127.0.0.1'],
   real_ip_header: 'X-Real-IP',
+  real_ip_recursive: false,
   ssl_min_version: '1.3',
   vault_env_prefix: 'shared_',
   'proxy.upstream_verify': true,
@@ -127,6 +129,14 @@ const clientCases: Cases = {
       await guarded.addRoute('branch', { name: 'ip-restriction', config: { allow: ['10.1.2.3'] } })
       expect(await statusOfClaim('/branch', 'X-Forwarded-For')).to.equal(403)
       expect(await statusOfClaim('/branch', 'X-Real-IP')).to.equal(200)
+    },
+  ],
+  real_ip_recursive: [
+    'ignores an address before the last one while it is off',
+    async () => {
+      await guarded.addRoute('depot', { name: 'ip-restriction', config: { allow: ['10.1.2.3'] } })
+      expect(await statusOfClaim('/depot', 'X-Real-IP', '10.1.2.3, 127.0.0.1')).to.equal(403)
+      expect(await statusOfClaim('/depot', 'X-Real-IP', '127.0.0.1, 10.1.2.3')).to.equal(200)
     },
   ],
   ssl_min_version: [
@@ -347,7 +357,8 @@ describe('the settings that are guards', () => {
 })
 
 describe('a node with all guards on', () => {
-  before(async () => {
+  before(async function () {
+    requireProgram(this, 'openssl')
     guarded = new GuardedNode()
     await guarded.start(guards)
     await guarded.addRoute('plain')
@@ -419,8 +430,8 @@ async function proxyStatus(target: string, request?: RawRequest): Promise<number
   return (await ask(addressOf('proxy_listen').port, target, request)).status
 }
 
-function statusOfClaim(path: string, header: string): Promise<number> {
-  return proxyStatus(path, { headers: ['Host', 'test', header, '10.1.2.3'] })
+function statusOfClaim(path: string, header: string, claim = '10.1.2.3'): Promise<number> {
+  return proxyStatus(path, { headers: ['Host', 'test', header, claim] })
 }
 
 function withHeaders(count: number, length: number): RawRequest {

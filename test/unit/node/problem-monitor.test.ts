@@ -10,6 +10,7 @@ import { rowChecks } from '../../../src/node/problems/row-checks.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { collect } from '../../support/proxy/gateway.ts'
+import { anyVariable } from '../../support/unguarded.ts'
 
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs
@@ -29,6 +30,7 @@ describe('ProblemMonitor', () => {
     suspects = async () => new Map()
     lines = []
     monitor = new ProblemMonitor({
+      vaultSources: () => anyVariable,
       catalog: { rows: ({ name }) => tables[name] ?? [] },
       log: {
         watch(given) {

@@ -53,7 +53,7 @@ export class RouteTables {
     gateway_snis: this.#serverNames,
   }
 
-  constructor(vaultOptions: VaultOptions = {}) {
+  constructor(vaultOptions: VaultOptions) {
     this.#vaultOptions = vaultOptions
   }
 

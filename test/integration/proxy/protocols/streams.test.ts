@@ -70,7 +70,14 @@ describe('a stream route', () => {
   async function start(options: TestGatewayOptions = {}, own: Partial<StreamInboundOptions> = {}) {
     gateway = await new TestGateway({ clock, ...options }).start()
     const { handleStream: handler, contextFor } = gateway.gateway
-    common = { handler, clock, logger: collect(gateway.lines), counters: gateway.counters, ...own }
+    common = {
+      handler,
+      clock,
+      logger: collect(gateway.lines),
+      counters: gateway.counters,
+      limits: {},
+      ...own,
+    }
     const plain = new StreamInbound(common)
     const secure = new StreamInbound({
       ...common,

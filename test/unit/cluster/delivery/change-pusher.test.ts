@@ -29,6 +29,7 @@ describe('the change pusher', () => {
       return answer(method, params, timeoutMs)
     }
     const push = new ChangePusher({
+      receipts: undefined,
       applier: {
         settle: () => undefined,
         offer: () => 'applied',

@@ -6,12 +6,14 @@ import {
   findUnusableSetting,
 } from '../../../../src/model/secrets/unusable-secrets.ts'
 import { readReference } from '../../../../src/model/secrets/vault-values.ts'
+import { anyVariable } from '../../../support/unguarded.ts'
 
 const known = '{vault://env/known}'
 const takesNone = 'cannot be a vault reference: give the secret itself'
 
 describe('findUnusableCredential', () => {
-  const read = (reference: string) => readReference(reference, () => undefined, { KNOWN: 'k', EMPTY: '' })
+  const read = (reference: string) =>
+    readReference(reference, () => undefined, { KNOWN: 'k', EMPTY: '' }, anyVariable)
   const find = (table: string, row: Row) => findUnusableCredential(table, row, read)
 
   it('names a secret that takes no reference, in both models', () => {

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { list, record, text } from '../../../../src/model/fields.ts'
 import { readReference, withVaultValues } from '../../../../src/model/secrets/vault-values.ts'
+import { anyVariable } from '../../../support/unguarded.ts'
 
 const environment = { MY_KEY: 'k', APP_MY_KEY: 'of app', PAIR: '{"cert":"c","port":1}', LIST: '[]' }
 const vaults: Readonly<Record<string, Row>> = {
@@ -10,7 +11,8 @@ const vaults: Readonly<Record<string, Row>> = {
 }
 
 describe('readReference', () => {
-  const read = (path: string) => readReference(`{vault://${path}}`, (name) => vaults[name], environment)
+  const read = (path: string) =>
+    readReference(`{vault://${path}}`, (name) => vaults[name], environment, anyVariable)
 
   it('reads variables, members of JSON in them, and those with the prefix of a vault', () => {
     for (const [path, value] of [
@@ -35,7 +37,7 @@ describe('readReference', () => {
       'a?prefix=troop_keyring_keys%00',
     ])
       expect(
-        readReference(`{vault://env/${path}}`, () => undefined, withKeys),
+        readReference(`{vault://env/${path}}`, () => undefined, withKeys, anyVariable),
         path,
       ).to.include({ value: undefined, cause: 'no reference may read the keyring' })
   })

@@ -3,6 +3,7 @@ import type { Row } from '../../../../src/base/json.ts'
 import type { Patch } from '../../../../src/catalog/projected-tables.ts'
 import { UpstreamFeed } from '../../../../src/node/agent/upstream-feed.ts'
 import { certificate } from '../../../support/network/certificate.ts'
+import { anyVariable } from '../../../support/unguarded.ts'
 
 describe('UpstreamFeed', () => {
   /** Rows by table. */
@@ -29,6 +30,7 @@ describe('UpstreamFeed', () => {
           for (const id of removed) told.push(`no ${id}${reroutes ? ' soon' : ''}`)
         },
       },
+      () => anyVariable,
     )
     feed.receive({ kind: 'snapshot', position: 1, patches: [] })
   })

@@ -15,6 +15,7 @@ import { RouteTables } from '../../../../src/proxy/routing/plans/route-tables.ts
 import { RouteRouting } from '../../../../src/proxy/routing/route-routing.ts'
 import { itHolds } from '../../../support/property.ts'
 import { routeId } from '../../../support/proxy/routing.ts'
+import { anyVariable } from '../../../support/unguarded.ts'
 
 describe('RouteRouting', () => {
   it('leaves a request to an API unless the route is more exact, for random pairs', () => {
@@ -138,7 +139,7 @@ describe('RouteRouting', () => {
 })
 
 function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) {
-  const [router, tables] = [new Router(), new RouteTables()]
+  const [router, tables] = [new Router(), new RouteTables(anyVariable)]
   const chains = new PluginChains([], undefined as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
