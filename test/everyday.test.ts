@@ -1,6 +1,6 @@
 // Guards the selection of `npm test`: each shipped plugin, command and Admin route occurs in a test that it
-// runs. The guard reads the text of the tests, so it notices a feature whose last test has moved to the full
-// run, not a weak test.
+// runs. The guard reads the text of the tests, so it notices a feature whose last test has moved to
+// `.ci/run`, not a weak test.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -15,7 +15,7 @@ import { startAdmin } from './support/admin/admin.ts'
 import { startGatewayAdmin } from './support/admin/gateway-admin.ts'
 import { root, withoutComments } from './support/sources.ts'
 
-/** Commands that only the full run has, with the reason. */
+/** Commands that only `.ci/run` has, with the reason. */
 const commandsLeftOut: Readonly<Record<string, string>> = {
   dev: 'starts a Postgres and three nodes of its own; test/system/manual/npm-start.test.ts runs it',
 }

@@ -165,9 +165,9 @@ describe('page of a cluster', () => {
     for (const node of cluster.nodes) {
       const line = lineOf(page, node)
       await line.locator('td.new').getByText(/\d/).waitFor()
-      expect(await line.innerText()).to.match(
-        new RegExp(`${RegExp.escape(`127.0.0.1 · ${version}`)} · up \\d+`),
-      )
+      expect(await line.innerText())
+        .to.include(`127.0.0.1 · ${version} · up `)
+        .and.match(/ up \d+/)
       expect(await line.locator('td.new.writer').count()).to.equal(node === cluster.nodes[1] ? 1 : 0)
     }
     await inspect(page, 'cluster')

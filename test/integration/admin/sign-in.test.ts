@@ -179,7 +179,7 @@ describe('/auth', () => {
     expect(await rows()).to.have.length(2)
   })
 
-  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role @slow', async () => {
+  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role', async () => {
     for (const wrong of [{ nonce: 'other' }, { aud: 'other' }, { iss: 'https://other.example.com' }])
       expect((await signIn({ ...ann, ...wrong })).status, JSON.stringify(wrong)).to.equal(401)
     expect((await send('POST /auth', await approved(ann, signingKey('first')))).status).to.equal(401)
@@ -187,7 +187,7 @@ describe('/auth', () => {
     expect(await rows()).to.deep.equal([])
   })
 
-  it('takes a code once, and only with the secrets of its own attempt @slow', async () => {
+  it('takes a code once, and only with the secrets of its own attempt', async () => {
     const [own, other] = [await approved(), await approved()]
     for (const name of ['search', 'state', 'nonce', 'verifier'])
       expect((await send('POST /auth', { ...own, [name]: other[name] })).status, name).to.equal(401)

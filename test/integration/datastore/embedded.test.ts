@@ -106,7 +106,7 @@ describe('embedded Postgres', () => {
     expect(row).to.deep.equal({ name: 'troop', encoding: 'UTF8', collate: 'C', recent: true })
   })
 
-  it('refuses clients without the password, which only the owner can read @slow', async () => {
+  it('refuses clients without the password, which only the owner can read', async () => {
     const address = await user().start()
     expect((await stat(join(dir, 'password'))).mode & 0o777).to.equal(0o600)
     expect(await failure(query({ ...address, password: 'guess' }, 'select 1'))).to.have.property(
@@ -124,7 +124,7 @@ describe('embedded Postgres', () => {
     }
   })
 
-  it('listens only on the loopback address @slow', async () => {
+  it('listens only on the loopback address', async () => {
     const address = await user().start()
     const [row] = await query(address, `select current_setting('listen_addresses') as hosts`)
     expect(row).to.deep.equal({ hosts: '127.0.0.1' })

@@ -211,7 +211,7 @@ describe('database migrations', () => {
     ])
   })
 
-  it('refuses a datastore that requires a newer version before it changes anything @slow', async () => {
+  it('refuses a datastore that requires a newer version before it changes anything', async () => {
     await up()
     await owned.query(`insert into migrations_core values ('requires-99.10.0', now())`)
     const head = await headOf(owned)
@@ -314,7 +314,7 @@ describe('database migrations', () => {
   })
 
   describe('database reset', () => {
-    it("drops all of Troop's objects in a reset, also those of plugins that are no longer installed @slow", async () => {
+    it("drops all of Troop's objects in a reset, also those of plugins that are no longer installed", async () => {
       await up(ranks)
       await resetDatabase(db, systemClock)
       expect(await tables(owned)).to.deep.equal([])

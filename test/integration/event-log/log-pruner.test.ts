@@ -123,7 +123,7 @@ describe('log pruner', () => {
     expect(await positions()).to.deep.equal([start + 3, start + 4])
   })
 
-  it('keeps events that a registered node has not applied, and the last one that it has @slow', async () => {
+  it('keeps events that a registered node has not applied, and the last one that it has', async () => {
     await write(...ones(3))
     const applied = await log.head()
     await write(...ones(3))

@@ -24,6 +24,7 @@ import { ForwardProxy } from '../../support/network/forward-proxy.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { type Issued, Issuing, isAuthority } from '../../support/network/issuing.ts'
 import { sharedPair } from '../../support/node/planes.ts'
+import { requireProgram } from '../../support/programs/program.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
 const dayMs = 86_400_000
@@ -299,7 +300,8 @@ describe('the TLS of a link', () => {
       ca: root.cert,
     })
 
-    before(() => {
+    before(function () {
+      requireProgram(this, 'openssl')
       issuing = new Issuing()
       root = authority('Shop')
       hubs = leaf('hub.test')

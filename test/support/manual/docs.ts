@@ -292,7 +292,7 @@ export function coverage(tests: readonly Source[]): Map<number, string[]> {
   const covered = new Map<number, string[]>()
   for (const { path, text } of tests) {
     for (const [, , name = '', cited = ''] of text.matchAll(
-      /\bit\(\s*(['"`])((?:(?!\1).)*?)\s*\[contract ([^\]]*)\]\1/g,
+      /\bit\(\s*(['"`])((?:(?!\1).)*?)\s*\[contract ([^\]]*)\](?: @slow)?\1/g,
     )) {
       const test = `${path.replace(/^test\//, '')}: ${name.replaceAll('|', '\\|').replaceAll("\\'", "'")}`
       for (const line of parseCitation(cited, path)) {

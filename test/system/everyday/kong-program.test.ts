@@ -129,6 +129,7 @@ describe('the program kong', () => {
   })
 
   it('stays in the foreground behind the entry script, and answers as Kong 3 after a reset @slow', async () => {
+    await expectCode(0, 'config db_import kong.yml -c kong.conf')
     await expectCode(0, 'migrations reset -y -c kong.conf')
     const script = join(root, 'docs/deploy/docker-entrypoint.sh')
     const words = [process.execPath, kongProgram, 'start', '-c', 'kong.conf']

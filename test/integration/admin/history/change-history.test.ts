@@ -115,7 +115,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     ])
   })
 
-  it('tells that a secret changed, and shows no secret to any token @slow', async () => {
+  it('tells that a secret changed, and shows no secret to any token', async () => {
     expect((await history(`change=${at('secrets')}`)).data[0]?.changes[0]?.fields).to.deep.equal({
       'config.greeting': { old: 'hello', new: 'hi' },
       'config.token': { old: '******', new: '******' },

@@ -597,7 +597,7 @@ describe('mtls-auth', () => {
       expect([await send(listed), issuer.requests]).deep.equal([failed, before])
     })
 
-    it('believes no list that is forged, cut off or outdated @slow', async () => {
+    it('believes no list that is forged, cut off or outdated', async () => {
       const list = issuing.list(root, [])
       const der = Buffer.from(list.toString().replaceAll(/-.*-/g, ''), 'base64')
       for (const [body, expected] of [

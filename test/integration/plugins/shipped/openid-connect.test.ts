@@ -778,7 +778,7 @@ describe('sign-in by OpenID Connect', () => {
       ]).deep.equal([302, 401])
     })
 
-    it('never returns a browser to another host @slow', async () => {
+    it('never returns a browser to another host', async () => {
       await configure()
       for (const target of ['//other.test', '/\\other.test', 'https://other.test', '/\t/other.test']) {
         const begun = await plugin.send('/')
@@ -914,7 +914,7 @@ describe('sign-in by OpenID Connect', () => {
       ])
     })
 
-    it('ends the sessions that a logout token names, and no later ones @slow', async () => {
+    it('ends the sessions that a logout token names, and no later ones', async () => {
       await configure({ backchannel_logout_uri_suffix: '/back' })
       const events = { 'http://schemas.openid.net/event/backchannel-logout': {} }
       const post = async (token: string) =>
