@@ -65,7 +65,7 @@ describe('entity tag', () => {
     expect((await send('PUT', '/consumers', '*', { ...replacement, id })).status).to.equal(412)
   })
 
-  it('lets one of several concurrent changes with the same tag succeed @slow', async () => {
+  it('lets one of several concurrent changes with the same tag succeed', async () => {
     await admin.json('POST', '/consumers', { username: 'bob' })
     const tag = await tagOf('/consumers/bob')
     const replies = await Promise.all(

@@ -46,7 +46,7 @@ describe('a doubtful value', () => {
     expect((await post('paths=/a')).headers.has('x-troop-warning')).to.equal(false)
   })
 
-  it('can be a plugin that closes stream routes, or that runs on requests against its protocols @slow', async () => {
+  it('can be a plugin that closes stream routes, or that runs on requests against its protocols', async () => {
     const post = async (path: string, fields: string) => {
       const response = await fetch(admin.origin + path, { method: 'POST', body: new URLSearchParams(fields) })
       expect(response.status, await response.text()).to.equal(201)

@@ -105,7 +105,7 @@ describe('many rows in one transaction', () => {
     expect((await failure(rename, 1e9)).event).to.equal(null)
   })
 
-  it('writes everything or nothing, and names the value that another row has @slow', async () => {
+  it('writes everything or nothing, and names the value that another row has', async () => {
     const since = await head()
     await store.write(null, (rows) => rows.insert(services, service('taken')))
     const names = Array.from({ length: 2500 }, (_, n) => `many-${n}`)
@@ -153,7 +153,7 @@ describe('many rows in one transaction', () => {
     expect(await refused).to.deep.include({ code: 'rows-changed' })
   })
 
-  it('deletes many rows in several messages, since each message has a time limit @slow', async () => {
+  it('deletes many rows in several messages, since each message has a time limit', async () => {
     const messages: string[] = []
     const recorder: KyselyPlugin = {
       transformQuery({ node }) {

@@ -134,7 +134,7 @@ consumers:
     expect((await ask('POST', '/config', body.config)).body).to.include({ outcome: 'unchanged' })
   })
 
-  it('bring a deleted consumer back with its id, and leave the id of an existing one @slow', async () => {
+  it('bring a deleted consumer back with its id, and leave the id of an existing one', async () => {
     const create = async () => (await ask('POST', '/consumers', { username: 'bob' })).body.id
     const remove = (name = 'bob') => fetch(`${admin.origin}/consumers/${name}`, { method: 'DELETE' })
     const idOf = async (name: string) => (await ask('GET', `/consumers/${name}`)).body.id
@@ -171,7 +171,7 @@ consumers:
     }
     const stored = async () => (await ask('GET', '/basic-auths/cid')).body.password as string
 
-    it('change only if a secret does @slow', async () => {
+    it('change only if a secret does', async () => {
       expect(await outcome(clear)).to.equal('saved: 5,0,0')
       expect(await outcome(clear)).to.equal('unchanged: 0,0,5')
       expect(await isPassword('sesame', await stored())).to.equal(true)
@@ -183,7 +183,7 @@ consumers:
       expect(await isPassword('poppy', await stored())).to.equal(true)
     })
 
-    it("can have Kong's hashes of passwords @slow", async () => {
+    it("can have Kong's hashes of passwords", async () => {
       const digest = oldHash('sesame', consumerId)
       const hashed = (password: string) =>
         `${credentials('_transform: false')}, basicauth_credentials: [{username: cid, password: ${password}}]}`
@@ -201,7 +201,7 @@ consumers:
       })
     })
 
-    it('leave tokens alone that applications have @slow', async () => {
+    it('leave tokens alone that applications have', async () => {
       const credential = { client_id: 'cid' }
       const token = { credential, access_token: 'at', expires_in: 60 }
       expect((await ask('POST', '/oauth2_tokens', token)).status).to.equal(201)
@@ -250,7 +250,7 @@ consumers:
     })
   })
 
-  it('are refused with all errors, in which case nothing changes @slow', async () => {
+  it('are refused with all errors, in which case nothing changes', async () => {
     const wrong = `${file}plugins:\n- name: greeter\n  route: nowhere\n`
     const { status, told } = await change('apply', wrong)
     expect([status, told.outcome]).to.deep.equal([400, 'refused'])
@@ -285,7 +285,7 @@ consumers:
     expect((await ask('GET', '/services')).body.data).to.have.length(1)
   })
 
-  it('accepts a file without entities with a warning, unless its select_tags select rows @slow', async () => {
+  it('accepts a file without entities with a warning, unless its select_tags select rows', async () => {
     const empty = '_format_version: "3.0"\n_info: {select_tags: [leaving]}\n'
     const { told } = await change('apply', empty)
     expect(told.outcome).to.equal('unchanged')
@@ -340,12 +340,12 @@ consumers:
       })
     })
 
-    it('get 400 for a field whose name has thousands of dots @slow', async () => {
+    it('get 400 for a field whose name has thousands of dots', async () => {
       const sent = JSON.stringify({ _format_version: '3.0', ['a.'.repeat(20_000)]: 1 })
       expect((await ask('POST', '/config', sent)).body).to.include({ code: 14 })
     })
 
-    it('get their stored entities by kind and id, beside the report @slow', async () => {
+    it('get their stored entities by kind and id, beside the report', async () => {
       await ask('POST', '/config', file)
       const { body } = await ask('POST', '/config', file.replace('[GET]', '[PUT]'))
       expect(body).to.include({ outcome: 'saved', update: 1, nodes: 3 }).and.not.have.property('upstreams')
@@ -409,7 +409,7 @@ plugins:
       ])
     })
 
-    it('name all routes that remain for a global plugin, and for that of a consumer or a group @slow', async () => {
+    it('name all routes that remain for a global plugin, and for that of a consumer or a group', async () => {
       expect(await routesOf('plugins: [{name: porter}]')).to.deep.equal([all])
       expect(await routesOf('plugins: [{name: porter}]', { prune: true })).to.deep.equal([
         'bays and at kong.yml:7',
@@ -435,7 +435,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     })
   })
 
-  it('are refused if a row has changed since the plan @slow', async () => {
+  it('are refused if a row has changed since the plan', async () => {
     const renewed = file.replace('orders.test', 'other.test')
     const { told: planned } = await change('plan', renewed)
     await ask('PATCH', '/services/orders', { retries: 1 })
@@ -447,7 +447,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     expect((await change('apply', file)).told).to.include({ outcome: 'saved', update: 1 })
   })
 
-  it('manage what has their tags, and leave the rest alone @slow', async () => {
+  it('manage what has their tags, and leave the rest alone', async () => {
     const team = (names: string[]) =>
       `_format_version: "3.0"\nservices:\n${names.map((name) => `- {name: ${name}, host: a.test}\n`).join('')}`
     const tags = ['team-b']
@@ -462,7 +462,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     )
   })
 
-  it('delete nothing that others need @slow', async () => {
+  it('delete nothing that others need', async () => {
     const tags = ['team-d']
     const team = (names: string[]) =>
       `_format_version: "3.0"\nservices:\n${names.map((name) => `- {name: ${name}, host: a.test}\n`).join('')}`
@@ -479,7 +479,7 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     )
   })
 
-  it('have upstreams, authorities, keys and vaults @slow', async () => {
+  it('have upstreams, authorities, keys and vaults', async () => {
     const [authority, moved] = ['1', '2'].map((n) => `00000000-0000-4000-8000-00000000000${n}`)
     const cert = JSON.stringify(rootCertificate)
     const text = (id = authority) => `_format_version: "3.0"

@@ -153,7 +153,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(await names('entity=services&id=orders')).to.deep.equal([])
   })
 
-  it('follows an entity by each of its names and by its id, with its parts @slow', async () => {
+  it('follows an entity by each of its names and by its id, with its parts', async () => {
     const id = (await history(`change=${at('renamed')}`)).data[0]?.changes[0]?.id
     for (const name of ['orders-read', 'orders-get', id])
       expect(await names(`entity=route&name=${name}`)).to.deep.equal([
@@ -185,7 +185,7 @@ describeWithKeyring('history of the configuration', (keys) => {
     expect(await names(`since=${at('port')}&until=${at('secrets')}`)).to.deep.equal(['secrets', 'renamed'])
   })
 
-  it('filters by time @slow', async () => {
+  it('filters by time', async () => {
     const { data } = await history('')
     const time = data[3]?.at as string
     expect((await history(`since=${time}`)).data).to.deep.equal(data.filter(({ at }) => at > time))
@@ -288,7 +288,7 @@ describeWithKeyring('history of the configuration', (keys) => {
       expect((await history('size=1&all=true')).data[0]).to.include({ actor: 'plugins' })
     })
 
-    it('finds the changes of an entity behind many other events @slow', async () => {
+    it('finds the changes of an entity behind many other events', async () => {
       const filler = `insert into events select head + n, head + n, '', now(), '{"entity": "nodes"}'
         from (select max(position) as head from events) newest, generate_series(1, $1::int) n`
       // More than the two narrow windows of a search.
@@ -301,7 +301,7 @@ describeWithKeyring('history of the configuration', (keys) => {
       ])
     })
 
-    it('refuses to look behind a write that the log has missed @slow', async () => {
+    it('refuses to look behind a write that the log has missed', async () => {
       await test.query(`alter table gateway_consumers disable trigger log_change;
         update gateway_consumers set custom_id = 'y';
         alter table gateway_consumers enable always trigger log_change`)

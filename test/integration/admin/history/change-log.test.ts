@@ -60,7 +60,7 @@ describe('changes of the log', () => {
     expect(await log.changeAt(base + 6)).to.equal(undefined)
   })
 
-  it('finds the last event up to a time @slow', async () => {
+  it('finds the last event up to a time', async () => {
     const events = await eventsAfter(-1)
     for (const atMs of events.flatMap(({ at }) => [at - 1, at, at + 1]))
       expect(await log.positionAt(atMs)).to.equal(events.findLast(({ at }) => at <= atMs)?.position)
