@@ -33,6 +33,8 @@ const slowFiles = [
  */
 const longest = [
   'test/containers/image.test.ts',
+  'test/bench/bench.test.ts',
+  'test/system/plugins/credentials.test.ts',
   'test/clients/transparency/transparency.test.ts',
   'test/clients/sick-postgres.test.ts',
   'test/clients/page-editing.test.ts',

@@ -21,10 +21,38 @@ const parts: Readonly<Record<string, Part>> = {
   languages: { files: ['clients/{java,python,luajit,grpc-clients,grpc-servers,grpcio}'] },
   tracing: { files: ['clients/{span-receivers,opentelemetry}'] },
   upgrades: {
-    files: ['system/upgrades/*', 'system/keyring/released-data', 'system/cli/access-status'],
+    files: [
+      'system/upgrades/*',
+      'system/keyring/released-data',
+      'system/cli/access-status',
+      'system/node/kong-import',
+    ],
     except: ['system/upgrades/last-release'],
   },
-  models: { files: ['model/model', 'simulation/mutants'] },
+  outages: {
+    files: [
+      'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy}',
+      'system/catalog/{resume,full-disk}',
+    ],
+  },
+  keys: {
+    files: ['system/keyring/*', 'system/cluster/cluster-keys', 'clients/keyring'],
+    except: ['system/keyring/{activation,released-data}'],
+  },
+  load: {
+    files: [
+      'system/plugins/{credentials,canary}',
+      'system/admin/config-atomicity',
+      'system/hybrid/size',
+      'clients/rolling-replacement',
+    ],
+  },
+  guides: {
+    files: ['clients/production', 'system/manual/settings-file', 'system/cli/{dev,plugin-commands}'],
+  },
+  models: {
+    files: ['model/model', 'simulation/{mutants,crew}', 'unit/cluster/membership/{agreement,detection}'],
+  },
   benchmarks: { files: ['bench/bench'] },
 }
 
