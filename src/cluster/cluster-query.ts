@@ -15,6 +15,7 @@ import {
   peerRoundTrip,
 } from '../reports/node-reports.ts'
 import type { AnswerLimits } from './answer-limits.ts'
+import { answeringFirst } from './delivery/acknowledgements.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
 import { isDataPlane, isInMesh, type Member, type PeerAddress } from './membership/member.ts'
 import type { Roster } from './membership/roster.ts'
@@ -90,7 +91,7 @@ export class ClusterQuery {
 
   /**
    * Calls one of `handlers` on all nodes, this one included. No node gets the call twice.
-   * @returns a reply for each node that counts; an error if the node has not answered
+   * @returns a reply for each node that counts, with the failed nodes last; an error if it has not answered
    */
   async ask(
     method: string,
@@ -105,7 +106,11 @@ export class ClusterQuery {
     // The known nodes are asked first, so that a slow datastore delays no purge.
     const asked = new Map(nodes().map(({ name }) => [name, askOne(name)]))
     if (!isReport) await roster.refresh(limitMs)
-    const replies = nodes().map(async ({ name }) => [name, await (asked.get(name) ?? askOne(name))] as const)
+    const names = answeringFirst(
+      nodes().map(({ name }) => name),
+      (name) => name === this.#deps.self() || roster.mayAnswer(name),
+    )
+    const replies = names.map(async (name) => [name, await (asked.get(name) ?? askOne(name))] as const)
     return new Map(await Promise.all(replies))
   }
 
@@ -166,7 +171,10 @@ export class ClusterQuery {
         address,
         status,
         applied,
-        lag: isBeyondLog(name) ? null : lagOf(applied, newest.position, isNewestKnown, report?.freshnessMs),
+        lag:
+          status === 'left' || isBeyondLog(name)
+            ? null
+            : lagOf(applied, newest.position, isNewestKnown, report?.freshnessMs),
         freshnessMs: report?.freshnessMs ?? null,
         silentMs: row?.silentMs ?? null,
         propagationMs: report?.propagationMs ?? {},

@@ -19,14 +19,15 @@ export interface DeliveryOptions {
 export interface WriteDelivery {
   readonly applied: number
   readonly of: number
+  /** Nodes that answer come first, so that a list that is cut short still has them. */
   readonly lagging: readonly string[]
 }
 
 /**
- * Clients refuse a response with a header above 8,190 bytes (aiohttp), or a head above 16 KiB (Node), and a
- * committed write would look as if it had failed. About a hundred names fit.
+ * nginx and ingress-nginx answer 502 if the head of a response exceeds 4 KB, and a committed write would look
+ * as if it had failed. About thirty names fit.
  */
-const laggingCharactersMax = 8000
+const laggingCharactersMax = 2000
 
 export async function deliver(
   ctx: RouterContext,
@@ -59,6 +60,6 @@ export function nameNodes(ctx: RouterContext, { applied, of, lagging }: WriteDel
 function listOf(names: readonly string[]): string {
   const all = names.join(', ')
   if (all.length <= laggingCharactersMax) return all
-  const listed = all.slice(0, all.lastIndexOf(', ', laggingCharactersMax))
+  const listed = all.slice(0, all.lastIndexOf(', ', laggingCharactersMax - `, ${names.length} more`.length))
   return `${listed}, ${names.length - listed.split(', ').length} more`
 }

@@ -17,7 +17,7 @@ export interface DeliveryReport {
   /** Number of nodes that have the change, with this one. */
   readonly applied: number
   readonly of: number
-  /** Lists the nodes that have not acknowledged the change, sorted by name. */
+  /** Lists the nodes that have not acknowledged the change: those that may answer, then the others. */
   readonly lagging: readonly string[]
 }
 
@@ -68,7 +68,16 @@ export class Acknowledgements {
     return [...this.#missing.keys()].sort()
   }
 
-  report(): DeliveryReport {
-    return { applied: this.#count - this.#missing.size, of: this.#count, lagging: this.missing }
+  report(mayAnswer: (name: string) => boolean): DeliveryReport {
+    const lagging = answeringFirst(this.missing, mayAnswer)
+    return { applied: this.#count - lagging.length, of: this.#count, lagging }
   }
+}
+
+/** Keeps the order within each of the two groups. */
+export function answeringFirst(names: readonly string[], mayAnswer: (name: string) => boolean): string[] {
+  const { answering = [], failed = [] } = Object.groupBy(names, (name) =>
+    mayAnswer(name) ? 'answering' : 'failed',
+  )
+  return [...answering, ...failed]
 }

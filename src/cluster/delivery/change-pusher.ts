@@ -126,7 +126,7 @@ export class ChangePusher {
     }
     if (receipts && limitMs === 0) await waitAtMost(clock, ownReceiptMs, own)
     if (limitMs > 0) this.#counts.add('missed', acknowledgements.missing.length)
-    return acknowledgements.report()
+    return acknowledgements.report((name) => name === self().name || mayAcknowledge(name))
   }
 
   /**

@@ -45,7 +45,7 @@ export async function endRequests(
     ...sumEnded(replies.flatMap(({ ended }) => ended ?? [])),
     applied: replies.length - lagging.length,
     nodes: replies.length,
-    lagging: lagging.sort(),
+    lagging,
   }
 }
 

@@ -9,14 +9,14 @@ function laggingHeaderOf(count: number): { names: string[]; header: string } {
 }
 
 describe('X-Troop-Lagging', () => {
-  it('names each of a hundred nodes', () => {
-    const { names, header } = laggingHeaderOf(100)
+  it('names each of thirty nodes', () => {
+    const { names, header } = laggingHeaderOf(30)
     expect(header.split(', ')).to.deep.equal(names)
   })
 
-  it('stays readable for clients if a thousand nodes lag, and counts those that it leaves out', () => {
+  it('has at most 2,000 characters if a thousand nodes lag, and counts those that it leaves out', () => {
     const { names, header } = laggingHeaderOf(1000)
-    expect(`X-Troop-Lagging: ${header}`.length).to.be.within(7900, 8190)
+    expect(header.length).to.be.within(1900, 2000)
     const listed = header.split(', ').slice(0, -1)
     expect(listed).to.deep.equal(names.slice(0, listed.length))
     expect(header).to.match(new RegExp(`, ${1000 - listed.length} more$`))
