@@ -55,12 +55,19 @@ export class Status extends TroopCommand {
     if (!flags.json && found.state === 'running') this.#printProblems(found.status)
   }
 
-  #printProblems({ datastoreFault, link, problems = [], accessDifferences = [] }: NodeStatus): void {
+  #printProblems(status: NodeStatus): void {
+    const { name, datastoreFault, link, problems = [], accessDifferences = [], sameAddress } = status
     const fault = link?.failure ?? datastoreFault
     if (fault) this.printer.line('warn', fault.message, fault.hint === undefined ? [] : [fault.hint])
     for (const problem of problems)
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
     for (const difference of accessDifferences) this.printer.line('warn', describeDifference(difference))
+    if (sameAddress)
+      this.printer.line(
+        'warn',
+        `${[name, ...sameAddress].join(' and ')} advertise the same address, so they cannot reach each other`,
+        ['give each node its own address in cluster.advertise'],
+      )
   }
 
   #print(found: Exclude<State, { state: 'waiting' }>): void {

@@ -1,32 +1,46 @@
 import { Args, Flags } from '@oclif/core'
-import { findName } from '../../src/cli/cluster/convergence.ts'
-import { NodeUnknown } from '../../src/cli/errors.ts'
+import { findNames } from '../../src/cli/cluster/convergence.ts'
+import { NodeAmbiguous, NodeUnknown } from '../../src/cli/errors.ts'
 import { configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import type { ControlClient } from '../../src/node/control/control.ts'
 
 export class ClusterForceLeave extends TroopCommand {
-  static override summary = 'Remove a node'
+  static override summary = 'Remove a node, or all failed ones'
   static override description =
     'It has left for good; one that still runs registers again, and revalidates its cache.'
+  static override examples = ['troop cluster force-leave gw3', 'troop cluster force-leave --failed']
   static override args = {
-    name: Args.string({
-      required: true,
-      description: 'the name of the node, as listed by members, or its beginning',
-    }),
+    name: Args.string({ description: 'the name of the node or its beginning, its host, or its address' }),
   }
   static override flags = {
     config: configFlag,
+    failed: Flags.boolean({ description: 'remove all failed nodes that have had no heartbeat for 30 s' }),
     prune: Flags.boolean({ description: 'do not list it any more either', default: false }),
   }
 
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(ClusterForceLeave)
+    const { name } = args
+    if (!name === !flags.failed) this.error('Expected either the name of a node, or --failed')
     const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
-    const name = await node.ask(async (client) => {
-      const { members } = await client.positions()
-      const name = findName(members, args.name) ?? args.name
-      return (await client.forceLeave(name, flags.prune)) ? name : undefined
-    })
-    if (name === undefined) throw new NodeUnknown(args.name)
+    await node.ask((client) =>
+      name ? this.#removeOne(client, name, flags.prune) : this.#removeFailed(client, flags.prune),
+    )
+  }
+
+  async #removeOne(client: ControlClient, text: string, prune: boolean): Promise<void> {
+    const names = findNames((await client.positions()).members, text)
+    if (names.length > 1) throw new NodeAmbiguous(text, names)
+    const [name = text] = names
+    if (!(await client.forceLeave(name, prune))) throw new NodeUnknown(text)
     this.printer.line('ok', `${name} has left the cluster`)
+  }
+
+  async #removeFailed(client: ControlClient, prune: boolean): Promise<void> {
+    const { silent, beating } = await client.removeFailed(prune)
+    for (const name of silent) this.printer.line('ok', `${name} has left the cluster`)
+    for (const name of beating)
+      this.printer.line('warn', `${name} stays: it does not answer, but had a heartbeat within 30 s`)
+    if (silent.length + beating.length === 0) this.printer.line('ok', 'No node has failed')
   }
 }

@@ -24,7 +24,7 @@ export class ClusterMembers extends TroopCommand {
       description: 'only members in this state',
       options: ['alive', 'active', 'leaving', 'left', 'failed'],
     }),
-    'exit-code': Flags.boolean({ description: 'exit with 2 if a member is not alive' }),
+    'exit-code': Flags.boolean({ description: 'exit with 2 if a member has failed or is leaving' }),
     watch: Flags.boolean({ description: 'go on until Ctrl-C', exclusive: ['json'] }),
   }
 
@@ -41,7 +41,7 @@ export class ClusterMembers extends TroopCommand {
     }
     const { members } = await node.ask((client) => client.positions())
     const listed = inState(members, wanted)
-    if (flags['exit-code'] && members.some(({ status }) => status !== 'alive'))
+    if (flags['exit-code'] && members.some(({ status }) => status !== 'alive' && status !== 'left'))
       process.exitCode = notAliveCode
     if (flags.json) this.printJson(listed)
     else this.printLines(this.#lines(listed))

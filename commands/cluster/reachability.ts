@@ -1,4 +1,6 @@
-import { brokenLinks, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
+import { shortNames } from '../../src/cli/cluster/convergence.ts'
+import { brokenLinks, brokenSentences, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
+import { isTerminal } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 
 export class ClusterReachability extends TroopCommand {
@@ -17,7 +19,11 @@ export class ClusterReachability extends TroopCommand {
     if (flags.json) return this.printJson(reaches)
 
     this.printLines(reachLines(reaches, this.output.paint))
-    for (const { from, to, why } of broken) this.printer.line('error', `${from} does not reach ${to}: ${why}`)
+    // Scripts read one line with the whole names for each link.
+    const lines = isTerminal(process.stdout)
+      ? brokenSentences(broken, shortNames(reaches))
+      : broken.map(({ from, to, why }) => `${from} does not reach ${to}: ${why}`)
+    for (const line of lines) this.printer.line('error', line)
     if (broken.length === 0) this.printer.line('ok', 'Every node reaches every other one')
   }
 }

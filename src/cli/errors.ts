@@ -97,6 +97,14 @@ export class NodeUnknown extends TroopError {
   }
 }
 
+export class NodeAmbiguous extends TroopError {
+  constructor(text: string, candidates: readonly string[]) {
+    super('node-ambiguous', `several nodes fit ${text}: ${candidates.join(', ')}`, {
+      hint: 'name one of them',
+    })
+  }
+}
+
 export class NameRefused extends TroopError {
   constructor(name: string, fault: string) {
     const slug = name

@@ -15,6 +15,7 @@ import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
 import type { CopyState } from '../reports/copy-state.ts'
 import type {
   ClusterPositions,
+  FailedNodes,
   KeyHolders,
   NodeLoad,
   NodeReachability,
@@ -468,6 +469,23 @@ export class Cluster {
     const registered = await this.#registry.forceLeave(name)
     const known = await mesh.forceLeave(name, prune)
     return registered || known
+  }
+
+  /** See `Roster.readFailed`. */
+  failedNodes(): Promise<FailedNodes> {
+    return this.#roster.readFailed()
+  }
+
+  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  async removeFailed(prune = false): Promise<FailedNodes> {
+    const failed = await this.failedNodes()
+    for (const name of failed.silent) await this.forceLeave(name, prune)
+    return failed
+  }
+
+  /** Returns the other running nodes that advertise the address of this one. */
+  nodesAtOwnAddress(): Promise<string[]> {
+    return this.#roster.readSharing(this.address)
   }
 
   /**

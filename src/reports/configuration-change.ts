@@ -90,6 +90,8 @@ export const configurationReport = z.object({
   applied: z.number().nullable(),
   nodes: z.number().nullable(),
   lagging: z.array(z.string()),
+  /** The lagging nodes that have failed, and have no fresh heartbeat. Missing if no node lags. */
+  failed: z.array(z.string()).exactOptional(),
   create: z.number(),
   update: z.number(),
   delete: z.number(),

@@ -21,7 +21,7 @@ const memberPosition = z.object({
   status: z.string(),
   /** Reported by the member, else from its last heartbeat; null if neither is known. */
   applied: z.int().nullable(),
-  /** See `lagOf`. Null also for a member on another history, which is longer than the log. */
+  /** See `lagOf`. Null also for a member that has left, or whose history is longer than the log. */
   lag: z.int().nullable(),
   /** Time since the member last confirmed that it misses no change; null if unknown. */
   freshnessMs: z.number().nullable(),
@@ -124,6 +124,15 @@ export const keyHolders = z.object({
   lagging: z.array(z.string()),
 })
 export type KeyHolders = z.infer<typeof keyHolders>
+
+/** The registered nodes that do not answer the node that was asked. That is this one node's verdict. */
+export const failedNodes = z.object({
+  /** These have stopped their heartbeats, too. */
+  silent: z.array(z.string()),
+  /** These have a fresh heartbeat, so they may serve. */
+  beating: z.array(z.string()),
+})
+export type FailedNodes = z.infer<typeof failedNodes>
 
 /** An access setting, such as `enforce_rbac`, whose value differs between nodes. `troop status` shows it. */
 export const accessDifference = z.object({

@@ -25,6 +25,8 @@ export const emptyCluster: Kong08AdminOptions['cluster'] = {
   members: () => [],
   positions: async () => ({ head: 0, digest: '', members: [] }),
   forceLeave: async () => false,
+  failedNodes: async () => ({ silent: [], beating: [] }),
+  removeFailed: async () => ({ silent: [], beating: [] }),
   joinAt: async () => {},
 }
 

@@ -5,6 +5,11 @@ import type { ConfigurationResult } from '../declarative/configuration-service.t
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'
 import { badRequest } from '../server/errors.ts'
 import { send } from '../server/reply.ts'
+import type { ClusterView } from '../server/routes/cluster.ts'
+
+export interface ResultOptions extends DeliveryOptions {
+  readonly cluster: Pick<ClusterView, 'failedNodes'>
+}
 
 /** @throws {AdminError} 400, with all faults of `input` */
 export function parseRequest<Request>(schema: ZodType<Request>, input: unknown): Request {
@@ -20,11 +25,18 @@ export function parseRequest<Request>(schema: ZodType<Request>, input: unknown):
 export async function deliverResult(
   ctx: RouterContext,
   result: ConfigurationResult,
-  options: DeliveryOptions,
+  options: ResultOptions,
 ): Promise<ConfigurationResult> {
   if (!result.written) return result
   const { applied, of: nodes, lagging } = await deliver(ctx, result.written, options)
-  return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging] } }
+  const failed = lagging.length > 0 && { failed: await findFailed(lagging, options) }
+  return { ...result, report: { ...result.report, applied, nodes, lagging: [...lagging], ...failed } }
+}
+
+/** The change is saved, so a failed read must not fail its response. No node counts as failed then. */
+async function findFailed(lagging: readonly string[], { cluster }: ResultOptions): Promise<string[]> {
+  const silent = new Set((await cluster.failedNodes().catch(() => undefined))?.silent)
+  return lagging.filter((name) => silent.has(name))
 }
 
 /** Puts the changes and entities into the report as the text that they are. */

@@ -1,4 +1,5 @@
 // Whether all nodes serve the newest configuration, in one sentence.
+import { findNodes, type ListedNode, withoutLeft } from '../../reports/node-lookup.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { agoCell } from '../cells.ts'
 import { describeFreshness } from '../copy-words.ts'
@@ -83,8 +84,9 @@ export function shortNodeName(name: string): string {
   return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.split('_').slice(0, 2).join('_')
 }
 
-/** Returns the name that is `text` or alone begins with it. */
-export function findName(members: readonly MemberPosition[], text: string): string | undefined {
-  const names = members.map(({ name }) => name).filter((name) => name.startsWith(text))
-  return names.find((name) => name === text) ?? (names.length === 1 ? names[0] : undefined)
+/** Like `findNodes`. A person may also type only the beginning of a host. */
+export function findNames(members: readonly ListedNode[], text: string): string[] {
+  const found = findNodes(members, text)
+  const meant = found.length > 0 ? found : withoutLeft(members.filter(({ name }) => name.startsWith(text)))
+  return meant.map(({ name }) => name)
 }

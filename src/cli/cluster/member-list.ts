@@ -1,6 +1,5 @@
 // Formats the member list, and finds changes in it.
 
-import { parseAddress } from '../../base/net/address.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
@@ -67,6 +66,7 @@ export function memberReport(
     ...failed
       .slice(0, namedMax)
       .flatMap((member) => adviceFor(member, names.get(member.name) ?? member.name, width)),
+    ...(failed.length > 1 ? ['  or remove all   troop cluster force-leave --failed'] : []),
   ]
 }
 
@@ -76,7 +76,7 @@ function adviceFor({ address, applied, role }: MemberPosition, name: string, wid
     ...wrapped(`Clients that still reach ${name} get ${state}.`, width, '  '),
     '',
     ...(role === 'data_plane' ? [`  see why         ssh ${address} troop status`] : []),
-    `  start it again  ssh ${parseAddress(address)?.host ?? address} troop start`,
+    '  start it again  the way it was started, such as by systemd or as a container',
     `  or remove it    troop cluster force-leave ${name}`,
   ]
 }

@@ -22,6 +22,16 @@ export function brokenLinks(reaches: readonly NodeReachability[]): BrokenLink[] 
   )
 }
 
+/** Returns one sentence for each node and reason. The links from a node that was not reached say nothing. */
+export function brokenSentences(broken: readonly BrokenLink[], names: ReadonlyMap<string, string>): string[] {
+  const short = (name: string) => names.get(name) ?? name
+  const tried = broken.filter(({ why }) => !why.startsWith('it could not be asked'))
+  const groups = Map.groupBy(tried.length > 0 ? tried : broken, ({ to, why }) => `${short(to)}: ${why}`)
+  return [...groups].map(
+    ([end, links]) => `${links.map(({ from }) => short(from)).join(', ')} cannot reach ${end}`,
+  )
+}
+
 export function reachLines(reaches: readonly NodeReachability[], paint: Paint): string[] {
   const dataPlanes = reaches.filter(({ isDataPlane }) => isDataPlane)
   const columns: readonly Column<NodeReachability>[] = [

@@ -32,6 +32,7 @@ export const applyFlags = {
   yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
   message: messageFlag,
   'exit-code': Flags.boolean({ description: 'with --dry-run, exit with 2 if something would change' }),
+  'allow-failed': Flags.boolean({ description: 'exit with 0 if only failed nodes lack the change' }),
   timeout: timeoutFlag('time to wait for the nodes, after the commit', 10_000),
   admin: adminFlag,
   config: configFlag,
@@ -44,6 +45,7 @@ export interface ApplyOptions {
   readonly 'dry-run': boolean
   readonly yes: boolean
   readonly 'exit-code': boolean
+  readonly 'allow-failed': boolean
   readonly message?: string | undefined
   readonly timeout: number
   readonly json: boolean
@@ -152,10 +154,10 @@ export abstract class ApplyingCommand extends TroopCommand {
   }
 
   protected end(report: ConfigurationReport, subject: string, flags: ApplyOptions, tookMs = 0): void {
-    const { outcome, lagging, errors } = report
+    const { outcome, errors } = report
     if (outcome === 'refused') process.exitCode = 1
     else if (outcome === 'unknown') process.exitCode = exitCodes.unknown
-    else if (lagging.length > 0) process.exitCode = exitCodes.lagging
+    else if (isIncomplete(report, flags)) process.exitCode = exitCodes.lagging
     if (flags.json) this.printJson(report)
     else if (outcome === 'refused')
       printErrors(this.printer, errors.map(withRemedy), subject, 'Nothing was changed: ')
@@ -175,12 +177,37 @@ export abstract class ApplyingCommand extends TroopCommand {
     const late = report.lagging.map(shortNodeName)
     const back = changesIn(report) > 0 ? [`To take it back: ${this.undoCommand(report.position, flags)}`] : []
     if (late.length > 0) {
-      const remedy = `The change is saved, and ${late.length === 1 ? 'this node gets' : 'these nodes get'} it later.`
-      this.printer.line('error', `On ${place}. Not yet on ${late.join(', ')}.`, [remedy, ...back])
+      const severity = isIncomplete(report, flags) ? 'error' : 'warn'
+      const details = [...this.#adviceOnLagging(report, flags), ...back]
+      this.printer.line(severity, `On ${place}. Not yet on ${late.join(', ')}.`, details)
     } else if (report.outcome === 'unchanged')
       this.output.plain(`Nothing to change. ${asIn(report, subject)}, on ${place}.`)
     else this.output.plain([`On ${place} in ${tookMs} ms.`, ...back].join(' '))
   }
+
+  #adviceOnLagging({ lagging, failed = [] }: ConfigurationReport, flags: ApplyOptions): string[] {
+    const lines = [
+      `The change is saved, and ${lagging.length === 1 ? 'this node gets' : 'these nodes get'} it later.`,
+    ]
+    const others = lagging.filter((name) => !failed.includes(name)).map(shortNodeName)
+    if (failed.length > 0) {
+      const subject =
+        failed.length === 1 ? `${shortNodeName(failed[0] as string)} has` : `${failed.length} of them have`
+      lines.push(
+        `${subject} failed. To remove failed nodes: ${this.programName} cluster force-leave --failed`,
+      )
+    }
+    if (flags['allow-failed'] && others.length > 0)
+      lines.push(
+        `--allow-failed skips no node that answers, or had a heartbeat within 30 s: ${others.join(', ')}`,
+      )
+    return lines
+  }
+}
+
+/** Returns true if a node lacks the change, and the flags do not accept that. */
+function isIncomplete({ lagging, failed = [] }: ConfigurationReport, flags: ApplyOptions): boolean {
+  return lagging.length > (flags['allow-failed'] ? failed.length : 0)
 }
 
 /** @param act  shown on a terminal if it takes long */

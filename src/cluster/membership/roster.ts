@@ -3,8 +3,9 @@
 // and from the log, so that they also count while the datastore is away.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
+import type { FailedNodes } from '../../reports/node-reports.ts'
 import type { NodeChange } from './joins.ts'
-import { isDataPlane, type Member, type MemberStatus, type PeerAddress } from './member.ts'
+import { isDataPlane, isInMesh, type Member, type MemberStatus, type PeerAddress } from './member.ts'
 import type { RegisteredNode } from './registry.ts'
 
 export interface RosterDeps {
@@ -36,6 +37,8 @@ export interface Registration extends Generation, PeerAddress {
 export const unknownNodeWaitMs = 10_000
 /** A slower read of the registry is not awaited. It could add only nodes that the log has not shown yet. */
 const refreshLimitMs = 1000
+/** Nodes write a heartbeat every 10 s, and a busy one may miss two. */
+const freshHeartbeatMs = 30_000
 
 export class Roster {
   readonly #deps: RosterDeps
@@ -105,6 +108,25 @@ export class Roster {
     }
   }
 
+  /** @throws {DatastoreAway} {DatastoreError} */
+  async readFailed(): Promise<FailedNodes> {
+    const failed = (await this.#readOthers()).filter(({ name }) => !this.mayAnswer(name))
+    const namesOf = (isBeating: boolean) =>
+      failed.filter(({ silentMs }) => silentMs < freshHeartbeatMs === isBeating).map(({ name }) => name)
+    return { silent: namesOf(false).sort(), beating: namesOf(true).sort() }
+  }
+
+  /**
+   * Returns the other running nodes that advertise `address`. A node that had the address before this one has
+   * written no heartbeat since this one started.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
+  async readSharing(address: string): Promise<string[]> {
+    const silentMsMax = Math.min(this.#deps.uptimeMs(), freshHeartbeatMs)
+    const rows = (await this.#readOthers()).filter(isInMesh)
+    return rows.filter((row) => row.address === address && row.silentMs < silentMsMax).map(({ name }) => name)
+  }
+
   /** Takes over the nodes that the last run has saved, for a start without the datastore. */
   resume(nodes: readonly PeerAddress[]): void {
     for (const node of nodes) this.#entries.set(node.name, { ...node, expired: false, hasLeft: false })
@@ -115,6 +137,10 @@ export class Roster {
       this.#apply(change)
       for (const missed of this.#changesDuringReads) missed.push(change)
     }
+  }
+
+  async #readOthers(): Promise<RegisteredNode[]> {
+    return (await this.read()).filter(({ name, status }) => status !== 'left' && name !== this.#deps.self())
   }
 
   #apply({ position, old, new: row }: NodeChange): void {

@@ -12,6 +12,8 @@ import {
   type ConsistencyReport,
   clusterPositions,
   consistencyReport,
+  type FailedNodes,
+  failedNodes,
   type KeyHolders,
   keyHolders,
   type NodeReachability,
@@ -65,6 +67,10 @@ const nodeStatus = z.object({
   problems: z.array(rowProblem).readonly().exactOptional(),
   /** Missing unless it was asked for by `comparesAccess`. */
   accessDifferences: z.array(accessDifference).exactOptional(),
+  /** Other running nodes that advertise the address of this one. Asked for by `comparesAccess`, too. */
+  sameAddress: z.array(z.string()).exactOptional(),
+  /** True if a supervisor or a container may own the process. */
+  foreground: z.boolean().exactOptional(),
   /** The id of the active key of the keyring, without which the node cannot start again. */
   activeKey: z.string().exactOptional(),
   /** Environment variables that a restart keeps. */
@@ -106,6 +112,8 @@ export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
 
 export const forceLeaveParams = z.object({ name: z.string().min(1), prune: z.boolean() })
 
+export const removeFailedParams = forceLeaveParams.pick({ prune: true })
+
 /** First message on every connection. */
 export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
 
@@ -132,6 +140,8 @@ export interface ControlMethods {
   verify(limitMs: number): Promise<Readonly<Record<string, NodeReply>>>
   /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
   forceLeave(name: string, prune: boolean): Promise<boolean>
+  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  removeFailed(prune: boolean): Promise<FailedNodes>
   /** Replaces the cluster key in the datastore, and on all nodes. */
   rotateKey(): Promise<KeyHolders>
 }
@@ -155,6 +165,8 @@ const reloadTimeoutMs = 60_000
 const clusterTimeoutMs = 25_000
 /** The steps of a rotation take up to 42 s, after the datastore has stored the key. */
 const rotateTimeoutMs = 90_000
+/** Each removal is a transaction, and a cut site can leave a thousand failed nodes. */
+const removalTimeoutMs = 300_000
 
 /** Fits the reachability of about 270 nodes, the largest reply. */
 export const replyBytesMax = 8 << 20
@@ -198,6 +210,7 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
     verify: async (limitMs) => parseReports(await call('verify', limitMs + clusterTimeoutMs, { limitMs })),
     forceLeave: async (name, prune) =>
       z.boolean().parse(await call('forceLeave', replyTimeoutMs, { name, prune })),
+    removeFailed: async (prune) => failedNodes.parse(await call('removeFailed', removalTimeoutMs, { prune })),
     rotateKey: async () => keyHolders.parse(await call('rotateKey', rotateTimeoutMs)),
     close: () => connection.stop(),
   }

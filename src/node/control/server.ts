@@ -11,6 +11,7 @@ import {
   type ControlMethods,
   forceLeaveParams,
   hello,
+  removeFailedParams,
   replyBytesMax,
   statusParams,
   verifyParams,
@@ -80,6 +81,7 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
     ['reachability', () => methods.reachability()],
     ['rotateKey', () => methods.rotateKey()],
     ['explain', (params) => methods.explain(requestQuestion.parse(params))],
+    ['removeFailed', (params) => methods.removeFailed(removeFailedParams.parse(params).prune)],
     ['verify', (params) => methods.verify(verifyParams.parse(params).limitMs)],
     [
       'forceLeave',

@@ -1,6 +1,6 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
-import { waitAtMost } from '../../base/clock.ts'
+import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { KeyConfigured, NeedsPostgres } from '../../cluster/errors.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
@@ -18,8 +18,8 @@ export interface Controlled extends WithWorkers {
   readonly historyReach: HistoryReach
 }
 
-/** The status waits this long for a trial login, and else has the result of the last one. */
-const loginLimitMs = 1000
+/** The status waits this long for Postgres. Of a slower trial login, it has the result of the last one. */
+const postgresLimitMs = 1000
 
 /** Does nothing if the port is open already. */
 export async function openControl(node: Controlled): Promise<void> {
@@ -53,11 +53,16 @@ function methodsOf(node: Controlled): ControlMethods {
   return {
     status: async (params) => {
       const compares = params?.comparesAccess && node.life.state === 'serving'
-      const [accessDifferences] = await Promise.all([
+      const [accessDifferences, sameAddress] = await Promise.all([
         compares && compareAccess(agent.cluster, node.services.random),
+        compares && findSameAddress(node),
         params?.triesLogin && checkLogin(node),
       ])
-      return { ...(await statusOf(node)), ...(accessDifferences && { accessDifferences }) }
+      return {
+        ...(await statusOf(node)),
+        ...(accessDifferences && { accessDifferences }),
+        ...(sameAddress && sameAddress.length > 0 && { sameAddress }),
+      }
     },
     reload: async () => {
       assert(later.reloader, 'a node that starts takes no reload')
@@ -72,6 +77,7 @@ function methodsOf(node: Controlled): ControlMethods {
     explain: (question) => explain(question, agent.store, workers, node.trafficNodes),
     verify: async (limitMs) => Object.fromEntries(await wholeCluster().verify(limitMs)),
     forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
+    removeFailed: (prune) => wholeCluster().removeFailed(prune),
     rotateKey: async () => {
       const cluster = wholeCluster()
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
@@ -91,6 +97,7 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
     version: node.version,
     uptimeMs: Math.round(node.services.clock.monotonic() - life.startedAtMs),
     ready: life.state === 'serving',
+    foreground: node.options.foreground,
     workers: node.workers.state,
     listeners: node.listeners.bound,
     datastore: node.datastore.description,
@@ -112,10 +119,16 @@ function linkOf({ datastore: { uplink } }: Controlled): Pick<NodeStatus, 'link'>
   return { link: { failure: { message, ...(hint && { hint }) } } }
 }
 
+async function findSameAddress({ agent, services }: Controlled): Promise<string[]> {
+  if (agent.isAway()) return []
+  const names = agent.cluster.nodesAtOwnAddress()
+  return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
+}
+
 /** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
 async function checkLogin({ life, agent, datastore: { database }, services }: Controlled): Promise<void> {
   if (!database || life.state !== 'serving' || agent.isAway()) return
-  await waitAtMost(services.clock, loginLimitMs, database.logins.check())
+  await waitAtMost(services.clock, postgresLimitMs, database.logins.check())
 }
 
 async function stopOnCommand({ life, agent }: Controlled, how: 'stop' | 'quit'): Promise<Stopping> {

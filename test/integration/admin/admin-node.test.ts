@@ -220,6 +220,14 @@ describe('Admin API', () => {
   })
 
   describe('/cluster', () => {
+    it('removes all failed nodes only for status=failed, and names those that stay', async () => {
+      const removeFailed = async () => ({ silent: ['gone'], beating: ['apart'] })
+      await start({ cluster: { ...emptyCluster, removeFailed } })
+      expect((await admin.delete('/cluster/nodes')).status).to.equal(400)
+      const { body } = await admin.delete('/cluster/nodes?status=failed')
+      expect(body).to.deep.equal({ removed: ['gone'], skipped: ['apart'] })
+    })
+
     it('removes a node by name, in the query or in the path', async () => {
       const told: string[] = []
       const forceLeave = async (name: string) => {

@@ -26,12 +26,17 @@ import {
 import { AuditLog } from '../../server/audit-log.ts'
 import { readBody } from '../../server/body.ts'
 import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
-import type { DeliveryOptions } from '../../server/delivery.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
 import { isReader } from '../../server/rights.ts'
-import { deliverResult, parseRequest, sendResult, statusOf } from '../configuration-results.ts'
+import {
+  deliverResult,
+  parseRequest,
+  type ResultOptions,
+  sendResult,
+  statusOf,
+} from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
@@ -78,7 +83,7 @@ const refused = 'The files have errors, which are in `errors`; nothing was chang
 const bodyBytesMax = 40 * 2 ** 20
 
 export function configurationRoutes(
-  options: ServiceOptions & DeliveryOptions & CopyReadOptions,
+  options: ServiceOptions & ResultOptions & CopyReadOptions,
 ): readonly AdminOperation[] {
   const run = createRun(options)
   const readerPlans = new ReaderPlans(run, options.clock)

@@ -16,14 +16,13 @@ import {
   type Schema,
   text,
 } from '../../server/admin-operation.ts'
-import type { DeliveryOptions } from '../../server/delivery.ts'
 import { KnownTokens, type TokenOptions } from '../../server/known-tokens.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
-import { deliverResult, parseRequest, sendResult } from '../configuration-results.ts'
+import { deliverResult, parseRequest, type ResultOptions, sendResult } from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 
-interface UndoRouteOptions extends ServiceOptions, DeliveryOptions, TokenOptions {
+interface UndoRouteOptions extends ServiceOptions, ResultOptions, TokenOptions {
   readonly changeLog: ChangeLog
 }
 

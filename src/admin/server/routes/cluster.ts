@@ -2,7 +2,8 @@
 import type { RouterContext } from '@koa/router'
 import { describeError } from '../../../base/errors.ts'
 import { isStorable } from '../../../base/text.ts'
-import type { ClusterPositions } from '../../../reports/node-reports.ts'
+import { findNodes, type ListedNode } from '../../../reports/node-lookup.ts'
+import type { ClusterPositions, FailedNodes } from '../../../reports/node-reports.ts'
 import {
   type AdminOperation,
   booleanSchema,
@@ -14,7 +15,7 @@ import {
   queryParameter,
   text,
 } from '../admin-operation.ts'
-import { badRequest, notFound } from '../errors.ts'
+import { AdminError, badRequest, notFound } from '../errors.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'
 import type { ActivityView } from './activity.ts'
@@ -22,11 +23,14 @@ import type { ActivityView } from './activity.ts'
 const states = ['alive', 'leaving', 'left', 'failed']
 
 export interface ClusterView {
-  members(): readonly { readonly name: string; readonly address: string; readonly status: string }[]
+  members(): readonly ListedNode[]
   /** Asks every node for its position. */
   positions(): Promise<ClusterPositions>
   /** Removes a node permanently. Resolves to false if there is no node `name`. */
   forceLeave(name: string): Promise<boolean>
+  failedNodes(): Promise<FailedNodes>
+  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  removeFailed(): Promise<FailedNodes>
   /** Connects to the node at `ip:port`. The response contains the message of an error. */
   joinAt(address: string): Promise<void>
 }
@@ -61,6 +65,7 @@ export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): re
     membersRoute(cluster, activity),
     positionsRoute(cluster),
     ...leaveRoutes(cluster),
+    removeFailedRoute(cluster),
     joinRoute(cluster),
   ]
 }
@@ -126,21 +131,28 @@ function positionsRoute(cluster: ClusterView): AdminOperation {
 
 /** The name is in the path or, as in 0.8, in the query or body. */
 function leaveRoutes(cluster: ClusterView): readonly AdminOperation[] {
-  const forceLeave = async (ctx: RouterContext, name: string): Promise<void> => {
+  const forceLeave = async (ctx: RouterContext, text: string): Promise<void> => {
+    const candidates = findNodes(cluster.members(), text).map(({ name }) => name)
+    if (candidates.length > 1) throw new AdminError(409, { message: `Several nodes fit ${text}`, candidates })
+    // A registered node that is no member yet is found by its whole name.
+    const [name = text] = candidates
     if (!isStorable(name) || !(await cluster.forceLeave(name))) throw notFound()
     sendNothing(ctx)
   }
   const summary = 'Makes a node leave for good'
   const responses = {
     200: { description: 'It has left; this may be repeated' },
-    404: 'No node has this name',
+    404: 'No node has this name, host or address',
+    409: 'Several nodes have this host or address; `candidates` has their names',
   }
   return [
     {
       method: 'delete',
       path: '/cluster',
       summary,
-      parameters: [queryParameter('name', 'of the node; needed, here or in a body', text)],
+      parameters: [
+        queryParameter('name', 'of the node, or its host or address; needed, here or in a body', text),
+      ],
       responses: { ...responses, 400: 'No name is given' },
       async handle(ctx) {
         const { name } = await parametersOf(ctx)
@@ -152,11 +164,32 @@ function leaveRoutes(cluster: ClusterView): readonly AdminOperation[] {
       method: 'delete',
       path: '/cluster/nodes/:name',
       summary,
-      parameters: [pathParameter('name', 'of the node')],
+      parameters: [pathParameter('name', 'of the node, or its host or address')],
       responses,
       handle: (ctx) => forceLeave(ctx, ctx.params.name as string),
     },
   ]
+}
+
+function removeFailedRoute(cluster: ClusterView): AdminOperation {
+  const names = { type: 'array', items: text }
+  const skipped = { ...names, description: 'failed nodes with a fresh heartbeat, which may serve' }
+  return {
+    method: 'delete',
+    path: '/cluster/nodes',
+    summary: 'Makes all failed nodes leave for good',
+    parameters: [queryParameter('status', 'needed', { enum: ['failed'] })],
+    responses: {
+      200: jsonResponse('The names of the nodes', objectOf({ removed: names, skipped })),
+      400: '`status` is not `failed`',
+    },
+    async handle(ctx) {
+      const { status } = await parametersOf(ctx)
+      if (status !== 'failed') throw badRequest('Expected status=failed, or the name of a node in the path')
+      const { silent, beating } = await cluster.removeFailed()
+      send(ctx, 200, { removed: silent, skipped: beating })
+    },
+  }
 }
 
 function joinRoute(cluster: ClusterView): AdminOperation {

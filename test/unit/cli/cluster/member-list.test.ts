@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { agreementOf, findName } from '../../../../src/cli/cluster/convergence.ts'
+import { agreementOf, findNames } from '../../../../src/cli/cluster/convergence.ts'
 import { MemberDiff, memberLines, memberReport } from '../../../../src/cli/cluster/member-list.ts'
 import { positionLines } from '../../../../src/cli/cluster/position-list.ts'
 import type { MemberPosition } from '../../../../src/reports/node-reports.ts'
@@ -57,6 +57,7 @@ describe('the member list', () => {
     })
     expect(lines[1]).to.match(/^ {2}cp .* control_plane/)
     expect(lines[2]).to.match(/^× edge_data-plane_000000 .* data_plane/)
+    expect(lines.at(-1)).to.equal('  or remove all   troop cluster force-leave --failed')
     expect(lines.join(' ')).to.match(/and +290 +more\./)
     expect(lines.filter((line) => line === '  see why         ssh 10.0.0.2 troop status')).to.have.lengthOf(
       10,
@@ -90,13 +91,13 @@ describe('the member list', () => {
       '× 1 of 2 nodes agree. gw-fra-2 has failed, last seen 6 min ago.',
       '  Clients that still reach gw-fra-2 get the configuration of position 10427.',
       '',
-      '  start it again  ssh 192.0.2.22 troop start',
+      '  start it again  the way it was started, such as by systemd or as a container',
       '  or remove it    troop cluster force-leave gw-fra-2',
     ])
     const [heading, row] = memberReport(members, { paint, width: 120 })
     expect([heading?.slice(-5), row?.slice(-6)]).to.deep.equal(['delay', '1.4 ms'])
-    expect(findName(members, 'gw-fra')).to.equal(name('gw-fra-2', 22))
-    expect(findName(members, 'gw')).to.equal(undefined)
+    expect(findNames(members, 'gw-fra')).to.deep.equal([name('gw-fra-2', 22)])
+    expect(findNames(members, 'gw')).to.deep.equal(members.map(({ name }) => name))
     const twins = [member(name('gw', 1), own(1)), member(name('gw', 2), own(2, { lag: 1 }))]
     expect(memberReport(twins, { paint, width: 80 }).at(-1)).to.equal(
       '! 1 of 2 nodes agree. gw_192.0.2.2:7946 lacks 1 change.',

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { brokenLinks, reachLines } from '../../../../src/cli/cluster/reach-matrix.ts'
+import { brokenLinks, brokenSentences, reachLines } from '../../../../src/cli/cluster/reach-matrix.ts'
 import type { NodeReachability } from '../../../../src/reports/node-reports.ts'
 
 const paint = (_: unknown, text: string) => text
@@ -64,5 +64,16 @@ describe('the reachability of nodes', () => {
       'n1    n1:7946   11 of 11  6.0 ms    11 ms',
     ])
     expect(brokenLinks(many)).to.have.length(1)
+  })
+})
+
+describe('the sentences about broken links', () => {
+  it('name a node that nobody reaches once, by the short names', () => {
+    const names = new Map(['a', 'b', 'c'].map((host) => [`${host}_long`, host]))
+    const broken = ['a_long', 'b_long'].flatMap((name) => [
+      { from: name, to: 'c_long', why: 'no connection to it' },
+      { from: 'c_long', to: name, why: 'it could not be asked: no connection to it' },
+    ])
+    expect(brokenSentences(broken, names)).to.deep.equal(['a, b cannot reach c: no connection to it'])
   })
 })

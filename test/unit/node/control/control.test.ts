@@ -102,6 +102,7 @@ describe('the control port', () => {
         c: { value: { ...audit, wrong: 'nothing' } },
       }),
       forceLeave: async (name) => name === 'a',
+      removeFailed: async (prune) => ({ silent: prune ? ['a'] : [], beating: ['b'] }),
       rotateKey: async () => ({ confirmed: ['a'], lagging: ['b'] }),
     }
     const listen = { host: '127.0.0.1', port: 0 }
@@ -131,6 +132,7 @@ describe('the control port', () => {
     expect(await client.rotateKey()).to.deep.equal({ confirmed: ['a'], lagging: ['b'] })
     expect(await client.forceLeave('a', false)).to.equal(true)
     expect(await client.forceLeave('b', true)).to.equal(false)
+    expect(await client.removeFailed(true)).to.deep.equal({ silent: ['a'], beating: ['b'] })
     await client.close()
   })
 
