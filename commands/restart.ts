@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core'
 import { inlineFiles, readFiles } from '../src/admin/declarative/reading/input-files.ts'
 import { printErrors, withRemedy } from '../src/cli/config/error-list.ts'
 import { readGateway } from '../src/cli/config/read-gateway.ts'
+import { becomeNodeUser } from '../src/cli/node-user.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'
 import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/node/control/control.ts'
@@ -9,8 +10,12 @@ import { startTimeoutMs } from '../src/node/host/background-launch.ts'
 import { NodeClient, quitTimeoutMs, stopTimeoutMs } from '../src/node/host/node-client.ts'
 import { appliedNames, type LoadedConfig, loadConfig } from '../src/settings/config.ts'
 
+const foregroundWarning =
+  'the node runs in the foreground, and no supervisor will own the new one: to keep a supervisor, restart through it, as with "systemctl restart troop"'
+
 export class Restart extends TroopCommand {
   static override summary = 'Stop the node and start it'
+  static override description = 'The new node runs in the background, as the user of the old one.'
   static override flags = {
     config: configFlag,
     graceful: Flags.boolean({ description: 'let open requests finish first, as quit does' }),
@@ -25,13 +30,18 @@ export class Restart extends TroopCommand {
     this.printNotices(loaded)
     const node = await NodeClient.find(loaded.config.working_dir)
     if (node) {
+      // The checks below then have the rights that the new node will have.
+      const uid = await becomeNodeUser(node.workingDir)
+      if (uid !== undefined) this.printer.line('info', `Restarting as the node's user, with the id ${uid}`)
       // A node that hangs is restarted, too.
       const status = await node.ask((client) => client.status()).catch(() => undefined)
       Object.assign(process.env, { ...status?.variables, ...process.env })
       loaded = await loadConfig({ path: loaded.path })
       if (await this.#refuseFiles(loaded)) return
       if (status?.ready && !flags.force && (await this.#refuseOutage(loaded, node, status))) return
+      if (status?.foreground) this.printer.line('warn', foregroundWarning)
     }
+    await this.warnRoot(loaded)
     if (node && flags.graceful) await this.endNode(node, 'quit', quitTimeoutMs)
     else if (node) await this.endNode(node, 'stop', stopTimeoutMs)
     try {

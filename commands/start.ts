@@ -44,6 +44,7 @@ export class Start extends TroopCommand {
       this.printer.line('error', 'Troop is currently running')
       return
     }
+    await this.warnRoot(loaded)
     try {
       if (flags.foreground) await this.#runInForeground(loaded)
       else await this.launchNode(loaded, flags.timeout)

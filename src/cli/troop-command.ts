@@ -14,6 +14,7 @@ import { printErrors, withRemedy } from './config/error-list.ts'
 import { shellWord } from './dev/shell.ts'
 import { NotRunning } from './errors.ts'
 import { startedLines, viewNode } from './node-report.ts'
+import { warningForRoot } from './node-user.ts'
 import { isTerminal, Printer } from './printer.ts'
 import { Progress } from './progress.ts'
 import { adviceOnFlags } from './suggestions.ts'
@@ -120,6 +121,11 @@ export abstract class TroopCommand extends Command {
     if (flags.admin) return namedAdmin(flags.admin)
     const loaded = await loadConfig({ path: flags.config })
     return adminOf(await this.findAnyNode(loaded), loaded.config)
+  }
+
+  protected async warnRoot({ config }: LoadedConfig): Promise<void> {
+    const warning = await warningForRoot(config.working_dir)
+    if (warning) this.printer.line('warn', warning)
   }
 
   /** Starts a node in the background, and prints each step. */

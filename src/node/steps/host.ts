@@ -1,7 +1,6 @@
 // The first step of a start: the working directory, the pid file, the log and the signals. It also checks
 // that the ports are free.
 
-import { stat } from 'node:fs/promises'
 import { systemClock } from '../../base/clock.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
@@ -61,10 +60,6 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
   const dir = workingDirAt(config.working_dir)
   if (await prepareWorkingDir(dir.path, systemRandom)) report(`Creating working directory at ${dir.path}`)
   report(`Setting working directory to ${dir.path}`)
-  if (await isRootInOthersDir(dir.path))
-    report(
-      `Warning: ${dir.path} belongs to another user, who cannot open the files that root makes there: start Troop as that user, or through its supervisor`,
-    )
   const nodeFiles = await NodeFiles.acquire(dir, systemRandom)
   // A command may send a signal for as long as it finds the pid file, so the handlers are removed last.
   let removeHandlers = () => {}
@@ -97,10 +92,6 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     cluster_listen_rpc: config.cluster_listen_rpc,
   })
   return host
-}
-
-async function isRootInOthersDir(path: string): Promise<boolean> {
-  return process.getuid?.() === 0 && (await stat(path)).uid !== 0
 }
 
 function createListeners(report: NodeOptions['report']): Listeners {

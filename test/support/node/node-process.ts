@@ -35,6 +35,8 @@ export interface Launch {
   readonly checkout?: string
   /** File that `node` runs, e.g. a bundle. Default: the program of `checkout`. */
   readonly program?: string
+  /** Path of Node. Default: that of the tests. */
+  readonly runtime?: string
   /** Command and arguments that execute the program, e.g. `nice`. */
   readonly through?: readonly string[]
   /** Overrides environment variables of the tests. */
@@ -179,7 +181,7 @@ export class NodeProcess {
       `${limit}exec "$@" 2>&1`,
       'sh',
       ...(this.how.through ?? []),
-      process.execPath,
+      this.how.runtime ?? process.execPath,
       ...args,
     ]
     const env = { ...process.env, ...this.how.env }
