@@ -398,7 +398,7 @@ export class AgentCatalog implements Subscriber {
    */
   eventsMax(): number {
     const rows = this.#tables.size + (this.#copy?.rows ?? 0)
-    return Math.max(3000, (rows + 30 * this.#cache.counters.entries) / 3)
+    return Math.max(3000, Math.ceil((rows + 30 * this.#cache.counters.entries) / 3))
   }
 
   /**

@@ -37,7 +37,7 @@ export interface EventLog {
   head(): Promise<Stamp>
   /**
    * Returns a page of whole transactions after `applied`.
-   * @param eventsMax  limit of a transaction's events, if it is below that of the log
+   * @param eventsMax  an integer: the limit of a transaction's events, if it is below that of the log
    * @throws {DatastoreAway}
    */
   read(applied: Stamp, eventsMax?: number): Promise<Page>

@@ -157,7 +157,7 @@ export class PostgresEventLog implements EventLog, PrunableLog {
   /** Returns a transaction larger than a page, unless it exceeds the limits. */
   async #transaction(first: Position, eventsMax: number): Promise<Page> {
     const { transactionBytesMax } = this.#limits
-    const transactionEventsMax = Math.min(this.#limits.transactionEventsMax, Math.ceil(eventsMax))
+    const transactionEventsMax = Math.min(this.#limits.transactionEventsMax, eventsMax)
     // Reads one event beyond the limit to detect larger transactions. The position range uses the index;
     // `first` has none.
     const whole = sql`first = ${first} and position between ${first} and ${first + transactionEventsMax}`

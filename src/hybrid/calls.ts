@@ -66,7 +66,8 @@ export const calls = {
   marks: z.tuple([]),
   'log.fetch': z.tuple([stamp]),
   'log.head': z.tuple([]),
-  'log.read': z.tuple([stamp, z.int().positive().nullable()]),
+  /** A data plane of 0.5.0 can send a fraction as its limit of events. */
+  'log.read': z.tuple([stamp, z.number().positive().transform(Math.ceil).nullable()]),
   'log.has-both': z.tuple([stamp, stamp]),
   'log.search': z.tuple([eventSearch]),
   /** The last argument names the tables whose related rows are wanted. */

@@ -9,6 +9,10 @@ describe('parsing a setting', () => {
   const parse = (setting: Partial<Setting>, raw: unknown) =>
     parseSetting({ ...common, ...setting } as Setting, raw, places)
 
+  it('gives a duration in whole milliseconds', () => {
+    expect(parse({ type: 'duration', minimum: '0ms' }, '16.1s')).to.deep.equal({ value: 16_100 })
+  })
+
   it('requires the unit of a duration', () => {
     const duration = { type: 'duration', minimum: '0ms' } as const
     for (const [text, value] of [

@@ -523,7 +523,7 @@ describe('the local copy', () => {
     it('raises the size of the transactions that are applied instead of loaded @slow', async () => {
       datastore.commit(...Array.from({ length: 9300 }, (_, n) => create(credential, key(n + 6))))
       const { catalog } = await filledNode({ pageRows: 10_000 })
-      expect(catalog.eventsMax()).to.be.above(3100)
+      expect(catalog.eventsMax()).to.be.above(3100).and.satisfy(Number.isInteger)
     })
   })
 
