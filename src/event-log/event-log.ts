@@ -64,6 +64,8 @@ export interface Subscriber {
    * instead, which blocks no thread for long.
    */
   eventsMax?(): number
+  /** Reads what `load` would read, and changes nothing. Throws if that fails. */
+  requireLoadable?(): Promise<unknown>
   /**
    * Performs a full reload: clears the caches at once, then reads the projections.
    * @returns the stamp of the projections; nothing older is served from then on

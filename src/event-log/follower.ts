@@ -8,10 +8,12 @@ import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
 import { isBusy } from '../datastore/postgres/errors.ts'
+import { asOutage } from '../datastore/postgres/outage.ts'
 import { extendsChain } from './digest.ts'
 import { NotReached, OtherHistory } from './errors.ts'
 import { isReset, type LogEvent, transactionsOf } from './event.ts'
 import type { DeliveryPath, EventLog, Page, Subscriber } from './event-log.ts'
+import { RefusedReads } from './refused-reads.ts'
 
 export interface FollowerDeps {
   readonly log: EventLog
@@ -75,6 +77,7 @@ export class Follower {
   #isWoken = false
   readonly #stopping = new AbortController()
   #failure: unknown
+  readonly #refusals = new RefusedReads()
   /** Digests of heads beyond `applied`, compared when their position is applied. */
   readonly #expectedDigests = new Map<Position, string>()
   /** Digests at the ends of recent transactions. */
@@ -287,6 +290,7 @@ export class Follower {
       } catch (error) {
         this.#failure = error
         this.#logFailure(error, retries)
+        if (this.#isStuck(error)) await this.#reloadIfPossible()
         // Every push and notification ends `#backOff` early, which would make a busy datastore repeat the
         // full reload, its most expensive read.
         if (this.#loadReason !== undefined && isBusy(error)) await this.#backOffWhileBusy(retries++)
@@ -295,6 +299,29 @@ export class Follower {
     }
     // Must follow the loop's condition synchronously, or a request in between would be lost.
     this.#active = false
+  }
+
+  /** Returns true if this node lacks events of the log, and its reads have been refused for too long. */
+  #isStuck(error: unknown): boolean {
+    const isBehind = !this.#mustLoad() && this.#expectedDigests.size > 0
+    if (isBehind && asOutage(error) === undefined)
+      return this.#refusals.record(this.#applied.position, this.#deps.clock.monotonic())
+    this.#refusals.clear()
+    return false
+  }
+
+  /** A full reload begins by deleting the caches, so a trial must show that it can succeed. Never rejects. */
+  async #reloadIfPossible(): Promise<void> {
+    const { log, subscriber, logger } = this.#deps
+    const applied = this.#applied
+    try {
+      const isSameHistory = await log.hasBoth(applied, applied).catch(() => false)
+      await subscriber.requireLoadable?.()
+      // A push may have brought the events meanwhile.
+      if (this.#applied === applied) this.reset(isSameHistory ? 'refused' : 'other-history')
+    } catch (error) {
+      logger.error('full reload not begun', { error })
+    }
   }
 
   async #load(reason: string): Promise<void> {

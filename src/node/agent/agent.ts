@@ -171,6 +171,8 @@ export class Agent {
       maxBytes: options.cacheBytes,
       chunkRows: options.partRows,
     })
+    // A count would miss damage: it reads no long values, and may read only an index.
+    const requireLoadable = () => store.scan(projected, () => {})
     const subscriber: Subscriber = {
       apply: (events, path) => {
         this.#resumption?.check(events)
@@ -181,6 +183,7 @@ export class Agent {
       },
       prepare: (events) => this.catalog.prepare(events),
       eventsMax: () => this.catalog.eventsMax(),
+      requireLoadable,
       load: async (reason) => {
         // A load deletes the caches and voids the receipt, which the node needs in an outage. A missing key
         // is an outage that the node may not have noticed yet.
@@ -213,8 +216,7 @@ export class Agent {
     this.#startup = new Startup({
       cluster: this.cluster,
       registry,
-      // A count would miss damage: it reads no long values, and may read only an index.
-      requireLoadable: () => store.scan(projected, () => {}),
+      requireLoadable,
       lostChanges: this.lostChanges,
       follower: this.#follower,
       pull: this.#pull,

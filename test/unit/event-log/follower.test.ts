@@ -3,7 +3,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf } from '../../../src/base/errors.ts'
 import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
 import { LoadOvertaken } from '../../../src/catalog/errors.ts'
-import { DatastoreAway, NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
+import { DatastoreAway, DatastoreError, NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
 import type { LogEvent } from '../../../src/event-log/event.ts'
 import { Follower } from '../../../src/event-log/follower.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -369,6 +369,74 @@ describe('the follower', () => {
     follower.checkHead(follower.applied(), head)
     await follower.waitForPosition(2, 1000)
     expect(follower.applied()).to.deep.equal(head)
+  })
+
+  describe('whose reads fail', () => {
+    const refusal = new DatastoreError('the control plane refuses the call')
+
+    async function failing(error: Error, requireLoadable = async () => {}) {
+      const [log, clock] = [new MemoryLog(), new ManualClock()]
+      const subscriber = Object.assign(new Recorder(log), { requireLoadable })
+      const follower = new Follower({ ...parts, clock, log, subscriber })
+      followers.push(follower)
+      await follower.start()
+      log.read = () => Promise.reject(error)
+      follower.requestPull()
+      /** Polls the head once a second. */
+      const pass = async (seconds: number, beforePoll = () => {}) => {
+        for (let second = 0; second < seconds; second++) {
+          beforePoll()
+          follower.checkHead(follower.applied(), await log.head())
+          await new Promise(setImmediate)
+          clock.advance(1000)
+        }
+      }
+      return { log, subscriber, follower, pass }
+    }
+
+    it('reloads once for a refusal, and only if it lacks events', async () => {
+      const { log, subscriber, follower, pass } = await failing(refusal)
+      await pass(10)
+      expect(subscriber.loads).to.deep.equal(['start'])
+      const head = log.append('delete')
+      await pass(60)
+      expect(subscriber.loads).to.deep.equal(['start', 'refused'])
+      expect(follower.applied()).to.deep.equal(head)
+    })
+
+    it('reloads ever less often while changes go on', async () => {
+      const { log, subscriber, pass } = await failing(refusal)
+      await pass(120, () => log.append('update'))
+      expect(subscriber.loads.length - 1).to.be.within(4, 5)
+    })
+
+    it('reloads as for another history if the log lacks its position', async () => {
+      const { log, subscriber, follower, pass } = await failing(refusal)
+      log.append('update')
+      follower.applyPushed(log.events.slice(1))
+      log.cut(1)
+      log.append('delete', 'delete')
+      await pass(7)
+      expect(subscriber.loads).to.deep.equal(['start', 'other-history'])
+    })
+
+    it('does not reload for a datastore that is away or busy', async () => {
+      for (const error of [new DatastoreAway(undefined), new NoFreeConnection('none is free')]) {
+        const { log, subscriber, pass } = await failing(error)
+        log.append('delete')
+        await pass(10)
+        expect(subscriber.loads).to.deep.equal(['start'])
+      }
+    })
+
+    it('begins no reload whose trial fails, and goes on applying pushes', async () => {
+      let trials = 0
+      const { log, subscriber, follower, pass } = await failing(refusal, () => Promise.reject(++trials))
+      log.append('delete')
+      await pass(20)
+      expect([subscriber.loads, trials]).to.deep.equal([['start'], 2])
+      expect(follower.applyPushed(log.events.slice(1))).to.equal('applied')
+    })
   })
 
   it('reloads if applying throws, since half of the transaction may be cached', async () => {
