@@ -35,6 +35,7 @@ import {
 import { DeliveryTimes } from './delivery/delivery-times.ts'
 import { Freshness } from './delivery/freshness.ts'
 import { Heartbeat } from './delivery/heartbeat.ts'
+import { type Lag, LagWatch } from './delivery/lag-watch.ts'
 import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
 import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
@@ -131,6 +132,8 @@ export class Cluster {
   readonly #recent = new RecentTransactions()
   readonly #pusher: ChangePusher
   readonly #freshness: Freshness
+  readonly #ownLag = new LagWatch()
+  readonly #othersLag = new LagWatch()
   readonly #query: ClusterQuery
   /** Holds the applied position and the freshness that each member reported in its last probe ack. */
   readonly #progress = new Map<string, Progress>()
@@ -228,6 +231,12 @@ export class Cluster {
     return this.#heartbeat?.failure
   }
 
+  /** The nodes that reach the datastore and stay behind its log, this one included. */
+  get lags(): Lag[] {
+    if (this.#options.isAway()) return []
+    return [...this.#ownLag.lags, ...this.#othersLag.lags]
+  }
+
   /** Newest position known to this node, applied or not. */
   get headPosition(): Position {
     const positions = [...this.#progress.values()].map(({ position }) => position)
@@ -311,11 +320,14 @@ export class Cluster {
    * @throws {DatastoreAway}
    */
   async head(): Promise<Stamp> {
-    const sentAt = readClocks(this.#options.clock)
+    const { applier, clock } = this.#options
+    const sentAt = readClocks(clock)
     try {
       const head = await (this.#heartbeat?.head() ?? this.#options.log.head())
       this.#freshness.record(head, sentAt)
       this.#head = head.position
+      const own = { name: this.name, applied: applier.applied().position, atMs: clock.monotonic() }
+      this.#ownLag.record([own], head.position, own.atMs)
       return head
     } finally {
       this.#logStaleness()
@@ -626,9 +638,9 @@ export class Cluster {
   }
 
   #makeRoster(): Roster {
-    const { registry, isAway, clock } = this.#options
+    const { isAway, clock } = this.#options
     return new Roster({
-      rows: () => registry.rows(),
+      rows: () => this.#readRows(),
       isAway,
       self: () => this.name,
       members: () => this.members(),
@@ -638,6 +650,20 @@ export class Cluster {
       uptimeMs: () => clock.monotonic() - this.#startedAtMs,
       clock,
     })
+  }
+
+  /** The rows also show how far each node had come at its last heartbeat. */
+  async #readRows(): Promise<readonly RegisteredNode[]> {
+    const { registry, clock } = this.#options
+    const askedAtMs = clock.monotonic()
+    const rows = await registry.rows()
+    const sightings = rows.flatMap(({ name, status, applied, silentMs }) =>
+      name !== this.name && status === 'alive' && applied !== null && this.#peers.statusOf(name) === 'alive'
+        ? { name, applied, atMs: askedAtMs - silentMs }
+        : [],
+    )
+    this.#othersLag.record(sightings, this.#head, clock.monotonic())
+    return rows
   }
 
   #handleRequest(from: string, method: string, params: unknown): unknown {

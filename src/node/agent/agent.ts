@@ -309,6 +309,11 @@ export class Agent {
     return this.#follower.counts()
   }
 
+  /** The error of the last load or read of the log; undefined if it succeeded. */
+  get followerFailure(): unknown {
+    return this.#follower.failure
+  }
+
   /** Events of the log that this node has deleted. */
   get eventsPruned(): number {
     return this.#prune.eventsPruned

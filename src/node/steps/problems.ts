@@ -6,6 +6,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
 import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
 import { KeyringProblems } from '../problems/keyring-problems.ts'
+import { lagProblems } from '../problems/lag-problems.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
 import { loginProblems, problemSources } from '../problems/problem-sources.ts'
 import type { WithFiles } from './files.ts'
@@ -43,6 +44,7 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
     otherProblems: () => [
       ...ofKeyring.problems,
       ...expected.problems,
+      ...lagProblems(agent),
       ...(node.kongWatcher?.problems ?? []),
       ...(later.jobs?.problems ?? []),
       ...node.lostChanges.problems,
