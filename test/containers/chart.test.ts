@@ -120,6 +120,13 @@ describe('the values of the Helm chart', () => {
     for (const values of examples) await render(sandbox.dir, { replicaCount: 1, ...values })
   })
 
+  it('shorten cluster.ttl_on_failure, but not for data planes', async () => {
+    const variablesOf = async (values: JsonObject) =>
+      JSON.stringify(await render(sandbox.dir, { replicaCount: 1, ...values }))
+    expect(await variablesOf(controlPlane)).to.include('TROOP_CLUSTER_TTL_ON_FAILURE')
+    expect(await variablesOf(dataPlane)).to.not.include('TROOP_CLUSTER_TTL_ON_FAILURE')
+  })
+
   it('replace the handler of a probe, and keep its other defaults', async () => {
     const objects = await render(sandbox.dir, {
       replicaCount: 1,

@@ -43,7 +43,7 @@ settings:
     drain_delay: 5s
   cluster:
     # For this many seconds, writes name a killed pod as lagging, and a node can start from its copy.
-    # The default is 60, or 3600 with persistence.
+    # The default is 60, or 3600 with persistence and for data planes.
     # ttl_on_failure: 60
     # Pods often join under load, so the others keep their caches.
     purge_on_join: self

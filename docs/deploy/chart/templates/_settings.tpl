@@ -13,7 +13,8 @@ settings that it had.
 {{- end }}
 {{- $settings := mergeOverwrite (deepCopy .Values.settings) (include "troop.ownSettings" . | fromYaml) }}
 {{- /* Without a volume, a pod that was killed never returns under its name, so writes should soon stop counting it. */}}
-{{- if not (or (include "troop.isPersistent" .) (hasKey $settings.cluster "ttl_on_failure")) }}
+{{- /* A data plane that has lost its link serves on, so writes must go on naming it. */}}
+{{- if not (or (include "troop.isPersistent" .) (include "troop.isDataPlane" .) (hasKey $settings.cluster "ttl_on_failure")) }}
 {{- $_ := set $settings.cluster "ttl_on_failure" 60 }}
 {{- end }}
 {{- include "troop.variables" (dict "name" "TROOP" "value" $settings) }}
