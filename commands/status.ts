@@ -40,7 +40,11 @@ export class Status extends TroopCommand {
     if (flags.json) this.printJson(reported(found))
     else if (found.state === 'waiting')
       this.printer.line('error', `process ${found.pid} waits for ${awaitedBy(found.status)}: ${found.reason}`)
-    else if (!isTerminal(process.stdout)) this.#print(found)
+    else if (found.state === 'degraded' && found.status?.excluded) {
+      const { hint } = found.status.excluded
+      const reason = `process ${found.pid} runs and does not serve: ${found.reason}`
+      this.printer.line('error', reason, hint === undefined ? [] : [hint])
+    } else if (!isTerminal(process.stdout)) this.#print(found)
     else if (found.state === 'stopped') {
       this.printer.line('error', 'No node runs on this machine.', ['troop start'])
     } else if (found.state === 'degraded') {
@@ -98,6 +102,7 @@ async function stateOf(node: NodeClient | undefined): Promise<State> {
     return { state: 'degraded', pid, reason: describeError(error) }
   }
   if (status.waitsFor) return { state: 'waiting', pid, reason: status.waitsFor, status }
+  if (status.excluded) return { state: 'degraded', pid, reason: status.excluded.message, status }
   if (!status.ready) return { state: 'degraded', pid, reason: 'it does not serve', status }
   if (status.workers.running === 0) return { state: 'degraded', pid, reason: 'no worker runs', status }
   return { state: 'running', status }

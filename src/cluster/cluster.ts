@@ -7,9 +7,10 @@ import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { type Address, parseAddress } from '../base/net/address.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
-import { Deadline } from '../base/threads/deadline.ts'
+import { Deadline, deadlineBuffer } from '../base/threads/deadline.ts'
 import { SharedCounters } from '../base/threads/shared-counters.ts'
 import type { RegistrationRef } from '../datastore/postgres/database.ts'
+import { asOutage } from '../datastore/postgres/outage.ts'
 import type { LogEvent } from '../event-log/event.ts'
 import type { DeliveryPath, EventLog } from '../event-log/event-log.ts'
 import type { CopyState } from '../reports/copy-state.ts'
@@ -42,6 +43,7 @@ import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { NeedsPostgres, TransportStopped } from './errors.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
+import { type Excluded, Exclusion } from './membership/exclusion.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
 import { isJoin, nodeChanges } from './membership/joins.ts'
 import { isInMesh, type Member, memberRankOf } from './membership/member.ts'
@@ -127,11 +129,14 @@ export class Cluster {
   readonly propagation: DeliveryTimes
   readonly announcedPushes: AnnouncedPushes
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
+  /** Workers refuse requests after this deadline: by `staleness`, or while the node is `excluded`. */
+  readonly deadline: SharedArrayBuffer
   readonly #options: ClusterOptions
   readonly #registry: OwnRegistry
   readonly #recent = new RecentTransactions()
   readonly #pusher: ChangePusher
   readonly #freshness: Freshness
+  readonly #exclusion: Exclusion
   readonly #ownLag = new LagWatch()
   readonly #othersLag = new LagWatch()
   readonly #query: ClusterQuery
@@ -182,8 +187,11 @@ export class Cluster {
       clock,
       logger,
     })
-    const { maxMs: maxStalenessMs = 0, deadline } = staleness ?? {}
-    const bound = deadline && { maxStalenessMs, deadline: new Deadline(deadline, clock) }
+    this.deadline = staleness?.deadline ?? deadlineBuffer()
+    const deadline = new Deadline(this.deadline, clock)
+    const bound = staleness?.deadline && { maxStalenessMs: staleness.maxMs, deadline }
+    if (!bound) deadline.lift()
+    this.#exclusion = new Exclusion({ deadline, clock, logger })
     this.#freshness = new Freshness({ ...applier, clock }, bound)
     this.log = new PeerLog({
       log,
@@ -229,6 +237,11 @@ export class Cluster {
   /** Why the last heartbeat was not written, although the datastore could be read; undefined if it was. */
   get heartbeatFailure(): unknown {
     return this.#heartbeat?.failure
+  }
+
+  /** Undefined unless the node serves nothing because it cannot register. */
+  get excluded(): Excluded | undefined {
+    return this.#exclusion.state
   }
 
   /** The nodes that reach the datastore and stay behind its log, this one included. */
@@ -301,6 +314,7 @@ export class Cluster {
     if (this.#stopping.signal.aborted) throw new TransportStopped()
     this.#roster.resume(unmet)
     this.#activateRegistration({ identity, life }, peers)
+    if (this.excluded) this.#setLease(undefined)
     return this.#bound
   }
 
@@ -315,6 +329,15 @@ export class Cluster {
     })
   }
 
+  /** Records that this node cannot register, although its cluster's datastore is whole and takes writes. */
+  exclude(error: unknown): void {
+    this.#exclusion.begin(error)
+    // Before the registration, a change of the lease would void the receipt.
+    if (!this.#heartbeat) return
+    this.#setLease(undefined)
+    this.#heartbeat.writeSoon()
+  }
+
   /**
    * Returns the head of the log, and writes the heartbeat if it is due.
    * @throws {DatastoreAway}
@@ -325,6 +348,7 @@ export class Cluster {
     try {
       const head = await (this.#heartbeat?.head() ?? this.#options.log.head())
       this.#freshness.record(head, sentAt)
+      this.#exclusion.onFreshness(this.#freshness.asOfMs)
       this.#head = head.position
       const own = { name: this.name, applied: applier.applied().position, atMs: clock.monotonic() }
       this.#ownLag.record([own], head.position, own.atMs)
@@ -577,6 +601,8 @@ export class Cluster {
     this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
     this.#activateRegistration(registration)
+    // The node loads all rows before it serves.
+    this.#exclusion.end()
     const { name, address } = identity
     this.#options.logger.info('registered', { name, address, life: registration.life })
   }
@@ -593,6 +619,7 @@ export class Cluster {
         clock,
         logger,
         renew: (lost, why) => this.#renew(lost, why),
+        onUncounted: (error) => this.#excludeIfRefused(error),
         setLease: (until) => this.#setLease(until),
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
@@ -608,6 +635,7 @@ export class Cluster {
   #setLease(until: ClockReading | undefined): void {
     const { receipts, staleness } = this.#options
     this.#freshness.setLease(until)
+    this.#exclusion.onLease(until !== undefined)
     // With `on_stale: refuse`, the receipt gets no lease. Writes stop naming such a node as lagging once they
     // assume that it refuses requests, so a later run cannot rely on being counted.
     if (!staleness?.deadline) receipts?.setLease(until)
@@ -624,6 +652,18 @@ export class Cluster {
     if (why === 'resumed') this.#options.logger.info('registered', fields)
     else this.#options.logger.warn('node lost its registration; it has registered anew', fields)
     return registration
+  }
+
+  /** While the datastore takes no writes, none can miss this node. */
+  async #excludeIfRefused(error: unknown): Promise<void> {
+    if (this.#stopping.signal.aborted) return
+    const takesWrites = () =>
+      this.#registry.requireWritable().then(
+        () => true,
+        () => false,
+      )
+    const isRefused = asOutage(error) === undefined && (await takesWrites())
+    if (this.#exclusion.recordFailure(isRefused)) this.exclude(error)
   }
 
   /** A stop during the registration must not leave a row behind, since writers would wait for this node. */

@@ -8,7 +8,12 @@ import type { Stamp } from '../base/stamp.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ownerTimeoutMs } from '../cluster/membership/node-registrar.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
-import { DatastoreAway, DatastoreError, OutcomeUnknown } from '../datastore/postgres/errors.ts'
+import {
+  DatastoreAway,
+  DatastoreError,
+  DatastoreUnusable,
+  OutcomeUnknown,
+} from '../datastore/postgres/errors.ts'
 import { type Gate, type Inspection, otherFingerprint } from '../datastore/postgres/gate.ts'
 import type { Notes } from '../datastore/postgres/notes.ts'
 import type { RowWriter } from '../datastore/rows/row-writer.ts'
@@ -230,10 +235,16 @@ function answersOf(deps: CarrierCallsDeps) {
   } satisfies { [M in Method]: (...args: Arguments<M>) => unknown }
 }
 
-/** The read of the head makes the carrier's own gate accept or refuse what was inspected. */
+/**
+ * The read of the head makes the carrier's own gate accept or refuse what was inspected. A carrier without
+ * the key still passes the inspection on, so that data planes without that key stop serving too.
+ */
 async function inspectForDataPlanes({ inspect, log }: CarrierCallsDeps): Promise<Inspection> {
   const inspection = await inspect()
-  if (!inspection.flaw) await log.head()
+  if (!inspection.flaw)
+    await log.head().catch((error) => {
+      if (!(error instanceof DatastoreUnusable && error.condition === 'key-missing')) throw error
+    })
   return { ...inspection, fingerprint: guardOf(inspection.fingerprint) }
 }
 

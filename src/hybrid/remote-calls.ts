@@ -51,6 +51,8 @@ export class RemoteCalls {
     })
     this.#uplink.onAnswered(link, hasDatastore)
     if (failure?.condition === 'incomplete') this.gate.noteIncomplete()
+    // This node may lack the key as well, which only an inspection of its own shows.
+    if (failure?.condition === 'key-missing') this.gate.close()
     if (failure) throw decodeFailure(failure)
     return result as Results[M]
   }

@@ -145,7 +145,7 @@ export const mutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/proxy/pipeline/read-consistency.ts',
-        from: 'if (!this.isFresh()) throw new NotFresh()',
+        from: 'if (!this.isFresh()) throw new NotFresh(this.#deps.freshness?.isBarred)',
         to: 'if (this.#deps === undefined) throw new NotFresh()',
       },
       {

@@ -416,13 +416,17 @@ export class World {
       return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)
     }
     if (sentence === 'the datastore has lost changes') return this.oracle.hasLostWrites
-    if (sentence === 'the start from the local copy cannot be completed') {
-      return this.marks.counts.has('fault: datastore errors')
-    }
+    if (afterUnknownErrors.has(sentence)) return this.marks.counts.has('fault: datastore errors')
     const hasFaults = this.plan.faults.length > 0 || this.marks.counts.has('fault: datastore errors')
     return /^(log not read|full reload failed)$/.test(sentence) && hasFaults
   }
 }
+
+const afterUnknownErrors: ReadonlySet<string> = new Set([
+  'the start from the local copy cannot be completed',
+  'full reload not begun',
+  'this node cannot register, and serves nothing',
+])
 
 function isAtRest({ state, resumedMs }: CopyState): boolean {
   return state === 'off' || (state === 'complete' && resumedMs === undefined)

@@ -2,10 +2,11 @@
 import type { Clock, ClockReading } from '../clock.ts'
 
 export function deadlineBuffer(): SharedArrayBuffer {
-  return new SharedArrayBuffer(2 * Float64Array.BYTES_PER_ELEMENT)
+  return new SharedArrayBuffer(3 * Float64Array.BYTES_PER_ELEMENT)
 }
 
 export class Deadline {
+  /** The monotonic time, the wall time, and 1 while it is barred. */
   readonly #moment: Float64Array
   readonly #clock: Clock
 
@@ -26,7 +27,21 @@ export class Deadline {
 
   /** Expires it until it is set again. */
   clear(): void {
-    this.#moment.fill(0)
+    this.#moment.fill(0, 0, 2)
+  }
+
+  /** Moves it to the end of time. Checks then read no clock. */
+  lift(): void {
+    this.#moment.fill(Number.POSITIVE_INFINITY, 0, 2)
+  }
+
+  /** A barred deadline counts as passed, whatever its time is. */
+  setBarred(isBarred: boolean): void {
+    this.#moment[2] = Number(isBarred)
+  }
+
+  get isBarred(): boolean {
+    return this.#moment[2] !== 0
   }
 
   /**
@@ -34,6 +49,8 @@ export class Deadline {
    */
   hasPassed(): boolean {
     const moment = this.#moment
+    if (moment[2] !== 0) return true
+    if (moment[0] === Number.POSITIVE_INFINITY) return false
     return this.#clock.monotonic() > (moment[0] as number) || this.#clock.now() > (moment[1] as number)
   }
 }

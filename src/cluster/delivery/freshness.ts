@@ -43,6 +43,11 @@ export class Freshness {
     return this.#asOf && ageMs(this.#deps.clock, this.#asOf)
   }
 
+  /** Time of the last proof, on the monotonic clock; undefined if there was none. */
+  get asOfMs(): number | undefined {
+    return this.#asOf?.monotonic
+  }
+
   /** Records that `stamp` was the head of the log at `asOf`. Ignored if it belongs to another history. */
   record(stamp: Stamp, asOf: ClockReading): void {
     if (stamp.position > this.#deps.applied().position) {

@@ -8,6 +8,8 @@
 //                       revalidate their caches.
 //   gone                The row expired, and is inserted again.
 //   taken, forced-out   The node registers again, with a new name if another process took the old one.
+//
+// A node that cannot do so serves nothing, see membership/exclusion.ts.
 import { addMs, type Clock, type ClockReading, readClocks } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -17,6 +19,7 @@ import type {
   ActiveRegistration,
   HeartbeatResult,
   OwnRegistry,
+  RegistrationState,
   RenewalReason,
 } from '../membership/registry.ts'
 
@@ -32,6 +35,8 @@ export interface HeartbeatDeps {
   readonly logger: Logger
   /** Registers again after the generation has ended. */
   readonly renew: (registration: ActiveRegistration, why: RenewalReason) => Promise<ActiveRegistration>
+  /** Called if no row counts this node, and its registration has failed. Must not reject. */
+  readonly onUncounted: (error: unknown) => Promise<void>
   /** See `Freshness`. Undefined if the registration has ended or is uncertain. */
   readonly setLease: (until: ClockReading | undefined) => void
   /** The heartbeat was written between `sentAt` and this call. */
@@ -44,6 +49,9 @@ export interface HeartbeatDeps {
  */
 const writeIntervalMs = 10_000
 
+/** No write counts a node that catches up to restore its row. After this time it registers anew. */
+const catchUpLimitMs = 2000
+
 export class Heartbeat {
   readonly #deps: HeartbeatDeps
   #registration: ActiveRegistration
@@ -52,6 +60,8 @@ export class Heartbeat {
   #nextWriteMs = Number.NEGATIVE_INFINITY
   /** Set while a new registration is due. */
   #dueRenewal: RenewalReason | undefined
+  /** Set while the row is gone and the node catches up. */
+  #catchingUpSinceMs: number | undefined
   #stopped = false
   #failure: unknown
   #writing: Promise<unknown> = Promise.resolve()
@@ -138,7 +148,7 @@ export class Heartbeat {
 
   /** Writes the heartbeat, and restores or renews the registration if necessary. */
   async #write(): Promise<Stamp> {
-    const { registry, applied, clock, setLease, onResult } = this.#deps
+    const { registry, applied, clock, setLease, onResult, onUncounted } = this.#deps
     const { identity, life } = this.#registration
     const sentAt = readClocks(clock)
     const result = await registry.heartbeat(identity.name, life, Math.max(applied(), 0))
@@ -148,10 +158,19 @@ export class Heartbeat {
     if (state === 'held' && !this.#dueRenewal) this.#extendLease(sentAt)
     else setLease(undefined)
     if (this.#stopped) return head
+    try {
+      await this.#registerIfDue(state, head)
+    } catch (error) {
+      if (state !== 'held') await onUncounted(error)
+      throw error
+    }
+    return head
+  }
+
+  async #registerIfDue(state: RegistrationState, head: Stamp): Promise<void> {
     if (this.#dueRenewal) await this.#renew(state === 'taken' ? 'taken' : this.#dueRenewal)
     else if (state === 'gone') await this.#restore(head)
     else if (state !== 'held') await this.#renew(state)
-    return head
   }
 
   /**
@@ -166,9 +185,11 @@ export class Heartbeat {
     if (life > head.position) return this.#renew('other-history')
     // An event before the deletion of the row may have ended this generation, so the node catches up before
     // it decides.
-    if (applied() < head.position) return this.writeSoon()
+    const isBehind = applied() < head.position
+    this.#catchingUpSinceMs ??= clock.monotonic()
+    if (isBehind && clock.monotonic() - this.#catchingUpSinceMs < catchUpLimitMs) return this.writeSoon()
     const end = outcome(this.#registration, this.#heldAt)
-    if (end !== 'stands') return this.#renew(end === 'unknown' ? 'forced-out' : end)
+    if (isBehind || end !== 'stands') return this.#renew(end === 'taken' ? 'taken' : 'forced-out')
     const sentAt = readClocks(clock)
     if (!(await registry.restore(identity, life))) return this.#renew('taken')
     this.#extendLease(sentAt)
@@ -193,6 +214,7 @@ export class Heartbeat {
 
   /** The row was written after `sentAt`, so it cannot expire before `sentAt` plus its time to live. */
   #extendLease(sentAt: ClockReading): void {
+    this.#catchingUpSinceMs = undefined
     this.#deps.setLease(addMs(sentAt, this.#registration.identity.ttlSeconds * 1000))
   }
 }

@@ -27,6 +27,8 @@ export interface Inspection {
   readonly isWanted: boolean
   /** The id of the key that seals its secrets. */
   readonly keyId?: string | null
+  /** True for a standby, or by a setting. Control planes of 0.5.0 do not tell. */
+  readonly isReadOnly?: boolean
   /** Changes when the datastore is replaced, loses a trigger, or gets another key. */
   readonly fingerprint: string
 }
@@ -49,6 +51,8 @@ export interface GateUser {
   heldCluster(): Promise<string | undefined>
   /** Called when an incomplete datastore is whole again. Its rows may have changed without events. */
   onMended(): void
+  /** Called if the node lacks the key of a whole datastore that takes writes, and so cannot register. */
+  onKeyMissing(cluster: string | null, error: unknown): Promise<void>
 }
 
 const insufficientPrivilege = '42501'
@@ -85,9 +89,14 @@ export class Gate {
     return this.#lastFingerprint
   }
 
+  /** Makes the next statement inspect the datastore. */
+  close(): void {
+    this.#fingerprint = undefined
+  }
+
   /** Closes the gate, because another gate on the way has found the datastore half restored. */
   noteIncomplete(): void {
-    this.#fingerprint = undefined
+    this.close()
     this.#wasIncomplete = true
   }
 
@@ -130,7 +139,16 @@ export class Gate {
     const { flaw } = inspection
     if (flaw?.kind === 'incomplete' || flaw?.kind === 'locked') throw refusalOf(flaw)
     await this.#requireOurs(inspection)
-    if (this.#keyring) requireKey(this.#keyring, inspection.keyId ?? null)
+    await this.#requireKey(inspection)
+  }
+
+  async #requireKey({ keyId = null, cluster, isReadOnly }: Inspection): Promise<void> {
+    try {
+      if (this.#keyring) requireKey(this.#keyring, keyId)
+    } catch (error) {
+      if (!isReadOnly) await this.#user?.onKeyMissing(cluster, error)
+      throw error
+    }
   }
 
   /** Callers that come during an inspection share it. */

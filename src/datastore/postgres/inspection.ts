@@ -16,6 +16,7 @@ interface Outline {
   readonly hasLog: boolean
   readonly isRestoring: boolean
   readonly isAgreed: boolean
+  readonly isReadOnly: boolean
   readonly tables: readonly string[]
   /** A table with triggers that no other session can read. */
   readonly locked: string | null
@@ -40,6 +41,7 @@ const isLeftOver = sql`coalesce(state = 'idle' and state_change < clock_timestam
 /** Reads only the system catalogs, so it never waits for a lock. */
 const outlineQuery = sql<Outline>`
   select ${isAgreed} as "isAgreed", array(select name from ${schemaTables} t) as tables,
+    pg_is_in_recovery() or current_setting('default_transaction_read_only')::boolean as "isReadOnly",
     exists (select from pg_proc where proname = 'append_event'
       and pronamespace = to_regnamespace(quote_ident(current_schema()))) as "hasLog",
     exists (select from pg_stat_activity
@@ -66,7 +68,7 @@ export async function inspect(
   needed: NeededMigrations,
   onLock: 'report' | 'wait' = 'report',
 ): Promise<Inspection> {
-  const { hasLog, isRestoring, isAgreed, tables, locked } = await one(db, outlineQuery)
+  const { hasLog, isRestoring, isAgreed, isReadOnly, tables, locked } = await one(db, outlineQuery)
   const flawed = (flaw: Flaw): Inspection => ({ flaw, cluster: null, isWanted: isAgreed, fingerprint: '' })
   if (isRestoring) return flawed({ kind: 'incomplete', detail: 'pg_restore is connected to it' })
   if (!hasLog) return flawed({ kind: 'no-tables' })
@@ -77,6 +79,7 @@ export async function inspect(
     cluster: found.cluster,
     isWanted: isAgreed || found.hasRoutes,
     keyId: found.keyId,
+    isReadOnly,
     fingerprint: found.fingerprint,
   }
 }

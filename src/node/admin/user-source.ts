@@ -7,8 +7,7 @@ import { lookupBy } from '../../model/tables/define.ts'
 import type { Agent } from '../agent/agent.ts'
 
 /**
- * @param isStale  true while the node refuses traffic by `cluster.on_stale`, as it may have missed a
- *   revocation
+ * @param isStale  true while the node refuses traffic, as it may have missed a revocation
  */
 export function userSourceOf(agent: Pick<Agent, 'catalog' | 'events'>, isStale: () => boolean): UserSource {
   const byToken = lookupBy(usersTable, 'token_hash')

@@ -1,12 +1,17 @@
 // The agent's part of `troop status` and of `/health`.
 import type { Health } from '../../admin/server/routes/information.ts'
+import { describeError, TroopError } from '../../base/errors.ts'
 import type { NodeStatus } from '../control/control.ts'
 import type { Agent } from './agent.ts'
 
 export function agentStatus(
   agent: Agent,
-): Pick<NodeStatus, 'name' | 'position' | 'datastoreAnswers' | 'datastoreFault' | 'freshnessMs' | 'copy'> {
+): Pick<
+  NodeStatus,
+  'name' | 'position' | 'datastoreAnswers' | 'datastoreFault' | 'excluded' | 'freshnessMs' | 'copy'
+> {
   const fault = agent.datastoreFault
+  const { excluded } = agent.cluster
   return {
     name: agent.cluster.name,
     position: agent.position,
@@ -14,9 +19,15 @@ export function agentStatus(
     ...(fault && {
       datastoreFault: { condition: fault.condition, message: fault.message, hint: fault.hint ?? '' },
     }),
+    ...(excluded && { excluded: describeExclusion(excluded.error) }),
     freshnessMs: agent.cluster.freshnessMs ?? null,
     copy: agent.copyState,
   }
+}
+
+function describeExclusion(error: unknown): NonNullable<NodeStatus['excluded']> {
+  const hint = error instanceof TroopError ? error.hint : undefined
+  return { message: `it cannot register: ${describeError(error)}`, ...(hint && { hint }) }
 }
 
 /** `/health` needs no token, so it omits the reason for a failed copy, which can name paths. */

@@ -230,6 +230,11 @@ export class Agent {
       onMended: () => {
         if (this.position !== null) this.#follower.reset('other-history')
       },
+      onKeyMissing: async (id, error) => {
+        const own =
+          this.cluster.id ?? (await this.#resumption?.receipts.former())?.registration.credentials.id
+        if (id === own) this.cluster.exclude(error)
+      },
     })
     this.#prune = new LogPruner({ log, clock, random, logger }, retention)
     this.#listener = new NotificationListener({

@@ -174,6 +174,8 @@ export class Startup {
   }
 
   #findObstacle(): string | undefined {
+    const { excluded } = this.#deps.cluster
+    if (excluded) return excluded.reason
     if (this.#phase === 'catching-up') return this.#deps.resumption?.obstacle
     return this.#phase === 'reloading'
       ? 'the node loads from the datastore, which has just returned'

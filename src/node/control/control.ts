@@ -58,6 +58,8 @@ const nodeStatus = z.object({
     .exactOptional(),
   /** Why the node cannot use a server that answers, or can only read it. */
   datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
+  /** Why the node answers all requests with 503: it cannot register. A restart does not mend that. */
+  excluded: z.object({ message: z.string(), hint: z.string().exactOptional() }).exactOptional(),
   /** Time since the node last confirmed that it misses no change; null if it has not since it loaded. */
   freshnessMs: z.number().nullable().exactOptional(),
   copy: copyState.exactOptional(),

@@ -58,6 +58,7 @@ export async function requireRestartable(
   const user = {
     heldCluster: async () => ((await bringsConfiguration(config)) ? undefined : clusterOf(receipt)),
     onMended: () => undefined,
+    onKeyMissing: async () => undefined,
   }
   const resources = new CleanupStack()
   const trial = await (config.role === 'data_plane' ? tryControlPlane : tryPostgres)(config, user, resources)

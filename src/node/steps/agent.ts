@@ -45,7 +45,6 @@ export interface WithAgent extends WithDatastore {
   readonly trafficNodes: TrafficNodes | undefined
   readonly permits: NodePermits
   readonly lostChanges: LostChangesFiles
-  readonly staleness: ClusterOptions['staleness']
   /** Undefined without `vault_fs_prefix`. */
   readonly vault: VaultWatcher | undefined
   /** Returns the present files each time. */
@@ -61,7 +60,6 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
   const upstreams = life.resources.use('upstreams', createMonitor(node, resolver))
   const targetMarks = new TargetMarks(upstreams)
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
-  const staleness = stalenessOf(config)
   const endAnswers = endRequestsAnswers({
     waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
     workers: () => later.workers,
@@ -80,7 +78,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       attach: datastore.attach,
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
-      staleness,
+      staleness: stalenessOf(config),
       answers: {
         ...targetMarks.answers,
         ...endAnswers,
@@ -124,7 +122,6 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     trafficNodes: takesTraffic(config) ? undefined : new TrafficNodes(agent.cluster),
     permits,
     lostChanges,
-    staleness,
     vault,
     vaultSources,
   }

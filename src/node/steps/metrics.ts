@@ -107,16 +107,17 @@ function configurationHash({ expected, agent, setup }: WithMetrics): string {
 
 /** Returns a reason if the node should get no traffic. */
 function readinessOf(node: WithMetrics): { ready: boolean; reason?: string } {
-  const { life, workers, expected } = node
+  const { life, workers, expected, agent } = node
   if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
   if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
+  if (agent.cluster.excluded) return { ready: false, reason: agent.cluster.excluded.reason }
   if (isStale(node))
     return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
   if (expected.lack) return { ready: false, reason: expected.lack }
   return { ready: true }
 }
 
-/** True while `cluster.on_stale` makes the node refuse traffic. */
-export function isStale({ staleness, services }: WithMetrics): boolean {
-  return Boolean(staleness?.deadline && new Deadline(staleness.deadline, services.clock).hasPassed())
+/** True while the node refuses traffic, by `cluster.on_stale` or because it cannot register. */
+export function isStale({ agent, services }: WithMetrics): boolean {
+  return new Deadline(agent.cluster.deadline, services.clock).hasPassed()
 }

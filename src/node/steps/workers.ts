@@ -49,7 +49,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
       nodeId,
       reusePort: count > 1,
       ticketKeys: Buffer.from(services.random.hex(48), 'hex'),
-      freshness: node.staleness?.deadline,
+      freshness: agent.cluster.deadline,
       proxy: setup.proxy,
       version: node.version,
     },

@@ -82,7 +82,7 @@ export interface WorkerSetup {
   /** 48 random bytes, shared so that each worker can resume the TLS sessions of the others. */
   readonly ticketKeys: Uint8Array
   /** The worker refuses requests after this deadline (base/threads/deadline.ts). */
-  readonly freshness: SharedArrayBuffer | undefined
+  readonly freshness: SharedArrayBuffer
   readonly proxy: ProxySetup
   /** As of the worker's start. Undefined without the vault `fs`. */
   readonly vaultFiles: VaultFiles | undefined

@@ -326,7 +326,7 @@ class ProxyWorker implements WorkerMethods {
     const { config, expectsRoutes, upstreamTls, pluginDir, pluginVersions } = setup
     const heldBytesMax = config['proxy.held_body_max']
     const logger = this.#logger
-    const freshness = this.#setup.freshness && new Deadline(this.#setup.freshness, systemClock)
+    const freshness = new Deadline(this.#setup.freshness, systemClock)
     const plugins = await loadPlugins(shippedParts, config.custom_plugins, pluginDir, pluginVersions)
     this.#loopDelay.fitStallLimit(config.worker_timeout)
     // Creating one is slow, so a reload keeps it unless its options changed.

@@ -133,10 +133,14 @@ export class PositionNotReached extends TroopError {
   }
 }
 
-/** The node could not confirm its state for longer than `cluster.max_staleness`. */
+/** The node could not confirm its state for longer than `cluster.max_staleness`, or cannot register. */
 export class NotFresh extends TroopError {
-  constructor() {
-    super('not-fresh', 'configuration not confirmed up to date within cluster.max_staleness')
+  readonly isExcluded: boolean
+
+  constructor(isExcluded = false) {
+    const stale = 'configuration not confirmed up to date within cluster.max_staleness'
+    super('not-fresh', isExcluded ? 'this node cannot register' : stale)
+    this.isExcluded = isExcluded
   }
 }
 
@@ -270,6 +274,8 @@ export const bodyBudgetSpent: GatewayResponse = {
 /** The response to an error of `RequestResolver`, always JSON. */
 export function resolutionFailed(error: unknown): GatewayResponse {
   if (error instanceof PositionNotReached) return unavailable(`X-Troop-Min-Position: ${error.message} yet`)
+  if (error instanceof NotFresh && error.isExcluded)
+    return unavailable('This node cannot register in its cluster, and may lack changes')
   if (error instanceof NotFresh)
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)

@@ -24,8 +24,8 @@ export interface ReadConsistencyDeps {
   /** Maximum wait. Longer keeps more requests open while the node is behind. */
   readonly minPositionWaitMs: number
   /**
-   * This deadline expires when the node could not confirm its state for `cluster.max_staleness`. Without it,
-   * the state may have any age.
+   * This deadline expires when the node could not confirm its state for `cluster.max_staleness`, and is
+   * barred while the node cannot register. Without it, the state may have any age.
    */
   readonly freshness: Deadline | undefined
   readonly clock: Clock
@@ -78,7 +78,7 @@ export class ReadConsistency {
 
   /** @throws {NotFresh} */
   requireFresh(): void {
-    if (!this.isFresh()) throw new NotFresh()
+    if (!this.isFresh()) throw new NotFresh(this.#deps.freshness?.isBarred)
   }
 
   /** @throws {PositionNotReached} if the view is older than the request requires */

@@ -17,6 +17,7 @@ describe('the gate of the datastore', () => {
   let database: Database
   let held: string | undefined
   let mended: number
+  let missedKeys: number
 
   beforeEach(async () => {
     owned = await testDatabase()
@@ -27,7 +28,12 @@ describe('the gate of the datastore', () => {
     )
     held = undefined
     mended = 0
-    database.gate.attach({ heldCluster: async () => held, onMended: () => void mended++ })
+    missedKeys = 0
+    database.gate.attach({
+      heldCluster: async () => held,
+      onMended: () => void mended++,
+      onKeyMissing: async () => void missedKeys++,
+    })
   })
   afterEach(async () => {
     await database.stop()
@@ -152,6 +158,18 @@ describe('the gate of the datastore', () => {
     expect(outcome).to.include('datastore-error').and.include('"absent" does not exist')
     expect(await read()).to.equal('done')
   })
+
+  for (const [kind, setting, told] of [
+    ['that takes writes', 'off', 1],
+    ['that is read-only', 'on', 0],
+  ] as const) {
+    it(`tells its user ${told ? 'of a' : 'of no'} missing key of a datastore ${kind} @slow`, async () => {
+      await owned.query(`insert into datastore_keyring values (1, '0123456789abcdef', '{}')`)
+      await owned.query(`alter database ${owned.database} set default_transaction_read_only = ${setting}`)
+      expect(await read()).to.include('datastore-away key-missing')
+      expect(missedKeys).to.equal(told)
+    })
+  }
 
   it('names a locked table @slow', async () => {
     const sleeper = `from pg_stat_activity where wait_event = 'PgSleep' and datname = current_database()`

@@ -282,7 +282,11 @@ describe("the import of Kong's tables @slow", () => {
       expect(await start(settings), JSON.stringify(settings)).to.equal(0)
 
     const withCopy = connect(kong)
-    withCopy.gate.attach({ heldCluster: async () => 'former', onMended: () => {} })
+    withCopy.gate.attach({
+      heldCluster: async () => 'former',
+      onMended: () => {},
+      onKeyMissing: async () => {},
+    })
     expect(await start({}, withCopy).catch(({ condition }) => condition)).to.equal('other-cluster')
     await agreeToDatastore(database)
     expect(await start({}, withCopy), 'agreed to be empty').to.equal(0)

@@ -12,7 +12,7 @@ import {
 } from '../../support/node/far-planes.ts'
 import { damageStatement, type TestKey, testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const [first, second] = [testKey('first'), testKey('second')]
 const secrets = {
@@ -99,6 +99,30 @@ describe('a keyring with data planes', () => {
     expect(await statuses(node, secrets.rotated)).to.deep.equal([200])
     expect(await clearSecretsOf(node)).to.deep.equal([])
     dataPlane = node
+  })
+
+  it('closes a data plane that has missed a first activation, until it has the key', async () => {
+    const remove = async (node: NodeProcess) =>
+      controlPlane.askGateway('DELETE', `/cluster/nodes/${await nameOf(node)}`)
+    await remove(far.planes.dataPlanes[0] as NodeProcess)
+    await writeToAll(controlPlane, 'POST /keyring/activate', { key: 'none' })
+    await giveKeys(dataPlane)
+    await untilResumable(dataPlane)
+    await far.cutOff(dataPlane)
+    await remove(dataPlane)
+    await writeToAll(controlPlane, 'POST /keyring/activate', { key: first.id })
+    await writeToAll(controlPlane, `DELETE /key-auths/${secrets.rotated}`)
+    expect(await statuses(dataPlane, secrets.rotated)).to.deep.equal([200])
+
+    far.wireOf(dataPlane).mend()
+    await dataPlane.logged(/the datastore cannot be used/)
+    expect(await statuses(dataPlane, secrets.rotated, secrets.clear)).to.deep.equal([503, 503])
+    await giveKeys(dataPlane, first)
+    const seen = new Set<unknown>()
+    await until(async () => seen.add((await statuses(dataPlane, secrets.rotated))[0]).has(401))
+    expect([...seen]).to.not.include(200)
+    await writeToAll(controlPlane, `DELETE /key-auths/${secrets.sealed}`)
+    expect(await statuses(dataPlane, secrets.sealed, secrets.clear)).to.deep.equal([401, 200])
   })
 
   it('lets the data plane itself name a damaged row', async () => {

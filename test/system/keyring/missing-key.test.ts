@@ -11,11 +11,13 @@ import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 import { expectRight, KeyedCluster, takeReport } from '../../support/cluster/keyed-cluster.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
+import { nameOf } from '../../support/node/far-planes.ts'
 import { type TestKey, testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 
 const [first, second, foreign] = [testKey('first'), testKey('second'), testKey('foreign')]
+const [third, fourth] = [testKey('third'), testKey('fourth')]
 
 describe('nodes with sealed copies', () => {
   let cluster: KeyedCluster
@@ -111,6 +113,19 @@ describe('nodes with sealed copies', () => {
     await node.ended()
   }
 
+  function untilReady(node: NodeProcess): Promise<void> {
+    return until(async () => (await node.askGateway('GET', '/ready')).status === 200)
+  }
+
+  /** Removes the second node, which does not answer, activates a key that it lacks, and revokes `apikey`. */
+  async function rotateWithoutTwo(former: TestKey, key: TestKey, apikey: string): Promise<void> {
+    await replaceKeys(one, former, key)
+    expect((await one.askGateway('DELETE', `/cluster/nodes/${await nameOf(two)}`)).status).to.be.below(300)
+    await activate(key.id)
+    const { headers } = await one.askGateway('DELETE', `/key-auths/${apikey}`)
+    expect(headers.get('x-troop-applied')).to.equal('1/1')
+  }
+
   async function restore(dump: string): Promise<void> {
     await cluster.loseDatabase()
     await cluster.client('pg_restore', '--single-transaction', '-d', 'gateway', dump)
@@ -198,7 +213,7 @@ describe('nodes with sealed copies', () => {
     await settled()
   })
 
-  it('serve from their copies beside a restored dump until they have its key', async () => {
+  it('keep their copies beside a restored dump, and serve nothing until they have its key', async () => {
     const dump = join(one.dir, 'first.dump')
     await cluster.client('pg_dump', '-Fc', '-f', dump, 'gateway')
     await activate(second.id)
@@ -207,16 +222,17 @@ describe('nodes with sealed copies', () => {
     await replaceKeys(two, second)
     const copyId = (await receiptOf(two))?.copyId
 
-    const statuses = await cluster.underTraffic(cluster.nodes, async () => {
+    const statuses = await cluster.underTraffic([one], async () => {
       await restore(dump)
       await eventually(async () => expect(await statusOf(one, 'lost-secret')).to.equal(401))
       await until(async () => (await cluster.conditionOf(two)) === 'key-missing')
       expect((await two.askGateway('GET', '/health')).text + two.output).to.include(`the key ${first.id}`)
       expect([await statusOf(two, 'lost-secret'), (await receiptOf(two))?.copyId]).to.deep.equal([
-        200,
+        503,
         copyId,
       ])
       await replaceKeys(two, first, second)
+      await untilReady(two)
       await settled()
     })
     expectRight(statuses)
@@ -248,5 +264,58 @@ describe('nodes with sealed copies', () => {
     const folder = join(setAsideOf(two), kept)
     const { stdout } = await cluster.troop(two, 'config', 'export', '--copy', '--copy-dir', folder)
     expect(stdout).to.include('key: fetched-secret')
+  })
+
+  it('serve nothing after a rotation that they have missed in a pause, until they have its key', async () => {
+    expect(await statusOf(two, 'key-0')).to.equal(200)
+    two.signal('SIGSTOP')
+    await rotateWithoutTwo(second, third, 'key-0')
+    two.signal('SIGCONT')
+    await until(async () => (await cluster.conditionOf(two)) === 'key-missing')
+    const refused = await two.call('/shop', { headers: { apikey: 'key-0' } })
+    expect(`${refused.status} ${refused.text}`).to.match(/^503 .*cannot register/)
+    const [status, ready] = [await cluster.troop(two, 'status'), await two.askGateway('GET', '/ready')]
+    expect([status.code, ready.status]).to.deep.equal([1, 503])
+    for (const text of [status.stdout, ready.text]) expect(text).to.include(`sealed with the key ${third.id}`)
+
+    await replaceKeys(two, second, third)
+    const seen = new Set<number>()
+    await until(async () => seen.add(await statusOf(two, 'key-0')).has(401))
+    expect([...seen]).to.not.include(200)
+    await settled()
+  })
+
+  it('do not start from a copy after a missed rotation, also if Postgres then fails', async () => {
+    await cluster.kill(two)
+    await rotateWithoutTwo(third, fourth, 'key-2')
+    const { copyId } = (await receiptOf(two)) ?? {}
+    const started = two.launch()
+    await Promise.race([started, two.logged(/Waiting for Postgres/)])
+    expect(two.output).to.include(`sealed with the key ${fourth.id}`).and.not.include('Started')
+    expect((await two.askGateway('GET', '/ready')).text).to.include(`sealed with the key ${fourth.id}`)
+    // Without a lease, no later run starts from this copy either.
+    await eventually(async () => expect(await receiptOf(two)).to.include({ copyId, leaseEndsAt: null }))
+
+    await cluster.postgres.stop()
+    await replaceKeys(two, third, fourth)
+    expect((await two.askGateway('GET', '/ready')).status).to.equal(503)
+    await cluster.postgres.start()
+    await started
+    expect([await statusOf(two, 'key-2'), await statusOf(two, 'key-4')]).to.deep.equal([401, 200])
+    await settled()
+  })
+
+  it('serve on beside the datastore of another cluster whose key they lack', async () => {
+    for (const node of cluster.nodes) node.signal('SIGSTOP')
+    await cluster.sql(`update cluster set id = gen_random_uuid();
+      insert into datastore_keyring values (1000000, '${foreign.id}', '{}')`)
+    // Nodes inspect a server that has restarted before their next statement, as they do another server.
+    await cluster.postgres.stop()
+    await cluster.postgres.start()
+    for (const node of cluster.nodes) node.signal('SIGCONT')
+    for (const node of cluster.nodes) {
+      await until(async () => (await cluster.conditionOf(node)) === 'key-missing')
+      expect(await statusOf(node, 'key-4')).to.equal(200)
+    }
   })
 })

@@ -266,7 +266,7 @@ describe('a carrier', () => {
         fingerprint: gate.lastFingerprint,
       }),
     })
-    calls.gate.attach({ heldCluster: async () => 'first', onMended() {} })
+    calls.gate.attach({ heldCluster: async () => 'first', onMended() {}, async onKeyMissing() {} })
     const writing = [1, 2, 3].map(() => rejection(calls.call('rows.insert', ['tickets', {}])))
     while (begun < 2) await nextTurn()
     await nextTurn()
@@ -280,13 +280,33 @@ describe('a carrier', () => {
     let fault: unknown
     let loads = 0
     const { calls } = await link({ isAway: () => fault !== undefined, fault: () => fault })
-    calls.gate.attach({ heldCluster: async () => 'shop', onMended: () => loads++ })
+    calls.gate.attach({ heldCluster: async () => 'shop', onMended: () => loads++, async onKeyMissing() {} })
     await calls.call('log.head', [])
     fault = new DatastoreUnusable('incomplete', 'it lacks a trigger')
     expect(await rejection(calls.call('log.head', []))).to.include({ condition: 'incomplete' })
     fault = undefined
     await calls.call('log.head', [])
     expect(loads).to.equal(1)
+  })
+
+  it('lets its data planes find out that they lack a key that it lacks too', async () => {
+    let fault: unknown
+    const keyId = () => (fault ? '0123456789abcdef' : null)
+    const { calls } = await link({
+      isAway: () => fault !== undefined,
+      fault: () => fault,
+      log: { head: async () => (fault ? Promise.reject(fault) : stamp) },
+      inspect: async () => ({ cluster: 'shop', isWanted: true, keyId: keyId(), fingerprint: 'first' }),
+    })
+    const clusters: unknown[] = []
+    const onKeyMissing = async (cluster: unknown) => void clusters.push(cluster)
+    calls.gate.attach({ heldCluster: async () => 'shop', onMended() {}, onKeyMissing })
+    await calls.call('log.head', [])
+    fault = new DatastoreUnusable('key-missing', 'the control plane lacks the key')
+    await rejection(calls.call('log.head', []))
+    expect(clusters).to.deep.equal([])
+    await rejection(calls.call('log.head', []))
+    expect(clusters).to.deep.equal(['shop'])
   })
 
   it('gives only the ids of the rows that a search of the log finds', async () => {

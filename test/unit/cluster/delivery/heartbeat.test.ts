@@ -63,6 +63,7 @@ describe('the heartbeat', () => {
           await renewing?.()
           return { ...claim, life: claim.life + 1 }
         },
+        onUncounted: async () => void acts.push('uncounted'),
         setLease: (until) => void leases.push(until?.monotonic),
         onResult: () => {},
       },
@@ -132,6 +133,24 @@ describe('the heartbeat', () => {
     position = 9
     await heartbeat.head()
     expect(acts.slice(1)).to.deep.equal(['beat a 5 9', 'restore 5'])
+  })
+
+  it('registers anew if its row is gone and it does not catch up', async () => {
+    const { clock, acts, heartbeat } = make(['gone', 'gone', 'gone'], { applied: () => 8 })
+    for (let second = 0; second < 3; second++) {
+      await heartbeat.head()
+      clock.advance(1000)
+    }
+    expect(acts).to.deep.equal(['beat a 5 8', 'beat a 5 8', 'beat a 5 8', 'renew forced-out'])
+  })
+
+  it('reports a failed registration only if no row counts the node', async () => {
+    for (const state of ['held', 'gone', 'forced-out', 'taken'] as const) {
+      const { acts, heartbeat } = make([state], { renewals: 0 })
+      heartbeat.forceRenewal()
+      await heartbeat.head()
+      expect(acts.includes('uncounted'), state).to.equal(state !== 'held')
+    }
   })
 
   it('registers again after a failed attempt to do so', async () => {
