@@ -1,6 +1,7 @@
 // Stands between data planes and a control plane with their shared certificate, and keeps in clear all that
-// the control plane sends.
+// the control plane sends. It can make the control plane refuse calls.
 import { readFile } from 'node:fs/promises'
+import { Transform } from 'node:stream'
 import { connect, createServer, type Server } from 'node:tls'
 import { inflateRawSync } from 'node:zlib'
 import { linkProtocol } from '../../../src/hybrid/tls/greeting.ts'
@@ -11,6 +12,8 @@ import { nextEvent } from '../../support/wait.ts'
 
 export class LinkTap {
   port = 0
+  /** The control plane gets these calls under a name that it does not know. */
+  readonly refused = new Set<string>()
   /** The pieces of each link. */
   readonly #links: Buffer[][] = []
   #server: Server | undefined
@@ -28,11 +31,14 @@ export class LinkTap {
       const pieces: Buffer[] = []
       this.#links.push(pieces)
       far.on('data', (piece: Buffer) => pieces.push(piece))
+      const misspelling = new Transform({ transform: (piece, _, done) => done(null, this.#misspell(piece)) })
+      near.pipe(misspelling).pipe(far)
+      far.pipe(near)
       for (const [from, to] of [
         [near, far],
         [far, near],
       ] as const) {
-        from.setNoDelay().pipe(to)
+        from.setNoDelay()
         from.on('error', () => {}).on('close', () => to.destroy())
       }
     })
@@ -55,5 +61,12 @@ export class LinkTap {
 
   stop(): void {
     this.#server?.close()
+  }
+
+  /** Keeps the length, which the frame states. */
+  #misspell(piece: Buffer): Buffer {
+    let text = piece.toString('latin1')
+    for (const method of this.refused) text = text.replaceAll(`"${method}"`, `"${method.toUpperCase()}"`)
+    return Buffer.from(text, 'latin1')
   }
 }
