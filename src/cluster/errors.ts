@@ -82,7 +82,7 @@ export class TransportStopped extends TroopError {
   }
 }
 
-/** A working directory was copied, or two processes use it. */
+/** A working directory was copied, and the host name is the same. */
 export class NameTaken extends TroopError {
   constructor(name: string, address: string) {
     super('name-taken', `another node runs under the name ${name}, at ${address}`, {

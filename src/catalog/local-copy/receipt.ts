@@ -58,7 +58,7 @@ export interface ReceiptStorage {
 
 /** Describes the node that wants to start from its local copy, for comparison with the receipt. */
 export interface Applicant {
-  /** Undefined if the working directory has no name. */
+  /** Undefined if the working directory has no name that was made on this machine. */
   readonly name: string | undefined
   /** Undefined for a data plane, which no node dials. */
   readonly address: string | undefined

@@ -8,6 +8,7 @@ import { DatastoreAway, DatastoreError } from '../../datastore/postgres/errors.t
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
 import { isDataPlane, isInMesh } from './member.ts'
+import { hostOf, lineageOf } from './node-name.ts'
 import type {
   ActiveRegistration,
   NodeIdentity,
@@ -81,7 +82,10 @@ export class NodeRegistrar {
     return { registration: { identity: renewed, life }, why }
   }
 
-  /** A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. */
+  /**
+   * A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. The owner
+   * has had this node's host name (node/host/identity.ts), so a silent one is taken for the last run.
+   */
   async #requireDead(identity: NodeIdentity, row: RegisteredNode): Promise<void> {
     const { ownerRuns, logger, registry, clock } = this.#deps
     const { name, address, refusesAfterMs } = row
@@ -132,18 +136,17 @@ function mayServe({ status, forced, expired }: RegisteredNode): boolean {
   return (status !== 'left' || forced) && !expired
 }
 
-/** Returns a node of the mesh on another machine, which cannot reach this node's loopback address. */
+/**
+ * Returns a node of the mesh on another machine, which cannot reach this node's loopback address. Former names
+ * of the working directory do not count, or the row of a killed container would keep its successor out.
+ */
 export function findUnreachable(
   { name, address }: Pick<NodeIdentity, 'name' | 'address'>,
   rows: readonly RegisteredNode[],
 ): RegisteredNode | undefined {
   if (isDataPlane(name) || !isLoopback(parseAddress(address)?.host ?? '')) return undefined
+  const lineage = lineageOf(name)
   return rows
-    .filter(isInMesh)
-    .find((row) => row.status !== 'left' && !row.expired && hostOf(row.name) !== hostOf(name))
-}
-
-/** A name is `<host>_<advertised address>_<id>`. */
-function hostOf(name: string): string {
-  return name.replace(/_[^_]*_[^_]*$/, '')
+    .filter((row) => isInMesh(row) && row.status !== 'left' && !row.expired)
+    .find((row) => hostOf(row.name) !== hostOf(name) && !(lineage && lineage === lineageOf(row.name)))
 }

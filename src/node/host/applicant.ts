@@ -10,9 +10,8 @@ import type { Table } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { type Config, runsEmbedded } from '../../settings/config.ts'
 import { migrationModules } from './datastore.ts'
-import { findAdvertised } from './identity.ts'
+import { findAdvertised, readOwnName } from './identity.ts'
 import { entitiesOf } from './plugins.ts'
-import { readName, workingDirAt } from './working-dir.ts'
 
 /** The embedded Postgres starts with the node, so a copy would serve no purpose. */
 export function keepsCopy(config: Config): boolean {
@@ -25,7 +24,7 @@ export function modeOf(config: Config): Applicant['mode'] {
 
 export async function applicantOf(config: Config): Promise<Omit<Applicant, 'circumstances'>> {
   return {
-    name: await readName(workingDirAt(config.working_dir).nameFile),
+    name: await readOwnName(config),
     address: config.role === 'data_plane' ? undefined : formatAddress(findAdvertised(config).address),
     mode: modeOf(config),
     refusesStale: config['cluster.on_stale'] === 'refuse',

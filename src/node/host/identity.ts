@@ -6,12 +6,15 @@ import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { advertisedAddress } from '../../cluster/membership/advertised.ts'
 import { dataPlaneMark, isDataPlane } from '../../cluster/membership/member.ts'
+import { hostOf, lineageOf } from '../../cluster/membership/node-name.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
 import type { Config } from '../../settings/config.ts'
-import { loadOrCreateName, replaceName, workingDirAt } from './working-dir.ts'
+import { readName, replaceName, workingDirAt } from './working-dir.ts'
+
+type NameSettings = Pick<Config, 'role' | 'working_dir'>
 
 /**
- * Gives the node a name if it has none, or one of another role.
+ * Gives the node a name if it has none of its own.
  * @param port  bound port for other nodes
  */
 export async function identify(
@@ -23,11 +26,9 @@ export async function identify(
   const isCarried = config.role === 'data_plane'
   // No node dials a data plane, so its address has no port, and only tells people where it runs.
   const address = isCarried ? findAdvertised(config).address.host : advertise(config, port, report, logger)
-  const { nameFile } = workingDirAt(config.working_dir)
-  const stored = await loadOrCreateName(nameFile, newNodeName(config, address), systemRandom)
   const refuses = config['cluster.on_stale'] === 'refuse'
   return {
-    name: isDataPlane(stored) === isCarried ? stored : await rename(config, address),
+    name: (await readOwnName(config)) ?? (await rename(config, address)),
     address,
     version: packageVersion(),
     ttlSeconds: Math.round(config['cluster.ttl_on_failure']),
@@ -35,9 +36,22 @@ export async function identify(
   }
 }
 
+/**
+ * Returns the stored name, unless it was made for another role or on another host name. The machine that made
+ * it may still serve under it, even if it is silent, and writes must go on counting that machine.
+ */
+export async function readOwnName(config: NameSettings): Promise<string | undefined> {
+  const name = await readName(workingDirAt(config.working_dir).nameFile)
+  if (name === undefined || isDataPlane(name) !== (config.role === 'data_plane')) return undefined
+  return hostOf(name) === ownHost(config) ? name : undefined
+}
+
 /** Stores and returns a new name. */
-export function rename(config: Config, address: string): Promise<string> {
-  return replaceName(workingDirAt(config.working_dir).nameFile, newNodeName(config, address), systemRandom)
+export async function rename(config: NameSettings, address: string): Promise<string> {
+  const { nameFile } = workingDirAt(config.working_dir)
+  const lineage = lineageOf((await readName(nameFile)) ?? '') ?? systemRandom.hex(8)
+  const place = config.role === 'data_plane' ? dataPlaneMark : address
+  return replaceName(nameFile, `${ownHost(config)}_${place}_${systemRandom.hex(8)}${lineage}`, systemRandom)
 }
 
 export function findAdvertised(
@@ -59,10 +73,7 @@ function advertise(config: Config, port: number, report: (line: string) => void,
   return address
 }
 
-/** `<host>_<advertised address>_<id>`, or `<host>_data-plane_<id>`. */
-function newNodeName({ role }: Config, advertised: string): string {
-  const id = systemRandom.hex(16)
-  if (role !== 'data_plane') return `${hostname()}_${advertised}_${id}`
-  // Control planes refuse other characters (hybrid/calls.ts).
-  return `${hostname().replace(/[^\w.-]/g, '-')}_${dataPlaneMark}_${id}`
+/** Control planes refuse other characters in the name of a data plane (hybrid/calls.ts). */
+function ownHost({ role }: NameSettings): string {
+  return role === 'data_plane' ? hostname().replace(/[^\w.-]/g, '-') : hostname()
 }

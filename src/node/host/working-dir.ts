@@ -92,11 +92,6 @@ export async function readName(file: string): Promise<string | undefined> {
   return (await ifExists(readFile(file, 'utf8')))?.trim() || undefined
 }
 
-/** Reads the name from `file`, or stores a new one. */
-export async function loadOrCreateName(file: string, newName: string, random: Random): Promise<string> {
-  return (await readName(file)) ?? replaceName(file, newName, random)
-}
-
 /** Stores `name` in `file`, and returns it. */
 export async function replaceName(file: string, name: string, random: Random): Promise<string> {
   const temporary = `${file}.${random.hex(4)}`

@@ -15,6 +15,11 @@ export function requireNamespaces(context: Mocha.Context): void {
   skipWithout(context, 'the right to make namespaces')
 }
 
+/** Returns the words that run a program under another host name. */
+export function onHost(hostName: string): readonly string[] {
+  return ['unshare', '--uts', 'sh', '-c', 'echo "$0" > /proc/sys/kernel/hostname && exec "$@"', hostName]
+}
+
 export interface Ended {
   readonly code: number | null
   /** Standard output and standard error. */

@@ -3,8 +3,10 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { nameOf } from '../../support/node/far-planes.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
+import { onHost, requireNamespaces } from '../../support/programs/namespaces.ts'
 import { until } from '../../support/wait.ts'
 
 describe('starting nodes', () => {
@@ -83,6 +85,23 @@ describe('joining nodes', () => {
     await one.ended()
     await copy.launch()
     expect((await copy.ask('GET', '/cluster')).body.total).to.equal(1)
+  })
+
+  it('gives a copied working directory a new name on another host name, and keeps the silent owner counted', async function () {
+    requireNamespaces(this)
+    const one = await group.start()
+    const copy = await NodeProcess.prepare(group.database, {}, { through: onHost('clone_1') })
+    group.nodes.push(copy)
+    await cp(join(one.dir, 'work', 'node-name'), join(copy.dir, 'work', 'node-name'), { recursive: true })
+    one.signal('SIGSTOP')
+    await copy.launch()
+    const name = await nameOf(copy)
+    expect(name).to.match(/^clone_1_127/)
+    const { headers } = await copy.askGateway('POST', '/consumers', { username: 'ada' })
+    expect(headers.get('x-troop-lagging')).to.include(await nameOf(one))
+    copy.signal('SIGKILL')
+    await copy.revive()
+    expect(await nameOf(copy)).to.equal(name)
   })
 
   it('gives the name in a copied working directory to the new node if its owner does not respond', async () => {

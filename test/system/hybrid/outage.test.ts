@@ -1,15 +1,19 @@
 // A data plane that loses its link, and then the database behind it. The tests build on each other.
+import { cp } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import {
   applyToAll,
   FarPlanes,
+  nameOf,
   untilCurrent,
   untilResumable,
   writeToAll,
 } from '../../support/node/far-planes.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { linkAddress } from '../../support/node/planes.ts'
+import { onHost } from '../../support/programs/namespaces.ts'
 import { eventually } from '../../support/wait.ts'
 
 describe('a data plane with a local copy', () => {
@@ -22,7 +26,7 @@ describe('a data plane with a local copy', () => {
     controlPlane = await far.planes.startControlPlane()
     dataPlane = await far.startDataPlane(controlPlane)
     await untilCurrent(controlPlane, 2)
-    const keyauth_credentials = ['unused', 'revoked', 'late', 'kept'].map((key) => ({ key }))
+    const keyauth_credentials = ['unused', 'revoked', 'late', 'kept', 'cloned'].map((key) => ({ key }))
     await applyToAll(controlPlane, {
       services: [{ name: 'shop', url: far.upstreamUrl, routes: [{ paths: ['/'] }] }],
       plugins: [{ name: 'key-auth' }],
@@ -59,6 +63,25 @@ describe('a data plane with a local copy', () => {
     expect(await statuses('late', 'unused')).to.deep.equal([401, 200])
     await writeToAll(controlPlane, 'DELETE /consumers/ada/key-auth/unused')
     expect(await statuses('unused')).to.deep.equal([401])
+  })
+
+  it('stays counted while it is cut off and a machine from its image starts', async () => {
+    await untilResumable(dataPlane)
+    await far.cutOff(dataPlane)
+    const clone = await far.planes.prepareDataPlane([controlPlane], {}, { through: onHost('clone+1') })
+    for (const file of ['node-name', 'control.json', 'copy'])
+      await cp(join(dataPlane.dir, 'work', file), join(clone.dir, 'work', file), { recursive: true })
+    await clone.launch()
+    const { headers } = await controlPlane.askGateway('DELETE', '/consumers/ada/key-auth/cloned')
+    expect(headers.get('x-troop-applied')).to.equal('2/3')
+    expect(headers.get('x-troop-lagging')).to.equal(await nameOf(dataPlane))
+    expect(await nameOf(clone)).to.match(/^clone-1_data-plane_/)
+    expect((await clone.call('/?apikey=cloned')).status).to.equal(401)
+
+    far.wireOf(dataPlane).mend()
+    await untilCurrent(controlPlane, 3)
+    clone.signal('SIGTERM')
+    await clone.ended()
   })
 
   it('keeps its copy beside a fresh control plane on an empty database, which takes no changes', async () => {

@@ -151,6 +151,14 @@ describe('the node registrar', () => {
     await make([elsewhere]).registration.register(node)
   })
 
+  it('accepts a loopback address beside the row of a former name, and leaves that row alone', async () => {
+    const own = { ...node, name: `here_127.0.0.1:7946_${'1'.repeat(32)}`, address: '127.0.0.1:7946' }
+    const former = { ...row, name: `there_127.0.0.1:7946_${'2'.repeat(16)}${'1'.repeat(16)}` }
+    const { acts, registration } = make([former])
+    await registration.register(own)
+    expect(acts).to.deep.equal([`register ${own.name} over undefined`])
+  })
+
   it('keeps one new name for a renewal whose outcome is unknown', async () => {
     const { acts, lost, registration } = make([row])
     lost.push(new Error('answer lost'))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { lockHolderPid } from '../../../../src/base/os/pid-lock-file.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { acquirePidFile, loadOrCreateName, prepareWorkingDir } from '../../../../src/node/host/working-dir.ts'
+import { acquirePidFile, prepareWorkingDir } from '../../../../src/node/host/working-dir.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
 describe('a working directory', () => {
@@ -30,12 +30,6 @@ describe('a working directory', () => {
     expect(error.message).to.equal(`working directory ${dir}/file is not a directory`)
     const below = await prepareWorkingDir(join(dir, 'file', 'x'), systemRandom).catch((thrown) => thrown)
     expect(below.code).to.equal('working-dir-unusable')
-  })
-
-  it('keeps the name of its node', async () => {
-    const file = join(dir, 'node-name')
-    expect(await loadOrCreateName(file, 'first', systemRandom)).to.equal('first')
-    expect(await loadOrCreateName(file, 'second', systemRandom)).to.equal('first')
   })
 
   describe('pid file', () => {
