@@ -469,7 +469,7 @@ export class AgentCatalog implements Subscriber {
   /**
    * Loads from the copy that the last run left, and applies the next events to that copy. It is for a start
    * only: after a reset, the copy is of a history that was left. The key filter stays off until the datastore
-   * answers.
+   * answers, unless the copy gives it the keys.
    * @throws {CopyUnusable}
    */
   loadFromCopy(): Promise<Stamp> {
@@ -594,7 +594,9 @@ export class AgentCatalog implements Subscriber {
     const { clock, store } = this.#options
     const filter: FilterProjection = new FilterProjection({
       ...options,
-      read: (entity, page) => this.#readApplied(() => store.page(entity, page)),
+      read: async (entity, page) =>
+        (this.#copy && (await this.#copy.page(entity, page))) ??
+        this.#readApplied(() => store.page(entity, page)),
       onChange: () => this.#broadcaster.send({ kind: 'filter', filter: filter.shared }),
       clock,
       logger: this.#logger,

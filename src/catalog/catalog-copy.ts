@@ -52,4 +52,9 @@ export interface CatalogCopy {
    * within `limitMs`.
    */
   find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined>
+  /**
+   * Returns whole rows for the key filter, at a position that was applied during the call. Undefined unless
+   * this is a data plane, `isFirstFor` the entity, and the disk answers.
+   */
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | undefined>
 }

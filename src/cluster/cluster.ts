@@ -160,6 +160,11 @@ export class Cluster {
   #onRenewed: (() => void) | undefined
   #startedAtMs = 0
   #mayHaveRegistered = false
+  /**
+   * A data plane that has started from its copy does not revalidate at its own joins up to this position,
+   * since that would fetch all rows again. Infinite until its start has registered.
+   */
+  #keptUntil: Position = 0
   #isStale = false
   /** This is the position of the log's head, as last read from the datastore. */
   #head: Position = 0
@@ -284,14 +289,17 @@ export class Cluster {
    * Listens, registers, and starts to join the others. Must run before this node loads its data. Then the
    * load contains everything before the registration, and writers know this node from then on. It can be
    * called again after {DatastoreAway}.
+   * @param kept  the last run's life, if the node has loaded that run's copy instead, and catches up from
+   *   there
    * @returns the bound address
    * @throws {NameTaken} {LoopbackAdvertised} {DatastoreAway}
    */
-  async start(resources: CleanupStack): Promise<Address> {
+  async start(resources: CleanupStack, kept?: SavedLife): Promise<Address> {
     const { identify } = this.#options
     await this.#peers.prepare()
     this.#bound ??= await this.#listen(resources)
-    await this.#register(await identify(this.#bound.port))
+    const identity = await identify(this.#bound.port)
+    await (kept ? this.#registerKept(identity, kept) : this.#register(identity))
     return this.#bound
   }
 
@@ -308,6 +316,7 @@ export class Cluster {
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
     this.arrivals.record(position)
+    if (!this.#peers.mesh) this.#keptUntil = Number.POSITIVE_INFINITY
     this.#peers.resume(credentials)
     this.#bound ??= await this.#listen(resources)
     const identity = await identify(this.#bound.port)
@@ -377,7 +386,11 @@ export class Cluster {
       mesh.onApplied(changes)
       if (changes.length > 0) this.#options.receipts?.update()
     }
-    const joined = changes.filter(isJoin).map((join) => ({ name: String(join.new?.name) }))
+    const joined = changes
+      .filter(
+        (change) => isJoin(change) && (change.position > this.#keptUntil || change.new?.name !== this.name),
+      )
+      .map((join) => ({ name: String(join.new?.name) }))
     if (joined.some(({ name }) => name === this.name)) this.#joins.onOwnJoin()
     else if (joined.some(isInMesh) && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
   }
@@ -403,6 +416,7 @@ export class Cluster {
    */
   onLoaded({ position }: Stamp, reason: string): void {
     this.#setLease(undefined)
+    this.#keptUntil = 0
     this.#tracker.skippedTo(position)
     this.#heartbeat?.writeSoon()
     const mayBeOtherHistory = reason === 'other-history' || reason === 'pruned'
@@ -591,7 +605,7 @@ export class Cluster {
   async #register(identity: NodeIdentity): Promise<void> {
     const { receipts } = this.#options
     await receipts?.begin()
-    const registration = await this.#registrar.register(identity).catch(async (error) => {
+    const { registration } = await this.#registrar.register(identity).catch(async (error) => {
       this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))
       // A refused registration has not replaced that of the last run. So the old receipt is valid, and the
       // node may still start from its local copy.
@@ -600,10 +614,28 @@ export class Cluster {
     })
     this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
-    this.#activateRegistration(registration)
-    // The node loads all rows before it serves.
+    this.#activateFirst(registration)
+    // The node loads all rows before it serves. One that keeps its copy has to catch up first.
     this.#exclusion.end()
-    const { name, address } = identity
+  }
+
+  /**
+   * The receipt stays valid. So does its lease if the new life replaces one that was counted, since then each
+   * write has counted this name.
+   */
+  async #registerKept(identity: NodeIdentity, kept: SavedLife): Promise<void> {
+    const { receipts, clock } = this.#options
+    const rowEnd = addMs(readClocks(clock), identity.ttlSeconds * 1000)
+    const { registration, countedLife } = await this.#registrar.register(identity)
+    await this.#requireRunning(registration)
+    this.#keptUntil = registration.life
+    this.#activateFirst(registration)
+    receipts?.carryOver(countedLife === kept.life ? rowEnd : undefined)
+  }
+
+  #activateFirst(registration: ActiveRegistration): void {
+    this.#activateRegistration(registration)
+    const { name, address } = registration.identity
     this.#options.logger.info('registered', { name, address, life: registration.life })
   }
 
@@ -646,6 +678,7 @@ export class Cluster {
     const { registration, why } = await this.#registrar.renew(lost, reported)
     await this.#requireRunning(registration)
     this.#renewals.add(why)
+    if (this.#onRenewed) this.#keptUntil = Math.min(this.#keptUntil, registration.life)
     this.#onRenewed?.()
     this.#enter(registration)
     const fields = { why, name: registration.identity.name, life: registration.life }

@@ -84,6 +84,8 @@ export class Follower {
   readonly #pastDigests = new Map<Position, string>()
   readonly #waiters = new Set<{ readonly position: Position; readonly resolve: () => void }>()
   readonly #caughtUp = Promise.withResolvers<void>()
+  /** See `resume`. It is 0 once a read has reached the end of the log, which may have lost that position. */
+  #due: Position = 0
   readonly #counts = { events: 0, transactions: 0, pulls: 0, loads: {} as Record<string, number> }
 
   constructor(deps: FollowerDeps) {
@@ -98,12 +100,17 @@ export class Follower {
     return this.#caughtUp.promise
   }
 
-  /** Takes the place of `start` if the subscriber has loaded all data up to `stamp` in another way. */
-  resume(stamp: Stamp): void {
-    if (this.#state === 'stopped') return
+  /**
+   * Takes the place of `start` if the subscriber has loaded all data up to `stamp` in another way.
+   * @param due  a position that the log has had, so that a push of an earlier one does not count as its head
+   */
+  resume(stamp: Stamp, due: Position = 0): Promise<void> {
+    if (this.#state === 'stopped') return Promise.resolve()
     this.#state = 'following'
+    this.#due = due
     this.#advance(stamp)
     this.requestPull()
+    return this.#caughtUp.promise
   }
 
   /** Served data is at least this new. Position -1 before the first load. */
@@ -363,6 +370,7 @@ export class Follower {
     if (this.#state !== 'following') return true
     // A reload requested during the read makes the page useless.
     if (this.#loadReason !== undefined) return false
+    if (page.kind === 'events' && !page.more) this.#due = 0
     if (page.kind === 'jump') this.#loadReason = page.reason
     else if (
       page.kind === 'other-history' ||
@@ -391,7 +399,7 @@ export class Follower {
       this.#pullPath = path
       this.#wanted = logEnd
     }
-    if (!this.#mustPull()) this.#caughtUp.resolve()
+    if (!this.#mustPull() && this.#applied.position >= this.#due) this.#caughtUp.resolve()
   }
 
   #applyTransaction(transaction: readonly LogEvent[], path: DeliveryPath): void {

@@ -440,7 +440,11 @@ export class SimulatedNode {
     if (!disk || !settings.copy) return {}
     const address = `${host}:${this.dataPlane ? 0 : listenPort}`
     return {
-      copy: { ...settings.copy, storage: new SimulatedCopyStorage(disk, this.process, copyWatcher) },
+      copy: {
+        ...settings.copy,
+        isKept: this.dataPlane !== undefined,
+        storage: new SimulatedCopyStorage(disk, this.process, copyWatcher),
+      },
       resumption: {
         receipts: simulatedReceipts(disk, this.process),
         mode: settings.copy.start,

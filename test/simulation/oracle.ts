@@ -60,6 +60,8 @@ interface Record {
   readonly lives: { readonly name: string; readonly life: Position; readonly fromMs: number; toMs: number }[]
   /** The last join on whose account it must prove what it holds, and when it applied that. */
   joined: { readonly state: State; readonly dueMs: number } | undefined
+  /** The registration that ended its start; undefined before. */
+  startLife?: Position
   /** What was true when its last read of a key, or of the table of APIs, was carried out. */
   readonly reads: Map<string, State>
   /** The same, of the history that was lost last, where the key was read again since. */
@@ -193,6 +195,11 @@ export class Oracle {
     lives.push({ name, life, fromMs: now, toMs: Number.POSITIVE_INFINITY })
   }
 
+  /** It registered for its start, at once or after it had resumed a life. */
+  started(node: SimulatedNode, life: Position): void {
+    this.#recordOf(node).startLife = life
+  }
+
   /** It goes on with the life of an earlier process, which must have run on the same machine. */
   #resumes(node: SimulatedNode, { name, life }: SavedLife): void {
     const wasHere = [...this.#records].some(
@@ -262,10 +269,14 @@ export class Oracle {
     const { position } = state
     const { name, life } = lives.at(-1) ?? { name: '', life: 0 }
     this.restarts.checkAcknowledged(node, state)
-    const isResumed = !hasLoadedFromDatastore(this.#recordOf(node))
+    // A data plane loads from its copy also if its link works.
+    const isResumed =
+      !hasLoadedFromDatastore(this.#recordOf(node)) &&
+      (!node.dataPlane || node.agent.copyState.resumedMs !== undefined)
     if (isResumed) this.restarts.checkResumed(node, name, life, state)
-    // Such a node needs no lease, and so may lack any write that it has not acknowledged.
-    if (isResumed && node.settings.copy?.start === 'always') return
+    // Such a node needs no lease, and so may lack any write that it has not acknowledged. A data plane whose
+    // link has failed after its registration has the lease of its last run, which is checked above.
+    if (isResumed && (node.dataPlane || node.settings.copy?.start === 'always')) return
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew,
     // and catches up. Its new registration can have the position of the lost one.
     const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)
@@ -601,9 +612,11 @@ export class Oracle {
     this.#world.trace.say(node.label, `has loaded everything at ${position}`)
   }
 
-  #asksForProof(node: SimulatedNode, { entity, old, new: row }: PlacedChange): boolean {
+  #asksForProof(node: SimulatedNode, { entity, position, old, new: row }: PlacedChange): boolean {
     if (entity !== 'nodes' || row?.status !== 'alive') return false
     if (row.name !== node.name && (node.dataPlane || isDataPlane(String(row.name)))) return false
+    // A data plane that starts from its copy fetches only what it has missed.
+    if (node.dataPlane && position <= (this.#recordOf(node).startLife ?? position)) return false
     const isBack = old != null && old.status === 'alive' && old.life === row.life
     if (row.life !== null && !isBack) return false
     return node.settings.purgeOnJoin === 'all' || row.name === node.name

@@ -67,7 +67,9 @@ export class RestoreOracle {
   /** The node waits or exits instead of starting from its copy. */
   checkRefusedStart(node: SimulatedNode, error: unknown, reason: string): void {
     if (!(error instanceof DatastoreAway || refusesWrites(error))) return
-    if (this.#startOf(node).registrations.size > 0 || !this.#hasValidCopy(node)) return
+    // Only a node with Postgres voids its receipt when it registers.
+    if (!node.dataPlane && this.#startOf(node).registrations.size > 0) return
+    if (!this.#hasValidCopy(node)) return
     this.#world.oracle.fail('start', `${node.label} has a valid copy, and does not start: ${reason}`)
   }
 

@@ -395,6 +395,7 @@ export class World {
       if (sentence === 'registered' || sentence === 'node lost its registration; it has registered anew') {
         this.oracle.registered(node(), String(rest.name), Number(rest.life), String(rest.why))
       }
+      if (sentence === 'registered') this.oracle.started(node(), Number(rest.life))
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
       if (level === 'error' && !this.#mayFail(sentence, node())) {
         this.oracle.fail('health', `${label}: ${sentence} ${String(error ?? '')}`)

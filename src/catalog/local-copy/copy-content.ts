@@ -31,6 +31,8 @@ export interface CopyContentOptions extends ContentDeps {
   readonly storage: CopyRows
   /** No commit is sent before it resolves. */
   readonly prepared?: Promise<void>
+  /** True if the stored rows are not read from Postgres again before the next purge. */
+  readonly isConfirmed?: boolean
   /** Called when `isComplete` may have changed. */
   readonly onChange?: () => void
   /** Called with the number of rows that a reread has corrected. */
@@ -80,7 +82,7 @@ export class CopyContent {
     this.#rows = state.rows
     this.#isStoredComplete = isStored
     for (const entity of loggedOf(source.entities()))
-      this.#tables.set(entity.name, new TableCopy(entity, isStored))
+      this.#tables.set(entity.name, new TableCopy(entity, isStored, options.isConfirmed))
     this.#queue = new CommitQueue(
       {
         storage,

@@ -13,7 +13,7 @@ import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
-import type { TakeRows } from '../../datastore/rows/store.ts'
+import type { KeyPage, TakeRows } from '../../datastore/rows/store.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
 import type { EventPages } from '../../event-log/event-pages.ts'
@@ -22,7 +22,7 @@ import type { CatalogCopy, CopySource, ScannedCopy } from '../catalog-copy.ts'
 import type { Query } from '../keys.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
-import { CopyContent } from './copy-content.ts'
+import { CopyContent, type CopyContentOptions } from './copy-content.ts'
 import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { FormerCopy } from './former-copy.ts'
@@ -32,6 +32,11 @@ export interface CopyOptions {
   readonly storage: CopyStorage
   /** True if lookups ask the copy before Postgres, because Postgres is far away. */
   readonly isAskedFirst: boolean
+  /**
+   * True on a data plane: a start goes on with the copy of the last run, and does not read its rows again.
+   * Default false.
+   */
+  readonly isKept?: boolean | undefined
   /** Rows per page of the fill. More need fewer reads and block this thread longer. Default 1,000. */
   readonly pageRows?: number | undefined
   /** With more than this waiting for the disk, the copy is discarded. Default 256 MB. */
@@ -93,6 +98,10 @@ export class LocalCopy implements CatalogCopy {
     this.#options = options
   }
 
+  get isKept(): boolean {
+    return this.#options.isKept ?? false
+  }
+
   /** The copy's id while every logged entity is complete, also on the disk. */
   get completeId(): string | undefined {
     return this.#completeId
@@ -152,7 +161,7 @@ export class LocalCopy implements CatalogCopy {
     }
     this.#succession = new Succession({
       ...this.#depsFor(source),
-      successor: this.#open(source, state, prepared),
+      successor: this.#open(source, state, { prepared }),
       onCompared: (comparison) => this.#onCompared(comparison),
       closeFormer: () => this.#former?.close(),
       onDone: () => {
@@ -176,7 +185,7 @@ export class LocalCopy implements CatalogCopy {
       throw new CopyUnusable('the local copy cannot be read', cause)
     }
     const follow = () => {
-      if (!this.#isStopped) this.#open(source, state)
+      if (!this.#isStopped) this.#open(source, state, { isConfirmed: this.isKept })
     }
     return { stamp: state.stamp, follow }
   }
@@ -222,6 +231,19 @@ export class LocalCopy implements CatalogCopy {
     })
     await waitAtMost(clock, limitMs, answered)
     return found
+  }
+
+  async page(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]> | undefined> {
+    if (!this.isKept || !this.isFirstFor(entity)) return undefined
+    const { name } = entity
+    return this.read(entity, async (storage) => {
+      // The storage keeps the order of calls, so no commit comes between the page and its stamp.
+      const [rows, { stamp }] = await Promise.all([
+        storage.page(name, after, size),
+        storage.find(name, 0, []),
+      ])
+      return { value: rows.map(({ image }) => JSON.parse(image) as Row), stamp }
+    }).catch(() => undefined)
   }
 
   /**
@@ -275,11 +297,15 @@ export class LocalCopy implements CatalogCopy {
     return { ...this.#options, source, pageRows, queueBytesMax }
   }
 
-  #open(source: CopySource, state: StoredCopy, prepared = Promise.resolve()): CopyContent {
+  #open(
+    source: CopySource,
+    state: StoredCopy,
+    origin: Pick<CopyContentOptions, 'prepared' | 'isConfirmed'>,
+  ): CopyContent {
     const content = new CopyContent(
       {
         ...this.#depsFor(source),
-        prepared,
+        ...origin,
         onChange: () => {
           this.#succession?.start()
           this.#updateCompleteId()

@@ -50,9 +50,16 @@ export class ReceiptKeeper {
   #former: Promise<Receipt | undefined> | undefined
   /** Set while the receipt of the last run is written back. */
   #reverted: Receipt | undefined
+  /**
+   * Describes the copy that a data plane has started with. It stands in while a new copy fills, until the
+   * node acknowledges a change.
+   */
+  #standing: Pick<Receipt, 'copyId' | 'stamp' | 'isEmpty' | 'circumstances'> | undefined
   #lease: ClockReading | undefined
+  /** The lease of an earlier registration, which also holds before the position of the present one. */
+  #carried: ClockReading | undefined
   #isLeaseOver = false
-  /** True if the newest receipt has no lease because its position is before the registration. */
+  /** True if the newest receipt lacks this run's lease because its position is before the registration. */
   #isBeforeRegistration = false
   #isOutdated = false
   #isWriting = false
@@ -111,11 +118,29 @@ export class ReceiptKeeper {
    * Continues the lease of the last run, without extending it. The old receipt permits no acknowledgement:
    * that run may have been killed before the flush, and the disk may hold an older one.
    */
-  adopt({ leaseEndsAt }: Receipt): void {
-    const { clock } = this.#deps
+  adopt(receipt: Receipt): void {
     if (this.#state === 'new') this.#state = 'keeping'
+    this.inherit(receipt)
+    if (isBeforeRegistration(receipt)) this.#carried = this.#lease
+  }
+
+  /** Takes note of the last run's lease, and leaves its receipt alone until `carryOver`. */
+  inherit({ leaseEndsAt }: Receipt): void {
+    const { clock } = this.#deps
     if (leaseEndsAt === null) return
     this.#lease = { wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }
+  }
+
+  /**
+   * Replaces the last run's receipt by one with the new registration.
+   * @param until  bounds the inherited lease; undefined ends it
+   */
+  carryOver(until: ClockReading | undefined): void {
+    if (this.#state === 'new') this.#state = 'keeping'
+    if (!until || (this.#lease && until.monotonic < this.#lease.monotonic)) this.#lease = until
+    this.#carried = this.#lease
+    this.#standing = this.#compose()
+    this.update()
   }
 
   /**
@@ -124,6 +149,7 @@ export class ReceiptKeeper {
    */
   cover(position: Position, limitMs: number): true | Promise<boolean> {
     const { copyId } = this.#deps
+    this.#standing = undefined
     return this.#until(() => {
       const permit = this.#permit
       if (permit === undefined) return true
@@ -133,6 +159,7 @@ export class ReceiptKeeper {
 
   /** @param until  undefined if the life has ended or is uncertain */
   setLease(until: ClockReading | undefined): void {
+    if (!until) this.#carried = undefined
     if (this.#isLeaseOver || until === this.#lease) return
     this.#lease = until
     this.update()
@@ -231,21 +258,30 @@ export class ReceiptKeeper {
   }
 
   #compose(): Receipt | undefined {
-    const { clock } = this.#deps
     const copyId = this.#deps.copyId()
-    const contents = copyId !== undefined && this.#deps.contents()
+    // A new copy has replaced the one that the node has started with.
+    if (copyId !== undefined && copyId !== this.#standing?.copyId) this.#standing = undefined
+    const contents = (copyId !== undefined || this.#standing) && this.#deps.contents()
     if (!contents) return undefined
+    if (copyId === undefined) {
+      const { registration } = contents
+      return this.#standing && { ...this.#standing, registration, ...this.#timesOf(this.#carried) }
+    }
+    const lease = isBeforeRegistration(contents) ? this.#carried : this.#lease
+    return { ...contents, copyId, ...this.#timesOf(lease) }
+  }
+
+  #timesOf(lease: ClockReading | undefined): Pick<Receipt, 'writtenAt' | 'leaseEndsAt'> {
+    const { clock } = this.#deps
     const writtenAt = clock.now()
-    const lease = isBeforeRegistration(contents) ? undefined : this.#lease
     // Both clocks count, so that the lease does not grow when the system's clock is set back.
-    const leaseEndsAt = lease ? writtenAt - ageMs(clock, lease) : null
-    return { ...contents, copyId, writtenAt, leaseEndsAt }
+    return { writtenAt, leaseEndsAt: lease ? writtenAt - ageMs(clock, lease) : null }
   }
 }
 
 /**
- * Returns true if the node has not applied its own registration yet. Its receipt then gets no lease, since it
- * may lack earlier writes, which completed without waiting for this node.
+ * Returns true if the node has not applied its own registration yet. Its receipt then gets no new lease,
+ * since it may lack earlier writes, which completed without waiting for this node.
  */
 function isBeforeRegistration({ stamp, registration }: Pick<Receipt, 'stamp' | 'registration'>): boolean {
   return stamp.position < registration.life

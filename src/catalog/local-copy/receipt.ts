@@ -104,7 +104,7 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   )
 }
 
-function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
+export function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
   if (leaseEndsAt === null)
     return 'this node has left the cluster, was removed from it, or ran with cluster.on_stale: refuse'
   if (now < writtenAt) return 'the clock of this node was set back'

@@ -38,11 +38,12 @@ export class TableCopy {
   readonly entity: Table
   readonly shape: EntityShape
   #state: CopiedEntity
-  #isConfirmed = false
+  #isConfirmed: boolean
   #pass: Pass | undefined
 
-  constructor(entity: Table, isComplete: boolean) {
+  constructor(entity: Table, isComplete: boolean, isConfirmed = false) {
     this.entity = entity
+    this.#isConfirmed = isConfirmed
     this.shape = shapeOf(entity)
     this.#state = { ...this.shape, isComplete }
   }
@@ -51,7 +52,10 @@ export class TableCopy {
     return this.#state.isComplete
   }
 
-  /** True if all rows were read from Postgres after the last purge. */
+  /**
+   * True if all rows were read from Postgres after the last purge, which for a kept copy was in an earlier
+   * run.
+   */
   get isConfirmed(): boolean {
     return this.#isConfirmed
   }

@@ -23,10 +23,18 @@ export interface SavedLife extends PeerAddress {
 export interface Receipts {
   /** True if the node could start from its copy now, and writers would count it. */
   readonly hasLease: boolean
-  /** Invalidates the receipt of the last run. Must be called before the node registers. */
+  /**
+   * Invalidates the receipt of the last run. Must be called before the node registers, unless `carryOver`
+   * follows.
+   */
   begin(): Promise<void>
   /** Restores the receipt of the last run, after the datastore has refused every attempt to register. */
   revert(): Promise<void>
+  /**
+   * Continues the receipt of the last run under the new registration, for a node that has kept its copy.
+   * @param until  bounds the last run's lease; undefined if writers may have stopped counting the node
+   */
+  carryOver(until: ClockReading | undefined): void
   /** Returns true once no later run can serve anything older than `position`; false after `limitMs`. */
   cover(position: Position, limitMs: number): true | Promise<boolean>
   /** @param until  undefined if the life has ended or is uncertain */

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isLoopback, parseAddress } from '../../base/net/address.ts'
+import type { Position } from '../../base/stamp.ts'
 import { DatastoreAway, DatastoreError } from '../../datastore/postgres/errors.ts'
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
@@ -30,6 +31,12 @@ export interface NodeRegistrarDeps {
   readonly logger: Logger
 }
 
+export interface Start {
+  readonly registration: ActiveRegistration
+  /** The life that the registration has replaced, if writers counted it until then. */
+  readonly countedLife: Position | undefined
+}
+
 export interface Renewal {
   readonly registration: ActiveRegistration
   readonly why: RenewalReason
@@ -44,6 +51,8 @@ export class NodeRegistrar {
   readonly #deps: NodeRegistrarDeps
   /** Kept until the registration succeeds, so that a retry does not leave a second row. */
   #newName: string | undefined
+  /** True from a start's registration whose answer was lost until the next one that succeeds. */
+  #isUnanswered = false
 
   constructor(deps: NodeRegistrarDeps) {
     this.#deps = deps
@@ -54,7 +63,7 @@ export class NodeRegistrar {
    * @throws {NameTaken} another process runs under the name
    * @throws {LoopbackAdvertised} nodes on other machines could not reach this one
    */
-  async register(identity: NodeIdentity): Promise<ActiveRegistration> {
+  async register(identity: NodeIdentity): Promise<Start> {
     const { registry } = this.#deps
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const rows = await registry.rows()
@@ -62,8 +71,14 @@ export class NodeRegistrar {
       if (remoteNode) throw new LoopbackAdvertised(identity.address, remoteNode.name)
       const row = rows.find(({ name }) => name === identity.name)
       if (row && mayServe(row)) await this.#requireDead(identity, row)
-      const life = await registry.register(identity, row?.life)
-      if (life !== undefined) return { identity, life }
+      const life = await registry.register(identity, row?.life).catch((error) => {
+        this.#isUnanswered ||= codeOf(error) === 'outcome-unknown'
+        throw error
+      })
+      if (life === undefined) continue
+      this.#isUnanswered = false
+      const countedLife = row?.status === 'alive' && !row.expired ? row.life : undefined
+      return { registration: { identity, life }, countedLife }
     }
     throw new NameTaken(identity.name, identity.address)
   }
@@ -72,19 +87,34 @@ export class NodeRegistrar {
   async renew(lost: ActiveRegistration, reported: RenewalReason): Promise<Renewal> {
     const { registry, rename } = this.#deps
     const rows = await registry.rows()
-    const why = rows.some((row) => isEarlierGeneration(row, lost)) ? 'other-history' : reported
+    const why = this.#reasonOf(lost, reported, rows)
     if (why === 'taken') this.#newName ??= await rename()
     const renewed = { ...lost.identity, name: this.#newName ?? lost.identity.name }
     const row = rows.find(({ name }) => name === renewed.name)
     const life = await registry.register(renewed, row?.life)
     if (life === undefined) throw new NameTaken(renewed.name, renewed.address)
     this.#newName = undefined
+    this.#isUnanswered = false
     return { registration: { identity: renewed, life }, why }
   }
 
+  /** A name only seems taken if its row is this node's own. */
+  #reasonOf(
+    lost: ActiveRegistration,
+    reported: RenewalReason,
+    rows: readonly RegisteredNode[],
+  ): RenewalReason {
+    const { name, address } = lost.identity
+    // A row with another address may belong to a process that still serves, and must stay counted.
+    const row = rows.find((one) => one.name === name && one.address === address)
+    // A restore or a failover brings back the row of an earlier run.
+    if (row && row.life < lost.life) return 'other-history'
+    return row && this.#isUnanswered && reported === 'taken' ? 'resumed' : reported
+  }
+
   /**
-   * A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. The owner
-   * has had this node's host name (node/host/identity.ts), so a silent one is taken for the last run.
+   * A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. The
+   * owner has had this node's host name (node/host/identity.ts), so a silent one is taken for the last run.
    */
   async #requireDead(identity: NodeIdentity, row: RegisteredNode): Promise<void> {
     const { ownerRuns, logger, registry, clock } = this.#deps
@@ -123,22 +153,14 @@ export async function dialOwner(
   }
 }
 
-/**
- * A restore or a failover brings back the row of an earlier run of this node. A row with another address may
- * belong to a process that still serves, and must stay counted.
- */
-function isEarlierGeneration(row: RegisteredNode, { identity, life }: ActiveRegistration): boolean {
-  return row.name === identity.name && row.address === identity.address && row.life < life
-}
-
 /** A node that was forced out serves until it learns of that or exceeds its freshness bound. */
 function mayServe({ status, forced, expired }: RegisteredNode): boolean {
   return (status !== 'left' || forced) && !expired
 }
 
 /**
- * Returns a node of the mesh on another machine, which cannot reach this node's loopback address. Former names
- * of the working directory do not count, or the row of a killed container would keep its successor out.
+ * Returns a node of the mesh on another machine, which cannot reach this node's loopback address. Former
+ * names of the working directory do not count, or the row of a killed container would keep its successor out.
  */
 export function findUnreachable(
   { name, address }: Pick<NodeIdentity, 'name' | 'address'>,

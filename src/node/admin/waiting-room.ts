@@ -85,9 +85,9 @@ export class WaitingRoom {
    * Records that Postgres is away or busy during the first load.
    * @throws the reason, if Postgres is away and the start is strict
    */
-  async waitForLoad(error: unknown): Promise<void> {
+  async waitForLoad(error: unknown, obstacle?: string): Promise<void> {
     if (this.#options.config.strict_start && !isBusy(error)) throw error
-    await this.#announce(error)
+    await this.#announce(error, obstacle)
   }
 
   /** Says why the node waits, and answers probes from now on. */

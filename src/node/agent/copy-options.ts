@@ -18,9 +18,10 @@ export function copyOptions(
 ): Pick<AgentOptions, 'copy' | 'resumption'> {
   if (!folder) return {}
   const describe = memoize((loaded: readonly Plugin[]) => circumstancesOf(config, datastore, loaded))
-  const isFar = config['cluster.profile'] === 'wan' || config.role === 'data_plane'
+  const isCarried = config.role === 'data_plane'
+  const isFar = config['cluster.profile'] === 'wan' || isCarried
   return {
-    copy: { storage: folder.storage, isAskedFirst: isFar },
+    copy: { storage: folder.storage, isAskedFirst: isFar, isKept: isCarried },
     resumption: {
       receipts: folder.receipts,
       mode: modeOf(config),

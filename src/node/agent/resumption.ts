@@ -9,6 +9,7 @@ import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import {
   type Applicant,
+  findLeaseProblem,
   findObstacle,
   noReceipt,
   type Receipt,
@@ -42,6 +43,8 @@ export interface Resumed {
   readonly stamp: Stamp
 }
 
+type Rules = Pick<Applicant, 'mode' | 'refusesStale'>
+
 /** A disk that stalls must not keep the node from asking Postgres again. */
 const inspectionLimitMs = 10_000
 
@@ -50,6 +53,8 @@ export class Resumption {
   readonly #deps: ResumptionDeps
   /** The stamp of the last run's receipt, until the catalog has reached it. */
   #owed: Stamp | undefined
+  /** The stamp of the copy, once the catalog has loaded it. */
+  #loaded: Stamp | undefined
   /** A load that has failed is not repeated. */
   #loadFailure: string | undefined
   /** As in the newest receipt. */
@@ -72,26 +77,33 @@ export class Resumption {
   get obstacle(): string | undefined {
     if (this.#owed)
       return `the copy lacks changes up to position ${this.#owed.position}, and no other node has sent them`
+    if (this.#deps.refusesStale) return 'cluster.on_stale is refuse'
     if (this.#deps.mode === 'always' || this.receipts.hasLease) return undefined
     return 'writes may no longer count this node'
   }
 
-  /** Returns the reason as text if the node may not start from its copy. */
+  /**
+   * Prepares a start without the datastore. Returns the reason as text if the node may not start from its
+   * copy.
+   */
   async load(): Promise<Resumed | string> {
-    const { catalog, clock } = this.#deps
-    if (this.#loadFailure) return this.#loadFailure
-    const late = () => new CopyUnusable('the disk does not answer')
-    const receipt = await withTimeout(clock, inspectionLimitMs, this.#inspect(), late).catch(describeError)
-    if (typeof receipt === 'string') return receipt
-    try {
-      const stamp = await catalog().loadFromCopy()
-      if (stamp.position < receipt.stamp.position) this.#owed = receipt.stamp
-      this.receipts.adopt(receipt)
-      return { life: receipt.registration, stamp }
-    } catch (error) {
-      this.#loadFailure = describeError(error)
-      return this.#loadFailure
-    }
+    const { mode, refusesStale } = this.#deps
+    const found = await this.#load({ mode, refusesStale })
+    if (typeof found !== 'string') this.receipts.adopt(found.receipt)
+    return found
+  }
+
+  /**
+   * Prepares a data plane's start with the datastore, which needs no lease. Returns undefined if the node
+   * must load from the datastore.
+   */
+  async loadKept(): Promise<Resumed | undefined> {
+    const { copy, refusesStale, clock } = this.#deps
+    if (!copy.isKept) return undefined
+    const found = await this.#load({ mode: 'always', refusesStale: false })
+    if (typeof found === 'string') return undefined
+    if (!refusesStale && !findLeaseProblem(found.receipt, clock.now())) this.receipts.inherit(found.receipt)
+    return found
   }
 
   /**
@@ -117,14 +129,32 @@ export class Resumption {
     this.#owed = undefined
   }
 
-  async #inspect(): Promise<Receipt | string> {
-    const { receipts, copy, self, circumstances, mode, refusesStale, clock } = this.#deps
+  async #load(rules: Rules): Promise<(Resumed & { readonly receipt: Receipt }) | string> {
+    const { catalog, clock } = this.#deps
+    if (this.#loadFailure) return this.#loadFailure
+    const late = () => new CopyUnusable('the disk does not answer')
+    const receipt = await withTimeout(clock, inspectionLimitMs, this.#inspect(rules), late).catch(
+      describeError,
+    )
+    if (typeof receipt === 'string') return receipt
+    try {
+      this.#loaded ??= await catalog().loadFromCopy()
+      if (this.#loaded.position < receipt.stamp.position) this.#owed = receipt.stamp
+      return { life: receipt.registration, stamp: this.#loaded, receipt }
+    } catch (error) {
+      this.#loadFailure = describeError(error)
+      return this.#loadFailure
+    }
+  }
+
+  async #inspect(rules: Rules): Promise<Receipt | string> {
+    const { receipts, copy, self, circumstances, clock } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
       return (await this.receipts.former()) ? 'the datastore failed while this node registered' : noReceipt
     const receipt = await receipts.read()
     if (!receipt) return noReceipt
-    const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
+    const applicant = { ...(await self()), circumstances: circumstances(), ...rules }
     const obstacle = findObstacle(receipt, applicant, clock.now())
     if (obstacle) return obstacle
     return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceipt

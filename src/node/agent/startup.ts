@@ -1,11 +1,15 @@
 // Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy,
 // else it waits. After a start from the copy, it runs the skipped steps when Postgres returns.
+//
+// A data plane loads its copy in any case, and then reads only the events that it has missed. Its receipt
+// stays valid meanwhile, so that it can serve from the copy whenever the link fails.
 
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
+import type { Stamp } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Registry } from '../../cluster/membership/registry.ts'
 import { asStartDelay } from '../../datastore/postgres/outage.ts'
@@ -30,7 +34,7 @@ export interface StartSteps {
   /**
    * Called repeatedly while Postgres is away or busy between the registration and the end of the first load.
    */
-  readonly onLoadStalled?: (error: unknown) => Promise<void>
+  readonly onLoadStalled?: (error: unknown, obstacle?: string) => Promise<void>
   /** Called after a start from the copy, once Postgres is back and the node has registered again. */
   readonly onReturned?: () => void
   /** Called after a start from the copy, if Postgres returns with rows that this version must not serve. */
@@ -111,8 +115,10 @@ export class Startup {
    * node.
    */
   async #join(resources: CleanupStack, steps: StartSteps): Promise<Address> {
-    const { cluster, pull } = this.#deps
+    const { cluster, pull, resumption } = this.#deps
     await steps.prepare?.()
+    const kept = await resumption?.loadKept()
+    if (kept) return this.#joinWithCopy(kept, resources, steps)
     await this.#checkBeforeVoiding()
     this.#requireRunning()
     const bound = await cluster.start(resources)
@@ -149,16 +155,59 @@ export class Startup {
     }
   }
 
+  async #joinWithCopy(
+    { life, stamp }: Resumed,
+    resources: CleanupStack,
+    steps: StartSteps,
+  ): Promise<Address> {
+    const { cluster, registry, follower, pull, events, clock, resumption } = this.#deps
+    // A registration that hangs may commit later, and would end the life that the node resumes meanwhile.
+    await registry.requireWritable()
+    this.#requireRunning()
+    const bound = await cluster.start(resources, life)
+    events.onReload(stamp)
+    let isCurrent = false
+    const catchingUp = this.#catchUp(stamp).then(() => {
+      isCurrent = true
+    })
+    while (!isCurrent) {
+      const error = asStartDelay(follower.failure)
+      if (error && !resumption?.obstacle) {
+        pull.markAway(error)
+        this.#beginFromCopy(error)
+        void catchingUp.then(() => this.#stopping.signal.aborted || this.#complete(steps))
+        break
+      }
+      if (error) await steps.onLoadStalled?.(error, resumption?.obstacle)
+      await waitAtMost(clock, retryMs, catchingUp)
+    }
+    this.#requireRunning()
+    // An earlier heartbeat could give a new lease to a copy of another history.
+    resources.use('pull', pull).start()
+    return bound
+  }
+
+  /**
+   * Resolves once the node has applied its registration, or stops. The follower reloads if the log lacks
+   * `stamp`.
+   */
+  async #catchUp(stamp: Stamp): Promise<void> {
+    const { cluster, follower, resumption } = this.#deps
+    await follower.resume(stamp, cluster.savedLife?.life)
+    // The log ends before the receipt's position, so it has lost changes.
+    if (resumption?.owed) await this.#reload().catch(() => undefined)
+  }
+
   async #resume(
     { life, stamp }: Resumed,
     error: unknown,
     resources: CleanupStack,
     steps: StartSteps,
   ): Promise<Address> {
-    const { cluster, follower, pull, events, clock, logger } = this.#deps
+    const { cluster, follower, pull, events } = this.#deps
     pull.markAway(error)
     events.onReload(stamp)
-    follower.resume(stamp)
+    void follower.resume(stamp)
     const bound = await cluster.resume(resources, life)
     resources.use('pull', pull).start()
     // The skipped steps end before the node leaves.
@@ -167,10 +216,15 @@ export class Startup {
     for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
       await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
     if (this.#phase === 'serving') return bound
+    this.#beginFromCopy(error)
+    return bound
+  }
+
+  #beginFromCopy(error: unknown): void {
+    const { follower, clock, logger } = this.#deps
     this.#phase = 'serving'
     this.#resumedAtMs = clock.monotonic()
     logger.warn('started from the local copy', { position: follower.applied().position, error })
-    return bound
   }
 
   #findObstacle(): string | undefined {
@@ -183,8 +237,9 @@ export class Startup {
   }
 
   /** Never rejects. */
-  async #runSkipped({ checkSchema, onReturned, onOutdated }: StartSteps): Promise<void> {
-    const { cluster, follower, pull, logger } = this.#deps
+  async #runSkipped(steps: StartSteps): Promise<void> {
+    const { cluster, pull } = this.#deps
+    const { checkSchema, onOutdated } = steps
     try {
       if (checkSchema) await this.#repeat(checkSchema)
       const registered = cluster.registerAgain()
@@ -193,17 +248,27 @@ export class Startup {
       if (this.#phase === 'catching-up') {
         // Postgres may have lost the changes for which the node waits.
         this.#phase = 'reloading'
-        follower.reset('start')
-        await this.#repeat(() => follower.waitForPosition(0, retryMs))
+        await this.#reload()
         this.#phase = 'serving'
       }
       this.#requireRunning()
-      this.#resumedAtMs = undefined
-      logger.info('the start from the local copy is completed')
-      onReturned?.()
+      this.#complete(steps)
     } catch (error) {
       if (!this.#stopping.signal.aborted) onOutdated?.(error)
     }
+  }
+
+  /** @throws {StartInterrupted} */
+  #reload(): Promise<void> {
+    const { follower } = this.#deps
+    follower.reset('start')
+    return this.#repeat(() => follower.waitForPosition(0, retryMs))
+  }
+
+  #complete({ onReturned }: StartSteps): void {
+    this.#resumedAtMs = undefined
+    this.#deps.logger.info('the start from the local copy is completed')
+    onReturned?.()
   }
 
   /**

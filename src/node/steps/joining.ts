@@ -34,7 +34,7 @@ export async function joinCluster(launched: WithWorkers): Promise<Joined> {
     prepare: () => prepareDatastore(node),
     checkSchema: () => datastore.requireSchema(setup.plugins),
     onWaiting: (delay) => waitingRoom.wait(delay),
-    onLoadStalled: (error) => waitingRoom.waitForLoad(error),
+    onLoadStalled: (error, obstacle) => waitingRoom.waitForLoad(error, obstacle),
     onReturned: () => later.files?.follow(),
     onOutdated: (error) => life.fail(error),
   })

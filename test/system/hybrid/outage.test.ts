@@ -26,7 +26,9 @@ describe('a data plane with a local copy', () => {
     controlPlane = await far.planes.startControlPlane()
     dataPlane = await far.startDataPlane(controlPlane)
     await untilCurrent(controlPlane, 2)
-    const keyauth_credentials = ['unused', 'revoked', 'late', 'kept', 'cloned'].map((key) => ({ key }))
+    const keyauth_credentials = ['unused', 'revoked', 'late', 'kept', 'cloned', 'missed'].map((key) => ({
+      key,
+    }))
     await applyToAll(controlPlane, {
       services: [{ name: 'shop', url: far.upstreamUrl, routes: [{ paths: ['/'] }] }],
       plugins: [{ name: 'key-auth' }],
@@ -43,6 +45,18 @@ describe('a data plane with a local copy', () => {
     dataPlane.signal('SIGKILL')
     await dataPlane.revive()
     expect(dataPlane.output).to.include('the node serves from its local copy')
+  }
+
+  /** The delay of the link keeps the node from getting further before the link falls silent. */
+  async function launchUntilSilent(line: RegExp): Promise<void> {
+    const wire = far.wireOf(dataPlane)
+    wire.delayMs = 200
+    const launched = dataPlane.launch()
+    await Promise.race([launched, dataPlane.logged(line)])
+    wire.isolate()
+    wire.delayMs = 0
+    await launched
+    expect(dataPlane.output).to.match(line).and.include('the node serves from its local copy')
   }
 
   it('accepts an unused key and refuses a revoked one after a cut, a kill and a restart', async () => {
@@ -63,6 +77,44 @@ describe('a data plane with a local copy', () => {
     expect(await statuses('late', 'unused')).to.deep.equal([401, 200])
     await writeToAll(controlPlane, 'DELETE /consumers/ada/key-auth/unused')
     expect(await statuses('unused')).to.deep.equal([401])
+  })
+
+  it('serves if its link falls silent just after its registration, and after one more restart', async () => {
+    const wire = far.wireOf(dataPlane)
+    const name = await nameOf(dataPlane)
+    await untilResumable(dataPlane)
+    dataPlane.signal('SIGKILL')
+    await dataPlane.ended()
+    const { headers } = await controlPlane.askGateway('DELETE', '/consumers/ada/key-auth/missed')
+    expect(headers.get('x-troop-lagging')).to.equal(name)
+    await launchUntilSilent(/registered/)
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+    await killAndRestart()
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+
+    wire.mend()
+    await dataPlane.logged(/the start from the local copy is completed/)
+    await untilCurrent(controlPlane, 2)
+    expect(await statuses('kept', 'missed')).to.deep.equal([200, 401])
+    expect(await nameOf(dataPlane)).to.equal(name)
+  })
+
+  it('serves if it must load everything at its start, and its link falls silent then', async () => {
+    await untilResumable(dataPlane)
+    dataPlane.signal('SIGKILL')
+    await dataPlane.ended()
+    await far.planes.group.database.query(`
+      insert into gateway_consumers (id, created_at, updated_at, username)
+      select md5(n::text)::uuid, 0, 0, 'c' || n from generate_series(1, 4000) n`)
+    await launchUntilSilent(/too-big.*catalog loads/)
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+    await killAndRestart()
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
+
+    far.wireOf(dataPlane).mend()
+    await dataPlane.logged(/the start from the local copy is completed/)
+    await untilCurrent(controlPlane, 2)
+    expect(await statuses('kept', 'revoked')).to.deep.equal([200, 401])
   })
 
   it('stays counted while it is cut off and a machine from its image starts', async () => {

@@ -2,7 +2,13 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { unknownNodeWaitMs } from '../../../src/cluster/membership/roster.ts'
-import { FarPlanes, untilCurrent, writeToAll } from '../../support/node/far-planes.ts'
+import {
+  applyToAll,
+  FarPlanes,
+  untilCurrent,
+  untilResumable,
+  writeToAll,
+} from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -29,6 +35,54 @@ describe('hybrid mode at size', function () {
     await untilCurrent(controlPlane, dataPlanes + 1)
     await eventually(async () => expect(await connections()).to.equal(idle))
     await writeToAll(controlPlane, 'POST /consumers', { username: 'ada' })
+  })
+
+  it('fetches less than a twentieth of 10,000 entities when a data plane restarts', async function () {
+    far = await FarPlanes.make(this, 1)
+    await query(`
+      set local troop.bulk = on;
+      insert into gateway_services (id, created_at, updated_at, name, host, port, protocol, enabled)
+      values (md5('')::uuid, 0, 0, 'shop', '${far.network.here}', ${new URL(far.upstreamUrl).port}, 'http', true);
+      insert into gateway_routes (id, created_at, updated_at, name, paths, protocols, service)
+      select md5(n::text)::uuid, 0, 0, 'r' || n, jsonb_build_array('/r' || n || '/'), '["http"]', md5('')::uuid
+      from generate_series(1, 2000) n;
+      insert into gateway_consumers (id, created_at, updated_at, username)
+      select md5('c' || n)::uuid, 0, 0, 'c' || n from generate_series(1, 4000) n;
+      insert into gateway_keyauth_credentials (id, created_at, consumer, key)
+      select md5('k' || n)::uuid, 0, md5('c' || n)::uuid, 'k' || n from generate_series(1, 4000) n`)
+    const controlPlane = await far.planes.startControlPlane()
+    await applyToAll(controlPlane, { plugins: [{ name: 'key-auth' }] })
+    const dataPlane = await far.prepareDataPlane(controlPlane)
+    const wire = far.wireOf(dataPlane)
+    const status = async (key: string) => (await dataPlane.call(`/r2000/?apikey=${key}`)).status
+    const bytesOfStart = async () => {
+      const before = wire.bytes
+      await dataPlane.launch()
+      await dataPlane.logged(/key filter loaded/)
+      await dataPlane.logged(/local copy is complete/)
+      await untilResumable(dataPlane)
+      // A revalidation would begin within a second.
+      await systemClock.sleep(2000)
+      return wire.bytes - before
+    }
+
+    const fresh = await bytesOfStart()
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      dataPlane.signal(signal)
+      await dataPlane.ended()
+      const restart = await bytesOfStart()
+      console.log(`      ${fresh} bytes for a new data plane, ${restart} after ${signal}`)
+      expect(restart).to.be.below(fresh / 20)
+      expect([await status('k1'), await status('k4000'), await status('k0')]).to.deep.equal([200, 200, 401])
+    }
+
+    dataPlane.signal('SIGTERM')
+    await dataPlane.ended()
+    await writeToAll(controlPlane, 'DELETE /consumers/c1/key-auth/k1')
+    await writeToAll(controlPlane, 'POST /consumers/c1/key-auth', { key: 'k0' })
+    await dataPlane.launch()
+    expect([await status('k1'), await status('k0')]).to.deep.equal([401, 200])
+    expect(dataPlane.output).not.to.include('full reload')
   })
 
   it(`loads ${routes} routes over a slow link, while writes name the node and do not wait for it`, async function () {

@@ -121,6 +121,31 @@ describe('ReceiptKeeper', () => {
     expect(writes).to.deep.equal([])
   })
 
+  it('carries the lease over to a new registration, never extends it, and ends it in doubt', async () => {
+    position = receipt.registration.life - 1
+    const endsAfter = async (ms: number) => {
+      keeper.carryOver(addMs(readClocks(clock), ms))
+      return (await flush())?.leaseEndsAt
+    }
+    expect(await endsAfter(3_600_000)).to.equal(receipt.leaseEndsAt)
+    expect(await endsAfter(500)).to.equal(clock.now() + 500)
+    keeper.setLease(undefined)
+    expect((await flush())?.leaseEndsAt).to.equal(null)
+    expect(await endsAfter(500)).to.equal(null)
+  })
+
+  it('keeps a carried receipt while a new copy fills, and voids it before an acknowledgement', async () => {
+    keeper.carryOver(addMs(readClocks(clock), 500))
+    const carried = await flush()
+    copyId = undefined
+    position = 20
+    keeper.setLease(addMs(readClocks(clock), 60_000))
+    expect(await flush()).to.deep.equal(carried)
+    const covered = keeper.cover(20, 1000)
+    expect(await stateOf(covered)).to.equal('waits')
+    expect([await flush(), await covered]).to.deep.equal([undefined, true])
+  })
+
   it('does not trust the receipt of the last run, and lets concurrent changes share one flush', async () => {
     const first = keeper.cover(7, 1000)
     const later = [8, 9, 10].map((next) => {
