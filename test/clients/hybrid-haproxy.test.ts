@@ -81,7 +81,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
     let isDown = false
     let unanswered = 0
 
-    async function revoke(key: string, through: NodeProcess): Promise<void> {
+    async function revoke(key: string, through: NodeProcess, isRepeated = false): Promise<void> {
       const path = `/consumers/ada/key-auth/${key}`
       const answer = await through.askGateway('DELETE', path).catch((error) => {
         if (!isDown) throw error
@@ -89,8 +89,10 @@ describe('data planes that reach their control planes through HAProxy', () => {
       // The outcome of this write is unknown, so its caller has to repeat it.
       if (!answer) {
         unanswered++
-        return revoke(key, survivor)
+        return revoke(key, survivor, true)
       }
+      // The first attempt was committed. No answer has confirmed it, so only the end of the test checks this key.
+      if (isRepeated && answer.status === 404) return
       expect(answer.status, answer.text).to.equal(204)
       answers.push(answer)
       for (const name of await accepting(key))
