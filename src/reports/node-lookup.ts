@@ -1,4 +1,5 @@
 // Finds the nodes that a person or a script means, for `troop cluster force-leave` and the Admin API.
+import { hostOf } from '../base/node-name.ts'
 
 export interface ListedNode {
   /** `<host>_<address>_<id>`, or `<host>_data-plane_<id>`. */
@@ -17,7 +18,7 @@ export function findNodes(nodes: readonly ListedNode[], text: string): readonly 
   if (named.length > 0) return named
   return withoutLeft(
     nodes.filter(({ name, address }) => {
-      const host = name.replace(/_[^_]*_[^_]*$/, '')
+      const host = hostOf(name)
       if (text.length > host.length && name.startsWith(text)) return true
       return [host.toLowerCase(), address, address.replace(/:\d+$/, '')].includes(text.toLowerCase())
     }),

@@ -91,7 +91,7 @@ describe('data planes that reach their control planes through HAProxy', () => {
         unanswered++
         return revoke(key, survivor, true)
       }
-      // The first attempt was committed. No answer has confirmed it, so only the end of the test checks this key.
+      // The first attempt was committed without an answer, so only the end of the test checks this key.
       if (isRepeated && answer.status === 404) return
       expect(answer.status, answer.text).to.equal(204)
       answers.push(answer)

@@ -4,12 +4,12 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isLoopback, parseAddress } from '../../base/net/address.ts'
+import { hostOf, lineageOf } from '../../base/node-name.ts'
 import type { Position } from '../../base/stamp.ts'
 import { DatastoreAway, DatastoreError } from '../../datastore/postgres/errors.ts'
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
 import { isDataPlane, isInMesh } from './member.ts'
-import { hostOf, lineageOf } from './node-name.ts'
 import type {
   ActiveRegistration,
   NodeIdentity,

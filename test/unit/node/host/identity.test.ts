@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { lineageOf } from '../../../../src/cluster/membership/node-name.ts'
+import { lineageOf } from '../../../../src/base/node-name.ts'
 import { readOwnName, rename } from '../../../../src/node/host/identity.ts'
 
 describe('the name of a node', () => {
