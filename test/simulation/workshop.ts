@@ -29,7 +29,13 @@ export class Workshop {
   static async open(seedsMax: number): Promise<Workshop> {
     const dir = await mkdtemp(join(tmpdir(), 'troop-mutants-'))
     const workshop = new Workshop(dir, seedsMax)
-    for (const path of ['package.json', 'src', 'migrations', 'test/simulation']) {
+    for (const path of [
+      'package.json',
+      'src',
+      'migrations',
+      'test/simulation',
+      'test/support/unguarded.ts',
+    ]) {
       await mkdir(dirname(join(dir, path)), { recursive: true })
       await cp(join(root, path), join(dir, path), { recursive: true })
     }
