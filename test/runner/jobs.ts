@@ -78,8 +78,8 @@ export function uses({ files }: Pick<Job, 'files'>, module: string): boolean {
   return files.some((file) => readFileSync(join(root, file), 'utf8').includes(`/support/${module}'`))
 }
 
-function rankOf({ files, tests }: Job): number {
-  if (files.length > 1 || tests !== 'all') return longest.length
+function rankOf({ files }: Job): number {
+  if (files.length > 1) return longest.length
   return longest.includes(String(files[0])) ? longest.indexOf(String(files[0])) : longest.length + 1
 }
 
@@ -107,7 +107,7 @@ function usesSharedGroup(file: string): boolean {
 }
 
 /**
- * Returns the everyday tests that `.ci/release` repeats on a newer Node, whose parser and private parts may
+ * Returns the tests that `.ci/release` repeats on a newer Node, whose parser and private parts may
  * differ (src/base/node-internals/DESIGN.md).
  */
 function protocolJobs(): Job[] {
@@ -116,7 +116,7 @@ function protocolJobs(): Job[] {
     'test/integration/base/{node-internals,standard-stream}.test.ts',
     'test/unit/base/node-internals/*.test.ts',
   ].flatMap(testsOf)
-  return deal(files, 3).map((files) => ({ files, tests: 'untagged' }))
+  return deal(files, 3).map((files) => ({ files, tests: 'all' }))
 }
 
 /**
