@@ -28,7 +28,7 @@ describe('ending requests on all nodes', () => {
         connections: 6,
         applied: 1,
         nodes: 4,
-        lagging: ['hanging', 'old', 'silent'],
+        lagging: ['silent', 'old', 'hanging'],
       },
     )
   })
