@@ -108,7 +108,7 @@ export class ClusterQuery {
     if (!isReport) await roster.refresh(limitMs)
     const names = answeringFirst(
       nodes().map(({ name }) => name),
-      (name) => name === this.#deps.self() || roster.mayAnswer(name),
+      (name) => roster.answers(name),
     )
     const replies = names.map(async (name) => [name, await (asked.get(name) ?? askOne(name))] as const)
     return new Map(await Promise.all(replies))

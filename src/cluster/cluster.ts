@@ -187,6 +187,7 @@ export class Cluster {
       peer: (name) => peers.peer(name),
       connectedNames: () => peers.connectedNames(),
       mayAcknowledge: (name) => this.#roster.mayAnswer(name),
+      answers: (name) => this.#roster.answers(name),
       self: () => ({ name: this.name, life: this.#heartbeat?.life ?? 0 }),
       onAcknowledged: (name, position) => this.arrivals.onAcknowledged(position, name),
       clock,

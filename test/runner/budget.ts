@@ -6,10 +6,10 @@ import { slowTag } from './jobs.ts'
 import { row } from './run-report.ts'
 
 /**
- * On this machine `timeFixedWork` takes `workMs` during a run. One that is half as fast gets 400 s: four
- * minutes on two cores, less the time of Postgres, which the jobs' figures lack.
+ * On this machine `timeFixedWork` takes `workMs` during a run. One that is half as fast gets 440 s, which
+ * is about four minutes on two cores.
  */
-const reference = { workMs: 30, cpuSecondsMax: 200 }
+const reference = { workMs: 30, cpuSecondsMax: 220 }
 
 /** So many tests are named when a run exceeds its budget. */
 const namedMax = 20

@@ -17,7 +17,7 @@ export interface DeliveryReport {
   /** Number of nodes that have the change, with this one. */
   readonly applied: number
   readonly of: number
-  /** Lists the nodes that have not acknowledged the change: those that may answer, then the others. */
+  /** Lists the nodes that have not acknowledged the change: those that answer, then the others. */
   readonly lagging: readonly string[]
 }
 
@@ -68,16 +68,16 @@ export class Acknowledgements {
     return [...this.#missing.keys()].sort()
   }
 
-  report(mayAnswer: (name: string) => boolean): DeliveryReport {
-    const lagging = answeringFirst(this.missing, mayAnswer)
+  report(answers: (name: string) => boolean): DeliveryReport {
+    const lagging = answeringFirst(this.missing, answers)
     return { applied: this.#count - lagging.length, of: this.#count, lagging }
   }
 }
 
 /** Keeps the order within each of the two groups. */
-export function answeringFirst(names: readonly string[], mayAnswer: (name: string) => boolean): string[] {
+export function answeringFirst(names: readonly string[], answers: (name: string) => boolean): string[] {
   const { answering = [], failed = [] } = Object.groupBy(names, (name) =>
-    mayAnswer(name) ? 'answering' : 'failed',
+    answers(name) ? 'answering' : 'failed',
   )
   return [...answering, ...failed]
 }

@@ -40,6 +40,8 @@ export interface ChangePusherDeps {
   readonly connectedNames: () => readonly string[]
   /** Returns false for failed, left and unknown nodes. Writes do not wait for them. */
   readonly mayAcknowledge: (name: string) => boolean
+  /** Returns true for the nodes that are known to run. A report names them first. */
+  readonly answers: (name: string) => boolean
   readonly self: () => Pick<Recipient, 'name' | 'life'>
   readonly onAcknowledged?: (name: string, position: Position) => void
   readonly clock: Clock
@@ -126,7 +128,7 @@ export class ChangePusher {
     }
     if (receipts && limitMs === 0) await waitAtMost(clock, ownReceiptMs, own)
     if (limitMs > 0) this.#counts.add('missed', acknowledgements.missing.length)
-    return acknowledgements.report((name) => name === self().name || mayAcknowledge(name))
+    return acknowledgements.report(this.#deps.answers)
   }
 
   /**

@@ -64,6 +64,12 @@ export class Roster {
     return this.#deps.uptimeMs() < unknownNodeWaitMs
   }
 
+  /** Like `mayAnswer`, but an unknown node gets no benefit of the doubt. */
+  answers(name: string): boolean {
+    const status = this.#deps.statusOf(name)
+    return status === 'alive' || status === 'leaving' || name === this.#deps.self()
+  }
+
   /** Returns this node, the registered ones, and members whose registration is not known yet. */
   list(): PeerAddress[] {
     const nodes = new Map<string, PeerAddress>()
@@ -110,7 +116,7 @@ export class Roster {
 
   /** @throws {DatastoreAway} {DatastoreError} */
   async readFailed(): Promise<FailedNodes> {
-    const failed = (await this.#readOthers()).filter(({ name }) => !this.mayAnswer(name))
+    const failed = (await this.#readOthers()).filter(({ name }) => !this.answers(name))
     const namesOf = (isBeating: boolean) =>
       failed.filter(({ silentMs }) => silentMs < freshHeartbeatMs === isBeating).map(({ name }) => name)
     return { silent: namesOf(false).sort(), beating: namesOf(true).sort() }

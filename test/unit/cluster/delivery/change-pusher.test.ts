@@ -30,6 +30,7 @@ describe('the change pusher', () => {
     }
     const push = new ChangePusher({
       receipts: undefined,
+      answers: () => true,
       applier: {
         settle: () => undefined,
         offer: () => 'applied',
