@@ -1,5 +1,6 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
 import { describeDifference } from '../src/cli/cluster/access-differences.ts'
+import { describeUnable } from '../src/cli/cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
@@ -65,6 +66,7 @@ export class Status extends TroopCommand {
     if (fault) this.printer.line('warn', fault.message, fault.hint === undefined ? [] : [fault.hint])
     for (const problem of problems)
       this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
+    for (const sentence of describeUnable(status.unableNodes ?? [])) this.printer.line('warn', sentence)
     for (const difference of accessDifferences) this.printer.line('warn', describeDifference(difference))
     if (sameAddress)
       this.printer.line(

@@ -41,6 +41,7 @@ import * as users from './gateway/0025_users.ts'
 import * as keyring from './gateway/0026_keyring.ts'
 import * as fileVaults from './gateway/0027_file_vaults.ts'
 import * as dataPlanes from './gateway/0028_data_planes.ts'
+import * as nodeAnnouncements from './gateway/0029_node_announcements.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -94,4 +95,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0026_keyring': keyring,
   '0027_file_vaults': fileVaults,
   '0028_data_planes': dataPlanes,
+  '0029_node_announcements': nodeAnnouncements,
 }

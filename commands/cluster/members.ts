@@ -1,12 +1,13 @@
 import { Flags } from '@oclif/core'
 import { systemClock } from '../../src/base/clock.ts'
+import { describeUnable } from '../../src/cli/cluster/convergence.ts'
 import { MemberDiff, memberLines, memberReport } from '../../src/cli/cluster/member-list.ts'
 import { untilInterrupted } from '../../src/cli/interrupt.ts'
 import { LiveLines } from '../../src/cli/live-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { widthOf } from '../../src/cli/wrap.ts'
 import type { ControlClient } from '../../src/node/control/control.ts'
-import type { MemberPosition } from '../../src/reports/node-reports.ts'
+import { findUnable, type MemberPosition } from '../../src/reports/node-reports.ts'
 
 /** Refresh interval of `--watch`. */
 const watchIntervalMs = 1000
@@ -43,8 +44,11 @@ export class ClusterMembers extends TroopCommand {
     const listed = inState(members, wanted)
     if (flags['exit-code'] && members.some(({ status }) => status !== 'alive' && status !== 'left'))
       process.exitCode = notAliveCode
-    if (flags.json) this.printJson(listed)
-    else this.printLines(this.#lines(listed))
+    if (flags.json) return this.printJson(listed)
+    this.printLines(this.#lines(listed))
+    // The report for a terminal has these sentences already.
+    if (!process.stdout.isTTY)
+      for (const sentence of describeUnable(findUnable(listed))) this.printer.line('warn', sentence)
   }
 
   async #watch(client: ControlClient, wanted: string | undefined, signal: AbortSignal): Promise<void> {

@@ -42,6 +42,7 @@ import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
 import { NeedsPostgres, TransportStopped } from './errors.ts'
+import { Announcer } from './membership/announcer.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { type Excluded, Exclusion } from './membership/exclusion.ts'
 import { JoinBatcher } from './membership/join-batcher.ts'
@@ -128,6 +129,7 @@ export class Cluster {
   readonly log: PeerLog
   readonly propagation: DeliveryTimes
   readonly announcedPushes: AnnouncedPushes
+  readonly announcer: Announcer
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   /** Workers refuse requests after this deadline: by `staleness`, or while the node is `excluded`. */
   readonly deadline: SharedArrayBuffer
@@ -181,6 +183,8 @@ export class Cluster {
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
     this.propagation = new DeliveryTimes(clock)
     this.announcedPushes = new AnnouncedPushes(clock)
+    const registration = () => this.#heartbeat?.registration
+    this.announcer = new Announcer({ registry, registration, isAway, clock, logger })
     this.#pusher = new ChangePusher({
       applier,
       receipts: options.receipts,
@@ -657,6 +661,7 @@ export class Cluster {
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
           this.#peers.onHeartbeat(result)
+          this.announcer.onHeartbeat(result.state)
         },
       },
       registration,

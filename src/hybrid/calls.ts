@@ -81,6 +81,7 @@ export const calls = {
   'node.row': z.tuple([nodeName]),
   'node.require-writable': z.tuple([]),
   'node.heartbeat': z.tuple([nodeName, position, position]),
+  'node.announce': z.tuple([nodeName, position, z.object({ proxies: z.boolean(), plugins: texts })]),
   'node.register': z.tuple([identity, position.nullable()]),
   'node.restore': z.tuple([identity, position]),
   'node.leave': z.tuple([nodeName, position, z.enum(['leaving', 'left'])]),

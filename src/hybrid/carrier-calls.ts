@@ -214,6 +214,7 @@ function answersOf(deps: CarrierCallsDeps) {
       const { head, state, now, credentials } = await read(() => registry.heartbeat(name, life, applied))
       return { head, state, now, cluster: credentials?.id ?? null }
     },
+    'node.announce': (...args) => read(() => registry.announce(...args)),
     'node.register': (node, replaced) => write(() => registry.register(node, replaced ?? undefined)),
     'node.restore': (node, life) => write(() => registry.restore(node, life)),
     'node.leave': (name, life, status) => write(() => registry.leave(name, life, status)),

@@ -106,6 +106,7 @@ export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): Ow
       const { cluster: id, ...result } = await calls.call('node.heartbeat', [name, life, applied])
       return { ...result, credentials: id === null ? null : { id, secret: '' }, instance: '' }
     },
+    announce: (...args) => calls.call('node.announce', args),
     leave: (name, life, status) => calls.call('node.leave', [name, life, status]),
     forceLeave: (name) => calls.call('node.force-leave', [name]),
     rows: async () => calls.call('node.row', [await ownName()]),

@@ -2,6 +2,12 @@
 import { z } from 'zod'
 import { copyState } from './copy-state.ts'
 
+const closedRows = z.object({ rows: z.int(), missingPlugins: z.array(z.string()).readonly() })
+
+/** A node that has the configuration, and cannot run all of it. */
+export const unableNode = closedRows.extend({ name: z.string() })
+export type UnableNode = z.infer<typeof unableNode>
+
 export const nodeLoad = z.object({
   /** Null without an Admin API that other machines can reach. */
   adminUrl: z.string().nullable(),
@@ -11,6 +17,8 @@ export const nodeLoad = z.object({
   /** Counts of the last 5 minutes. */
   requests: z.int(),
   errors: z.int(),
+  /** Missing unless the node takes traffic and has stored rows that it cannot run. */
+  closed: closedRows.exactOptional(),
 })
 export type NodeLoad = z.infer<typeof nodeLoad>
 
@@ -40,6 +48,10 @@ const memberPosition = z.object({
   copy: copyState.exactOptional(),
 })
 export type MemberPosition = z.infer<typeof memberPosition>
+
+export function findUnable(members: readonly Pick<MemberPosition, 'name' | 'load'>[]): UnableNode[] {
+  return members.flatMap(({ name, load }) => (load?.closed ? { name, ...load.closed } : []))
+}
 
 /** Nodes confirm their state about once per second, by the datastore or by a member that reaches it. */
 const confirmedWithinMs = 3000

@@ -1,4 +1,5 @@
 // Admin API options without a node: a cluster without other members and an empty log.
+
 import type { GatewayAdminOptions } from '../admin/kong3/admin.ts'
 import type { PluginRoute } from '../admin/kong3/routes/plugin-routes.ts'
 import type { LogView } from '../admin/server/log-view.ts'
@@ -9,6 +10,7 @@ import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
 import { SharedCache, sharedCacheBuffer } from '../base/threads/shared-cache.ts'
 import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
+import { uncheckedAbilities } from '../model/row-needs.ts'
 import { PluginHosts, pluginAnswers } from '../node/admin/plugin-hosts.ts'
 import type { AdminHost } from '../plugins/api/admin.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
@@ -82,6 +84,7 @@ export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams
   Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'pluginRoutes' | 'rowSearch'> = {
   log: emptyLog,
   plugins: [],
+  abilities: uncheckedAbilities,
   publish: async () => ({ applied: 1, of: 1, lagging: [] }),
   ackTimeoutMs: 1000,
   cluster: emptyCluster,

@@ -458,6 +458,8 @@ export class SimulatedRegistry implements Registry {
 
   async settle(): Promise<void> {}
 
+  async announce(): Promise<void> {}
+
   async separate(): Promise<boolean> {
     return false
   }

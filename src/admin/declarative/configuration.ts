@@ -11,6 +11,7 @@ import { isStorable } from '../../base/text.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../../datastore/rows/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
 import type { ModelContext } from '../../model/model.ts'
+import { type NodeAbilities, needsOf, PluginUnavailable } from '../../model/row-needs.ts'
 import type { Entity } from '../../model/schema.ts'
 import { configuredKinds, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -52,6 +53,7 @@ import { placeOf } from './yaml/source-locations.ts'
 export interface ConfigurationOptions extends ModelContext {
   readonly store: Store
   readonly random: Random
+  readonly abilities: Pick<NodeAbilities, 'findUnmet'>
   readonly apis?: ApiSource
   readonly undoPlanner?: UndoPlanning | undefined
   readonly rewind?: Rewind
@@ -233,7 +235,8 @@ export class GatewayConfiguration {
     const plan = await undoPlanner.plan(request, snapshot)
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
-    const made = { ...plan, position: snapshot.position, describe: reportMaskedChange }
+    const warnings = [...plan.warnings, ...(await this.#findUnmet(plan.changes))]
+    const made = { ...plan, warnings, position: snapshot.position, describe: reportMaskedChange }
     if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
@@ -352,6 +355,10 @@ export class GatewayConfiguration {
     }
     const conflicts = plan.conflicts.map((conflict) => conflictFault(conflict, first?.name ?? ''))
     if (conflicts.length > 0) return conflicts.map((fault) => errorOf(fault.toJSON()))
+    const unmet = at === undefined ? await this.#findUnmet(plan.changes, isMasked) : []
+    const unavailable = unmet.filter(({ code }) => code === 'plugin-unavailable')
+    if (unavailable.length > 0 && !isImport)
+      return unavailable.map((error) => ({ ...error, hint: PluginUnavailable.hint }))
     const slow = errorOf({
       code: 'secrets-hashed',
       message: `it takes ${seconds} s to compare or hash ${compared} passwords`,
@@ -365,7 +372,7 @@ export class GatewayConfiguration {
       ...(tags.length > 0 ? describeOutsideRoutes(plan, checks.rows, model) : []),
       ...describeLostExpiries(plan.changes, clock.now()),
     ]
-    const told = warnings.map((fault) => errorOf(fault.toJSON()))
+    const told = [...unmet, ...warnings.map((fault) => errorOf(fault.toJSON()))]
     if (compared > 0 && seconds > 0) told.push(slow)
     if (isEmpty && !created) told.push(noEntities(first?.name))
     if (masked > 0) told.push(notCompared(masked))
@@ -376,6 +383,15 @@ export class GatewayConfiguration {
       warnings: told,
       ...(request.list_routes && { routes: touchedRoutes(plan) }),
     }
+  }
+
+  /** @param isMasked  true for a token that can only read, which must not learn which secrets nodes have */
+  async #findUnmet(changes: readonly Change[], isMasked = false): Promise<ReportedError[]> {
+    const rows = changes.flatMap(({ kind, action: operation, after: row }) =>
+      row ? { entity: this.#tableOf(kind).name, operation, row } : [],
+    )
+    const needs = { ...needsOf(rows), ...(isMasked && { references: [] }) }
+    return (await this.#options.abilities.findUnmet(needs)).map(errorOf)
   }
 
   /** @param at  the past moment to read; undefined for the present */

@@ -1,12 +1,12 @@
 // Request handlers for lists of rows, and for one row.
 
 import type { RouterContext } from '@koa/router'
-import { withTimeout } from '../../base/clock.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Filter, RowSearch, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
 import { describeWarning, type Warning } from '../../model/checks/warnings.ts'
 import { type ErrorResponse, invalidOption } from '../../model/errors.ts'
 import type { ModelContext } from '../../model/model.ts'
+import { describeUnmet, type NodeAbilities, needsOf } from '../../model/row-needs.ts'
 import type { Entity } from '../../model/schema.ts'
 import { gatewayTables, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -18,7 +18,7 @@ import { send } from '../server/reply.ts'
 import { actorOf } from '../server/request.ts'
 import { hasRight, isReader } from '../server/rights.ts'
 import type { ActivityView } from '../server/routes/activity.ts'
-import { sendWarnings } from '../server/warning-header.ts'
+import { checkCommitted, sendWarnings } from '../server/warning-header.ts'
 import { onlyConsumerRows, rightToWrite } from './consumer-rows.ts'
 import { EntityReader, type EntityScope, keyField } from './entity-reader.ts'
 import { EntityWriter, type Input } from './entity-writer.ts'
@@ -31,15 +31,13 @@ import { findWriteWarnings } from './write-warnings.ts'
 
 export interface EntityApiOptions extends DeliveryOptions, ModelContext {
   readonly store: Store
+  readonly abilities: NodeAbilities
   readonly rowSearch: RowSearch
   readonly activity: Pick<ActivityView, 'routeTraffic'>
 }
 
 /** Each key adds a condition to a query. */
 const keysAtOnce = 200
-
-/** The checks take milliseconds, unless Postgres hangs or has no free connection. */
-const warningsWaitMs = 1000
 
 /** A consumer group goes with its memberships, which can be too many for the usual time of a statement. */
 const largeDeletion = { isBulk: true, timeoutMs: 60_000 }
@@ -187,7 +185,7 @@ export class EntityApi {
    * @param entity  what the body describes
    */
   async write(ctx: RouterContext, status: number, entity: Entity, work: Work): Promise<void> {
-    const { store, model } = this.#options
+    const { store, model, abilities } = this.#options
     const given = status === 204 ? { input: {}, isForm: false } : await readInput(ctx)
     const body = { ...given, hashes: await model.secrets.hashInput(entity, given.input) }
     let shown: Row | null = null
@@ -202,7 +200,8 @@ export class EntityApi {
     }
     const cascades =
       ctx.method === 'DELETE' && model.entities.values().some(({ needs }) => needs === entity.name)
-    const options = { subject: subjectOf(ctx, given.input), ...(cascades && largeDeletion) }
+    const guard = await abilities.guardWrite(tableOf(entity))
+    const options = { subject: subjectOf(ctx, given.input), ...guard, ...(cascades && largeDeletion) }
     const run = () => store.write(actorOf(ctx), transact, options)
     // A request to another path may have made the row since this one looked for it.
     const written = await run().catch((error) => {
@@ -210,7 +209,7 @@ export class EntityApi {
       throw error
     })
     const [, ofEntity] = await Promise.all([deliver(ctx, written, this.#options), this.#warnOf(written)])
-    sendWarnings(ctx, [...warnings, ...ofEntity].map(describeWarning), this.#options.logger)
+    sendWarnings(ctx, [...warnings.map(describeWarning), ...ofEntity], this.#options.logger)
     if (shown === null) {
       ctx.status = status
       return
@@ -219,14 +218,13 @@ export class EntityApi {
     send(ctx, status, shown)
   }
 
-  /** The write is committed, so a failed check must neither hold its response back nor make it an error. */
-  #warnOf({ rows }: WriteResult): Promise<readonly Warning[]> {
-    const { store, model, logger, clock } = this.#options
-    const late = () => new Error(`no result within ${warningsWaitMs} ms`)
-    return withTimeout(clock, warningsWaitMs, findWriteWarnings(rows, store, model), late).catch((error) => {
-      logger.warn('a committed write was not checked for warnings', { error })
-      return []
-    })
+  async #warnOf({ rows }: WriteResult): Promise<readonly string[]> {
+    const { store, model, abilities } = this.#options
+    const [unmet, ofEntity] = await Promise.all([
+      checkCommitted(abilities.findUnmet(needsOf(rows)), this.#options),
+      checkCommitted(findWriteWarnings(rows, store, model), this.#options),
+    ])
+    return [...unmet.map(describeUnmet), ...ofEntity.map(describeWarning)]
   }
 }
 

@@ -83,6 +83,7 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   'already-exists': (violation: Violation) => ({ status: 409, body: blame(violation) }),
   'does-not-exist': (violation: Violation) => ({ status: 404, body: blame(violation) }),
   'nodes-too-old': withHint(409),
+  'plugin-unavailable': withHint(409),
   'activation-refused': withHint(409),
   'sealed-input': withHint(400),
   'row-unopened': withHint(409),

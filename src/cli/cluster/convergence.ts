@@ -1,6 +1,8 @@
 // Whether all nodes serve the newest configuration, in one sentence.
+
+import { escapeControls } from '../../base/text.ts'
 import { findNodes, type ListedNode, withoutLeft } from '../../reports/node-lookup.ts'
-import type { MemberPosition } from '../../reports/node-reports.ts'
+import { findUnable, type MemberPosition, type UnableNode } from '../../reports/node-reports.ts'
 import { agoCell } from '../cells.ts'
 import { describeFreshness } from '../copy-words.ts'
 
@@ -8,7 +10,7 @@ export interface Agreement {
   readonly sentence: string
   /** Nodes that have failed or lack changes. */
   readonly others: readonly MemberPosition[]
-  /** True if the sentence warns of nodes that cannot confirm their state, or of their local copies. */
+  /** True if the sentence warns of nodes that cannot confirm their state or run a row, or of copies. */
   readonly hasWarnings: boolean
 }
 
@@ -29,9 +31,21 @@ export function agreementOf(members: readonly MemberPosition[]): Agreement {
     .map((member) => `${names.get(member.name)} ${stateOf(member, isBeyondLog(member))}`)
   if (others.length > namedMax) states.push(`and ${others.length - namedMax} more`)
   const count = `${present.length - others.length} of ${present.length} nodes agree.`
-  const warnings = warningsOf(present, [...unconfirmed], names)
+  const warnings = [...warningsOf(present, [...unconfirmed], names), ...describeUnable(findUnable(members))]
   const sentences = [count, ...(states.length > 0 ? [`${states.join(', ')}.`] : []), ...warnings]
   return { sentence: sentences.join(' '), others, hasWarnings: warnings.length > 0 }
+}
+
+/** Returns one sentence for all nodes that lack the same plugins. */
+export function describeUnable(unable: readonly UnableNode[]): string[] {
+  const byCause = Map.groupBy(unable, ({ missingPlugins }) => missingPlugins.toSorted().join(', '))
+  return [...byCause].map(([plugins, nodes]) => {
+    const named = nodes.slice(0, namedMax).map(({ name }) => shortNodeName(name))
+    const subject = `${named.join(', ')}${nodes.length > namedMax ? ` and ${nodes.length - namedMax} more` : ''}`
+    return plugins
+      ? `Requests get 503 on ${subject} for lack of a plugin: ${escapeControls(plugins)}.`
+      : `Some entities cannot run on ${subject}; "troop status" there names them.`
+  })
 }
 
 /** The member answers and is not behind the others, but the datastore may have newer changes. */

@@ -6,7 +6,15 @@ import { isSealed, openLiveRow } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
-import type { Credentials, HeartbeatResult, NodeIdentity, RegisteredNode, Registry } from './registry.ts'
+import type {
+  Announcement,
+  Credentials,
+  HeartbeatResult,
+  NodeIdentity,
+  ProxyingNode,
+  RegisteredNode,
+  Registry,
+} from './registry.ts'
 
 /** Actor of registration events. */
 const actor = 'cluster'
@@ -66,6 +74,23 @@ export class PostgresRegistry implements Registry {
     const [row] = (await query.execute(this.#database.urgent)).rows
     if (!row) throw new DatastoreError('the log is empty: its genesis event is missing')
     return { ...row, credentials: this.#open(row.credentials) }
+  }
+
+  /** A node that goes back to 0.5.0 leaves the column as it is, so the announcement names its version. */
+  async announce(name: string, life: Position, announcement: Announcement): Promise<void> {
+    await sql`
+      update nodes set announcement = ${JSON.stringify(announcement)}::jsonb || jsonb_build_object('version', version)
+      where name = ${name} and life = ${life}`.execute(this.#database.primary)
+  }
+
+  /** Returns the registered nodes that may take traffic, failed ones included. */
+  async readProxying(): Promise<readonly ProxyingNode[]> {
+    const query = sql<ProxyingNode>`
+      select name, announced -> 'plugins' as plugins
+      from nodes left join lateral (select announcement) valid (announced) on announced ->> 'version' = version
+      where status <> 'left' and not ${expired} and announced -> 'proxies' is distinct from 'false'
+      order by name`
+    return (await query.execute(this.#database.primary)).rows
   }
 
   async leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void> {

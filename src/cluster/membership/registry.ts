@@ -35,6 +35,19 @@ export interface RegisteredNode {
   readonly refusesAfterMs: number | null
 }
 
+/** Tells writers which rows a node can run. Stored and sent: members may only be added. */
+export interface Announcement {
+  readonly proxies: boolean
+  /** The names of its custom plugins. */
+  readonly plugins: string[]
+}
+
+export interface ProxyingNode {
+  readonly name: string
+  /** Null if the node has announced nothing. It then counts as able to run every plugin. */
+  readonly plugins: readonly string[] | null
+}
+
 /** Authenticates nodes of one datastore to each other. */
 export interface Credentials {
   readonly id: string
@@ -97,6 +110,8 @@ export interface Registry {
   restore(node: NodeIdentity, life: Position): Promise<boolean>
   /** Updates the row, and reads the head of the log in the same statement. */
   heartbeat(name: string, life: Position, applied: Position): Promise<HeartbeatResult>
+  /** Appends no event. Does nothing if the generation has ended. */
+  announce(name: string, life: Position, announcement: Announcement): Promise<void>
   /** Records a voluntary leave. Does nothing if the generation has ended. */
   leave(name: string, life: Position, status: 'leaving' | 'left'): Promise<void>
   /**
@@ -133,5 +148,5 @@ export interface Registry {
  */
 export type OwnRegistry = Pick<
   Registry,
-  'requireWritable' | 'register' | 'restore' | 'heartbeat' | 'leave' | 'forceLeave' | 'rows'
+  'requireWritable' | 'register' | 'restore' | 'heartbeat' | 'announce' | 'leave' | 'forceLeave' | 'rows'
 >

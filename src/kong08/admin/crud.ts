@@ -12,13 +12,15 @@ import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf, addressOf, parametersOf } from '../../admin/server/request.ts'
 import { isReader, notBySecret } from '../../admin/server/rights.ts'
-import { sendWarnings } from '../../admin/server/warning-header.ts'
+import { checkCommitted, sendWarnings } from '../../admin/server/warning-header.ts'
+import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { refuseSealed } from '../../base/sealed-row.ts'
 import { isStorable } from '../../base/text.ts'
-import type { Filter, Store, WriteResult } from '../../datastore/rows/store.ts'
+import type { Filter, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
+import { describeUnmet, type NodeAbilities, needsOf } from '../../model/row-needs.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
 import { SecretHasher } from '../../model/secrets/secret-hasher.ts'
 import type { Table, TableField, TableFields } from '../../model/tables/define.ts'
@@ -27,6 +29,7 @@ import { holdsSecret } from '../../model/tables/masks.ts'
 import { isUuid, notUuid } from '../../model/tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../model/tables/validate.ts'
 import { api } from '../entities/api.ts'
+import { plugin } from '../entities/plugin.ts'
 import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
 import { nextUrl, parseListing } from './listing.ts'
 import { warnOfOtherApi } from './other-api.ts'
@@ -44,6 +47,8 @@ export interface Collection {
 
 export interface CrudOptions extends DeliveryOptions {
   readonly store: Store
+  readonly abilities: NodeAbilities
+  readonly clock: Clock
   readonly random: Random
   /** Returns true if the gateway has routes and no APIs. Default: false. */
   readonly hasOnlyRoutes?: () => boolean
@@ -68,7 +73,7 @@ export interface Crud {
 }
 
 export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
-  const { store, random } = options
+  const { store, abilities, random } = options
   const hasher = new SecretHasher(random, sealsAtOnce)
 
   const show = (ctx: RouterContext, entity: Table, row: Row): JsonObject => {
@@ -89,8 +94,14 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     return applySeals(row, seals, current)
   }
 
+  const write = async (
+    ctx: RouterContext,
+    entity: Table,
+    work: (rows: StoreTransaction) => Promise<unknown>,
+  ) => store.write(actorOf(ctx), work, await abilities.guardWrite(entity))
+
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
-    store.write(actorOf(ctx), (rows) => rows.insert(entity, row))
+    write(ctx, entity, (rows) => rows.insert(entity, row))
 
   /** Retries the update if a concurrent PUT has inserted the row in between. */
   const replaceOrInsert = async (ctx: RouterContext, collection: Collection, given: Draft) => {
@@ -100,7 +111,8 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       checkIfMatch(ctx, toReply(collection.entity, current))
       return check(collection, given, { mode: 'replace', current })
     }
-    const replace = () => store.write(actorOf(ctx), (rows) => rows.update(collection.entity, where, revise))
+    const replace = () =>
+      write(ctx, collection.entity, (rows) => rows.update(collection.entity, where, revise))
     const replaced = await replace()
     if (replaced.rows.length > 0) return replaced
     checkIfMatch(ctx, null)
@@ -126,7 +138,8 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     if (operation === 'delete') ctx.status = 204
     else {
       const { fields } = shapeOf?.(row) ?? entity
-      sendWarnings(ctx, findWarnings(fields, row), options.logger)
+      const unmet = await checkCommitted(abilities.findUnmet(needsOf(written.rows, plugin.name)), options)
+      sendWarnings(ctx, [...unmet.map(describeUnmet), ...findWarnings(fields, row)], options.logger)
       const shown = toReply(entity, row)
       ctx.set('ETag', entityTag(shown))
       send(ctx, operation === 'create' ? 201 : 200, shown)
@@ -177,7 +190,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
         return check(collection, given, { mode: 'patch', current })
       }
       const found = { ...where, ...scope }
-      const written = await store.write(actorOf(ctx), (rows) => rows.update(entity, found, revise))
+      const written = await write(ctx, entity, (rows) => rows.update(entity, found, revise))
       await respond(ctx, collection, written)
     },
 

@@ -389,7 +389,13 @@ function observedStore(
     distinct: (entity, column) => store.distinct(entity, column),
     async write(actor, work, options) {
       const sentAt = observer.applied()
-      const written = await store.write(actor, work, { ...options, beforeCommit })
+      const written = await store.write(actor, work, {
+        ...options,
+        beforeCommit(rows) {
+          options?.beforeCommit?.(rows)
+          beforeCommit(rows)
+        },
+      })
       observer.checkHead(sentAt, written.stamp, 'write')
       return written
     },

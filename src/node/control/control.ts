@@ -19,6 +19,7 @@ import {
   type NodeReachability,
   type NodeReply,
   nodeReachability,
+  unableNode,
 } from '../../reports/node-reports.ts'
 import { reach } from '../../reports/reach.ts'
 import {
@@ -71,6 +72,8 @@ const nodeStatus = z.object({
   accessDifferences: z.array(accessDifference).exactOptional(),
   /** Other running nodes that advertise the address of this one. Asked for by `comparesAccess`, too. */
   sameAddress: z.array(z.string()).exactOptional(),
+  /** Other nodes that cannot run a row. Asked for by `comparesAccess`, too. */
+  unableNodes: z.array(unableNode).exactOptional(),
   /** True if a supervisor or a container may own the process. */
   foreground: z.boolean().exactOptional(),
   /** The id of the active key of the keyring, without which the node cannot start again. */

@@ -25,7 +25,7 @@ import { loadPlugins } from '../../plugins/api/plugin-loader.ts'
 import { readConfiguredRows } from '../host/copy-export.ts'
 import { pluginTypes, shippedParts } from '../host/plugins.ts'
 import { workingDirAt } from '../host/working-dir.ts'
-import { encodeError } from './child-errors.ts'
+import { decodeError, encodeError } from './child-errors.ts'
 import type { ChildMethods, ConfigurationSetup, ParentMethods } from './configuration-processes.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
@@ -43,7 +43,8 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
   const readCopy = () =>
     readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities, connection.keyring)
-  return serviceOf(new GatewayConfiguration({ ...options, readCopy }))
+  const abilities = node.forward(['findUnmet'])
+  return serviceOf(new GatewayConfiguration({ ...options, abilities, readCopy }))
 }
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
@@ -65,7 +66,7 @@ const methods: ChildMethods = {
   activateKey: (...args) =>
     ask(() => activateKey(...args, (progress) => node.notify('onProgress', progress))),
 }
-const node = new ThreadRpc<ParentMethods>(portOf(process), methods, ({ message }) => new Error(message))
+const node = new ThreadRpc<ParentMethods>(portOf(process), methods, decodeError)
 
 // Terminals and systemd signal all processes of a node. The node decides whether this one may finish.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {})

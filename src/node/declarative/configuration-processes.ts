@@ -12,9 +12,10 @@ import { OutcomeUnknown } from '../../datastore/postgres/errors.ts'
 import type { Retention } from '../../event-log/log-pruner.ts'
 import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
 import type { ModelOptions } from '../../model/model.ts'
+import type { NodeAbilities } from '../../model/row-needs.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import { decodeError } from './child-errors.ts'
+import { decodeError, encodeError } from './child-errors.ts'
 
 export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'> {
   readonly database: DatabaseOptions
@@ -34,7 +35,7 @@ export interface ChildMethods extends ConfigurationService {
 }
 
 /** The RPC methods of the node, which the child process calls. */
-export interface ParentMethods {
+export interface ParentMethods extends Pick<NodeAbilities, 'findUnmet'> {
   onProgress(progress: ActivationProgress): void
 }
 
@@ -58,6 +59,7 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
+  readonly #abilities: NodeAbilities
   /**
    * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
    * their own queue.
@@ -66,12 +68,16 @@ export class ConfigurationProcesses {
   readonly #children = new Set<ConfigurationProcess>()
 
   /** @param setup  that of the last reload */
-  constructor(setup: () => ConfigurationSetup) {
+  constructor(setup: () => ConfigurationSetup, abilities: NodeAbilities) {
     this.#setup = setup
+    this.#abilities = abilities
   }
 
   readonly run: RunApart = (ask, isForReader) =>
-    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service))
+    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service), {
+      findUnmet: (needs) =>
+        this.#abilities.findUnmet(needs).catch((error) => Promise.reject(encodeError(error))),
+    })
 
   /** Sealing a million rows takes a minute of computing. */
   activateKey(
@@ -88,7 +94,7 @@ export class ConfigurationProcesses {
   #run<T>(
     asker: keyof typeof heapMbMax,
     ask: (child: ConfigurationProcess) => Promise<T>,
-    methods: Partial<ParentMethods> = {},
+    methods: Partial<ParentMethods>,
   ): Promise<T> {
     return this.#limiters[asker].run(async () => {
       const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker], methods)

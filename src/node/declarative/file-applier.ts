@@ -14,6 +14,7 @@ import { asOutage } from '../../datastore/postgres/outage.ts'
 import type { Store, WriteResult } from '../../datastore/rows/store.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
+import { type NodeAbilities, PluginUnavailable } from '../../model/row-needs.ts'
 import {
   type ConfigurationRequest,
   configurationRequest,
@@ -32,6 +33,7 @@ export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'
   readonly reading: Pick<ConfigurationRequest, 'env' | 'skip_unknown'>
   /** Those of the last reload. */
   readonly plugins: () => readonly PluginType[]
+  readonly abilities: NodeAbilities
   readonly store: Store
   /** Compares large files with the stored rows, so that this node answers others meanwhile. */
   readonly runApart?: RunApart
@@ -90,6 +92,7 @@ export class FileApplier {
         this.follow()
         return omitted
       } catch (error) {
+        if (error instanceof PluginUnavailable) return this.#postpone(error)
         const outage = asOutage(error)
         if (!outage || !onOutage || signal.aborted) throw error
         await onOutage(outage)
@@ -124,6 +127,13 @@ export class FileApplier {
     if (this.#isRefused) this.#watch.repeat()
   }
 
+  /** The start goes on, since data planes need a running control plane to announce their new plugin. */
+  #postpone({ message }: PluginUnavailable): string[] {
+    this.#watch.repeat()
+    this.follow()
+    return [`The files are not applied yet, because ${message}`]
+  }
+
   async #follow(): Promise<void> {
     const { signal } = this.#stopping
     let isDelayed = false
@@ -154,7 +164,7 @@ export class FileApplier {
    * @throws {FilesRefused} {DatastoreAway}
    */
   async #apply(watched: readonly NamedFile[], isStart = false): Promise<readonly string[]> {
-    const { plugins, store, node, reading, services, runApart, streamListeners } = this.#options
+    const { plugins, store, node, reading, services, runApart, streamListeners, abilities } = this.#options
     const { clock, random } = services
     const files = [...watched, ...inlineFiles(this.#options.text)]
     const request = configurationRequest.parse({ ...readContents(files, reading.env), ...reading })
@@ -164,14 +174,15 @@ export class FileApplier {
       .digest('hex')
     this.#digest = digest
     const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners })
-    let run = createRun({ model, clock, random, store, runApart })
+    const inThisThread = { model, clock, random, store, abilities }
+    let run = createRun({ ...inThisThread, runApart })
     const characters = charactersOf(request.files)
     for (let attempt = 1; ; attempt++) {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, fileActor, { before, digest, node }))
       const applied = await apply.catch((error) => {
         if (codeOf(error) !== 'datastore-error' || attempt >= refusalsMax) throw error
-        if (isStart && error instanceof ServerFull) run = createRun({ model, clock, random, store })
+        if (isStart && error instanceof ServerFull) run = createRun(inThisThread)
       })
       if (applied?.written) {
         const { report, written } = applied
@@ -184,6 +195,7 @@ export class FileApplier {
         return this.#logWarnings(report.warnings)
       }
       const errors = applied?.report.errors ?? []
+      if (errors[0]?.code === 'plugin-unavailable') throw new PluginUnavailable(errors[0].message)
       const isOver = !errors.every(({ code }) => code === 'rows-changed' || code === 'outcome-unknown')
       if (isOver || attempt === attemptsMax) throw new FilesRefused(errors)
       await clock.sleep(attemptDelayMs * random.fraction(), this.#stopping.signal)

@@ -7,6 +7,7 @@ import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import { GatewayModel } from '../../model/model.ts'
+import { uncheckedAbilities } from '../../model/row-needs.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { SystemServices } from './datastore.ts'
 import { importedTables, pluginTypes } from './plugins.ts'
@@ -18,7 +19,8 @@ export function openConfiguration(
 ): GatewayConfiguration {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random })
   const tables = importedTables(plugins)
-  return new GatewayConfiguration({ model, clock, random, tables, store: new PostgresStore(database) })
+  const store = new PostgresStore(database)
+  return new GatewayConfiguration({ model, clock, random, tables, store, abilities: uncheckedAbilities })
 }
 
 /**

@@ -5,6 +5,7 @@ import type { DataPlaneSource, ListedDataPlane } from '../../admin/kong3/routes/
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
+import { nodeLoad } from '../../reports/node-reports.ts'
 import { configHashOf, nodeIdOf } from '../host/node-id.ts'
 
 export interface DataPlaneListDeps {
@@ -24,7 +25,7 @@ interface NodeRow {
   readonly digest: string | null
 }
 
-const report = z.object({ digest: z.string().regex(/^[\da-f]{32,}$/) })
+const report = z.object({ digest: z.string().regex(/^[\da-f]{32,}$/), load: nodeLoad.optional() })
 
 /** After this time a scrape shows the rows of the last read, since a slow Postgres must not fail it. */
 const scrapeWaitMs = 500
@@ -66,12 +67,13 @@ export class DataPlaneList implements DataPlaneSource {
     })
     return some.map((one) => {
       const reply = replies.get(one.name)
-      const digest = reply && 'value' in reply ? report.safeParse(reply.value).data?.digest : undefined
-      if (!digest) return { ...one, isLinked: false }
+      const reported = reply && 'value' in reply ? report.safeParse(reply.value).data : undefined
+      if (!reported) return { ...one, isLinked: false }
       return {
         ...one,
         isLinked: true,
-        configHash: configHashOf(digest),
+        lacksPlugins: Boolean(reported.load?.closed?.missingPlugins.length),
+        configHash: configHashOf(reported.digest),
         seenAt: Math.floor(clock.now() / 1000),
       }
     })

@@ -14,6 +14,7 @@ import type { NodeLoad } from '../../reports/node-reports.ts'
 import { fitsFilter, type RequestFilter } from '../../reports/request-filter.ts'
 import { listedMax, type RequestRecord, serviceError } from '../../reports/request-record.ts'
 import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
+import { readinessDetails } from '../problems/problem-sources.ts'
 import { fitMessage, requestFilter, requestRecord } from '../requests/record-messages.ts'
 import type { WorkerPool } from '../workers/worker-pool.ts'
 import type { WorkerActivity } from '../workers/worker-protocol.ts'
@@ -135,10 +136,12 @@ export class NodeActivity {
 
   /** Asks no worker, so a hanging one does not delay it. */
   load(): NodeLoad {
-    const { workers, addresses, clock } = this.#deps
+    const { workers, addresses, problems, takesTraffic, clock } = this.#deps
     this.#samples.update(clock.now(), this.#totals())
     const { requests, errors } = figuresOf(this.#samples.read().recent.counts, [])
-    return { ...addresses(), openRequests: workers.count('open'), requests, errors }
+    const load = { ...addresses(), openRequests: workers.count('open'), requests, errors }
+    const { closed_rows: rows, missing_plugins: missingPlugins = [] } = readinessDetails(problems())
+    return rows && takesTraffic ? { ...load, closed: { rows, missingPlugins } } : load
   }
 
   async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {

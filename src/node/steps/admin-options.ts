@@ -53,6 +53,7 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     ackTimeoutMs: config['cluster.ack_timeout'],
     hasOnlyRoutes: () => agent.catalog.hasRows(gatewayTables.routes) && !agent.catalog.hasRows(api),
     requireWritable: () => node.expected.requireWritable(),
+    abilities: node.abilities,
     runApart: node.configurationProcesses.run,
     cluster: agent.cluster,
     dataPlanes: node.dataPlanes,

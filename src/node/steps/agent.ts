@@ -7,11 +7,13 @@ import type { ClusterOptions } from '../../cluster/cluster.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
 import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { accessAnswers } from '../admin/access-comparison.ts'
+import { referenceAnswers } from '../admin/cluster-abilities.ts'
 import { explain } from '../admin/explain.ts'
 import { keyringAnswers } from '../admin/keyring-operator.ts'
 import { LostChangesFiles } from '../admin/lost-changes-files.ts'
@@ -68,6 +70,10 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     explain: (question) => later.workers && explain(question, agent.store, later.workers),
     health: (upstream) => upstreams.find(upstream),
   })
+  const vaultAnswers = referenceAnswers(
+    () => agent.catalog.rows(gatewayTables.vaults),
+    () => vaultSources(),
+  )
   const watches = new NodeWatches(() => later.workers, clock)
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, datastore.description, () => setup.plugins),
@@ -82,7 +88,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       answers: {
         ...targetMarks.answers,
         ...endAnswers,
-        ...(takesTraffic(config) && viewAnswers),
+        ...(takesTraffic(config) && { ...viewAnswers, ...vaultAnswers }),
         ...accessAnswers(() => setup.config),
         ...keyringAnswers(datastore.keyring, () => setup.plugins),
         [permitsMethod]: (params) => permits.receive(params),
@@ -106,7 +112,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     new NodePermits(agent.cluster, clock, ackTimeoutMs, datastore.decidePermits?.bind(null, agent)),
   )
   const vault = await watchVault(node, agent, () => feed.onVaultFilesChanged())
-  const vaultSources = () => ({ envPrefix: config.vault_env_prefix, files: vault?.files })
+  const vaultSources = (): VaultSources => ({ envPrefix: config.vault_env_prefix, files: vault?.files })
   const vaultLogger = logger.scope('balancing')
   const feed: UpstreamFeed = new UpstreamFeed(agent.catalog, upstreams, () => ({
     ...vaultSources(),

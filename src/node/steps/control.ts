@@ -1,8 +1,10 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
+import { z } from 'zod'
 import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { KeyConfigured, NeedsPostgres } from '../../cluster/errors.ts'
+import { findUnable, nodeLoad, type UnableNode } from '../../reports/node-reports.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { compareAccess } from '../admin/access-comparison.ts'
 import { explain } from '../admin/explain.ts'
@@ -53,15 +55,17 @@ function methodsOf(node: Controlled): ControlMethods {
   return {
     status: async (params) => {
       const compares = params?.comparesAccess && node.life.state === 'serving'
-      const [accessDifferences, sameAddress] = await Promise.all([
+      const [accessDifferences, sameAddress, unableNodes] = await Promise.all([
         compares && compareAccess(agent.cluster, node.services.random),
         compares && findSameAddress(node),
+        compares && findOthersUnable(node),
         params?.triesLogin && checkLogin(node),
       ])
       return {
         ...(await statusOf(node)),
         ...(accessDifferences && { accessDifferences }),
         ...(sameAddress && sameAddress.length > 0 && { sameAddress }),
+        ...(unableNodes && unableNodes.length > 0 && { unableNodes }),
       }
     },
     reload: async () => {
@@ -123,6 +127,15 @@ async function findSameAddress({ agent, services }: Controlled): Promise<string[
   if (agent.isAway()) return []
   const names = agent.cluster.nodesAtOwnAddress()
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
+}
+
+async function findOthersUnable({ agent: { cluster } }: Controlled): Promise<UnableNode[]> {
+  const replies = await cluster.ask('report', undefined, {
+    isReport: true,
+    only: ({ name }) => name !== cluster.name,
+  })
+  const report = z.object({ value: z.object({ load: nodeLoad }) })
+  return findUnable([...replies].map(([name, reply]) => ({ name, ...report.safeParse(reply).data?.value })))
 }
 
 /** An idle node logs in rarely, and a person who has just changed the password wants to know now. */

@@ -10,6 +10,7 @@ import {
 } from '../../settings/config.ts'
 import type { SettingName } from '../../settings/settings.ts'
 import { templateSettings } from '../../settings/template-files.ts'
+import { announcementOf } from '../admin/cluster-abilities.ts'
 import type { Reloaded } from '../control/control.ts'
 import { migrateDatastore } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'
@@ -55,6 +56,7 @@ export class Reloader implements Reloading {
     logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
     Object.assign(setup, next)
     this.#tellParts()
+    await this.#node.agent.cluster.announcer.announce(announcementOf(setup))
     await this.#node.linkCertificates?.refresh()
     services.logger.scope('node').info('reloaded', changed)
     return changed

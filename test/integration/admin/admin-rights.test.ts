@@ -10,6 +10,7 @@ import { createGatewayAdmin, type GatewayAdminOptions } from '../../../src/admin
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { ConfigurationProcesses } from '../../../src/node/declarative/configuration-processes.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
@@ -155,7 +156,7 @@ describe('rights at the Admin API', () => {
         apiTimeouts,
         workingDir: '.',
       }
-      const children = new ConfigurationProcesses(() => setup)
+      const children = new ConfigurationProcesses(() => setup, abilities)
       void children.run(() => new Promise(() => {}), true)
       expect(await children.run(async () => 'done').finally(() => children.stop())).to.equal('done')
     })

@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import type { Database, DatabaseOptions } from '../../../src/datastore/postgres/database.ts'
 import { tryExclusively } from '../../../src/datastore/postgres/migration-session.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
+import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
 import { ConfigurationProcesses } from '../../../src/node/declarative/configuration-processes.ts'
 import { FileApplier } from '../../../src/node/declarative/file-applier.ts'
 import { migrateDatastore, migratePatiently } from '../../../src/node/host/datastore.ts'
@@ -55,14 +56,17 @@ describe('a scarce datastore @slow', () => {
   }
 
   function createProcesses(options: Partial<DatabaseOptions> = {}): ConfigurationProcesses {
-    const processes = new ConfigurationProcesses(() => ({
-      database: { ...database.options, ...options },
-      customPlugins: [],
-      pluginDir: '.',
-      pluginVersions: {},
-      apiTimeouts: { connect_timeout: 1, write_timeout: 1, read_timeout: 1 },
-      workingDir: '.',
-    }))
+    const processes = new ConfigurationProcesses(
+      () => ({
+        database: { ...database.options, ...options },
+        customPlugins: [],
+        pluginDir: '.',
+        pluginVersions: {},
+        apiTimeouts: { connect_timeout: 1, write_timeout: 1, read_timeout: 1 },
+        workingDir: '.',
+      }),
+      abilities,
+    )
     return resources.adopt(processes, () => processes.stop())
   }
 
@@ -71,6 +75,7 @@ describe('a scarce datastore @slow', () => {
     resources.defer(() => rm(dir, { recursive: true }))
     await writeFile(join(dir, 'large.yml'), largeFile)
     const applier = new FileApplier({
+      abilities,
       names: [join(dir, 'large.yml')],
       reading: { env: false, skip_unknown: true },
       plugins: () => [],

@@ -14,6 +14,7 @@ import { DatastoreAway, DatastoreError } from '../../../src/datastore/postgres/e
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { NotReached } from '../../../src/event-log/errors.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
+import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import { FileApplier } from '../../../src/node/declarative/file-applier.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
@@ -92,6 +93,7 @@ describe('files that a node applies', () => {
     await writeFile(path, text)
     const logger = new RecordingLogger()
     const applier = new FileApplier({
+      abilities,
       names: [path],
       reading: { env: false, skip_unknown: true },
       plugins: () => [],
@@ -145,7 +147,9 @@ describe('files that a node applies', () => {
 
   it('are compared in a thread of their own if they are large @slow', async () => {
     const model = new GatewayModel({ plugins: [], clock, random: systemRandom })
-    const service = serviceOf(new GatewayConfiguration({ model, clock, random: systemRandom, store }))
+    const service = serviceOf(
+      new GatewayConfiguration({ model, abilities, clock, random: systemRandom, store }),
+    )
     let runs = 0
     const runApart: RunApart = (ask) => {
       runs++

@@ -8,7 +8,7 @@ const bySubject: Readonly<Record<string, string>> = {
     node-waits port-taken listen-failed could-not-start start-interrupted
     wait-interrupted would-not-stop worker-failed`,
   'A stored entity that the node cannot run': 'row-unusable',
-  Plugins: `plugin-missing plugin-not-installed plugin-broken plugin-failed lookups-changed
+  Plugins: `plugin-missing plugin-unavailable plugin-not-installed plugin-broken plugin-failed lookups-changed
     name-refused would-overwrite nothing-to-test`,
   Commands: `not-running not-serving kong-command-refused no-answer question-invalid
     admin-failed cannot-watch control-refused control-unknown node-unknown users-off

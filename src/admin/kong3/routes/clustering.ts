@@ -29,6 +29,8 @@ export interface ListedDataPlane {
   readonly ttl: number
   readonly configHash: string
   readonly isLinked: boolean
+  /** True if it lacks a plugin that is in use. Only `refresh` tells. */
+  readonly lacksPlugins?: boolean
 }
 
 export interface DataPlaneSource {
@@ -50,7 +52,11 @@ const dataPlane = objectOf({
   updated_at: count,
   ttl: { ...count, description: 'seconds until a silent one is removed' },
   version: { ...text, description: 'of Kong' },
-  sync_status: { ...text, enum: ['normal', 'unknown'], description: '`unknown` if it does not answer' },
+  sync_status: {
+    ...text,
+    enum: ['normal', 'plugin_set_incompatible', 'unknown'],
+    description: '`unknown` if it does not answer',
+  },
   labels: { type: 'object' },
   troop: objectOf({ name: text, version: text }),
 })
@@ -118,14 +124,15 @@ function describeBriefly({ hostname, address, seenAt, configHash }: ListedDataPl
 }
 
 function describe(one: ListedDataPlane): JsonObject {
-  const { id, name, version, seenAt, ttl, isLinked } = one
+  const { id, name, version, seenAt, ttl, isLinked, lacksPlugins } = one
+  const syncStatus = lacksPlugins ? 'plugin_set_incompatible' : 'normal'
   return {
     id,
     ...describeBriefly(one),
     updated_at: seenAt,
     ttl,
     version: kongVersion,
-    sync_status: isLinked ? 'normal' : 'unknown',
+    sync_status: isLinked ? syncStatus : 'unknown',
     labels: {},
     troop: { name, version },
   }

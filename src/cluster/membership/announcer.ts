@@ -1,0 +1,54 @@
+// Keeps this node's announcement in its row, so that writers know its plugins even while it is cut off.
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { ActiveRegistration, Announcement, OwnRegistry, RegistrationState } from './registry.ts'
+
+export interface AnnouncerDeps {
+  readonly registry: Pick<OwnRegistry, 'announce'>
+  readonly registration: () => ActiveRegistration | undefined
+  readonly isAway: () => boolean
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** A start or a reload waits no longer than this for a slow datastore. */
+const waitMs = 2000
+
+export class Announcer {
+  readonly #deps: AnnouncerDeps
+  #wanted: Announcement | undefined
+  #stored: { readonly announcement: Announcement; readonly registration: ActiveRegistration } | undefined
+  /** Writes take turns, so that an older announcement never replaces a newer one. */
+  #writing = Promise.resolve()
+
+  constructor(deps: AnnouncerDeps) {
+    this.#deps = deps
+  }
+
+  /** Never rejects. A write that fails is repeated after each heartbeat. */
+  async announce(announcement: Announcement): Promise<void> {
+    this.#wanted = announcement
+    if (!this.#deps.isAway()) await waitAtMost(this.#deps.clock, waitMs, this.#writeInTurn())
+  }
+
+  onHeartbeat(state: RegistrationState): void {
+    if (state !== 'held') this.#stored = undefined
+    else if (this.#wanted) void this.#writeInTurn()
+  }
+
+  #writeInTurn(): Promise<void> {
+    this.#writing = this.#writing
+      .then(() => this.#write())
+      .catch((error) => this.#deps.logger.debug('plugins not announced', { error }))
+    return this.#writing
+  }
+
+  async #write(): Promise<void> {
+    const announcement = this.#wanted
+    const registration = this.#deps.registration()
+    if (!announcement || !registration) return
+    if (announcement === this.#stored?.announcement && registration === this.#stored.registration) return
+    await this.#deps.registry.announce(registration.identity.name, registration.life, announcement)
+    this.#stored = { announcement, registration }
+  }
+}

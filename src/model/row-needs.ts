@@ -1,0 +1,77 @@
+// A node can have a row and yet be unable to run it, for lack of a plugin or of a vault's value. Writes and
+// plans name such nodes.
+import { TroopError } from '../base/errors.ts'
+import type { Json, Row } from '../base/json.ts'
+import { isVaultReference } from './checks/formats.ts'
+import { gatewayTables } from './stored.ts'
+import type { Table } from './tables/define.ts'
+
+interface ChangedRow {
+  /** The name of its table. */
+  readonly entity: string
+  readonly operation: 'create' | 'update' | 'delete'
+  readonly row: Row
+}
+
+export interface RowNeeds {
+  /** The table that configures `plugins`. Each model ships other plugins. */
+  readonly table: string
+  readonly plugins: readonly string[]
+  readonly references: readonly string[]
+  /** The vaults among the rows, which the nodes may not have yet. */
+  readonly vaults: readonly Row[]
+}
+
+export interface UnmetNeed {
+  /** `plugin-unavailable`: all nodes that proxy lack the plugin. */
+  readonly code: 'plugin-unavailable' | 'plugin-lacking' | 'reference-unresolved'
+  readonly message: string
+  readonly hint: string
+}
+
+export interface NodeAbilities {
+  /** @throws {DatastoreAway} {DatastoreError} */
+  findUnmet(needs: RowNeeds): Promise<readonly UnmetNeed[]>
+  /**
+   * Returns options with which a write to `table` throws `PluginUnavailable` instead of committing. The nodes
+   * are read beforehand, since the transaction may hold the node's only connection.
+   * @throws {DatastoreAway} {DatastoreError}
+   */
+  guardWrite(table: Table): Promise<{ readonly beforeCommit?: (rows: readonly ChangedRow[]) => void }>
+}
+
+/** For writers that have no cluster to ask. */
+export const uncheckedAbilities: NodeAbilities = { findUnmet: async () => [], guardWrite: async () => ({}) }
+
+export class PluginUnavailable extends TroopError {
+  static readonly hint = 'add it to their custom_plugins and reload them first, or set enabled: false'
+
+  constructor(message: string) {
+    super('plugin-unavailable', message, { hint: PluginUnavailable.hint, expose: true })
+  }
+}
+
+/** Deleted and disabled rows need nothing. */
+export function needsOf(written: readonly ChangedRow[], table = gatewayTables.plugins.name): RowNeeds {
+  const active = written.filter(({ operation, row }) => operation !== 'delete' && row.enabled !== false)
+  const rowsOf = (name: string) => active.filter(({ entity }) => entity === name).map(({ row }) => row)
+  const references = new Set<string>()
+  // Kong 0.8's model has no vaults.
+  if (table === gatewayTables.plugins.name) for (const { row } of active) collectReferences(row, references)
+  return {
+    table,
+    plugins: [...new Set(rowsOf(table).map(({ name }) => String(name)))],
+    references: [...references],
+    vaults: rowsOf(gatewayTables.vaults.name),
+  }
+}
+
+export function describeUnmet({ message, hint }: UnmetNeed): string {
+  return `${message}; ${hint}`
+}
+
+function collectReferences(value: Json, found: Set<string>): void {
+  if (isVaultReference(value)) found.add(value as string)
+  else if (typeof value === 'object' && value !== null)
+    for (const member of Object.values(value)) collectReferences(member, found)
+}

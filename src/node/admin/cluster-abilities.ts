@@ -1,0 +1,132 @@
+// Finds the nodes that cannot run a row. Their plugins come from their announcements. The values of vaults
+// change without notice, so the nodes are asked for these.
+import { z } from 'zod'
+import type { Row } from '../../base/json.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import type { Announcement, ProxyingNode } from '../../cluster/membership/registry.ts'
+import type { WrittenRow } from '../../datastore/rows/store.ts'
+import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
+import {
+  type NodeAbilities,
+  needsOf,
+  PluginUnavailable,
+  type RowNeeds,
+  type UnmetNeed,
+} from '../../model/row-needs.ts'
+import { readReference, type VaultSources } from '../../model/secrets/vault-values.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { Table } from '../../model/tables/define.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
+import type { Config } from '../../settings/config.ts'
+import { takesTraffic } from '../../settings/roles.ts'
+
+export interface ClusterAbilitiesDeps {
+  readonly cluster: Pick<Cluster, 'ask'>
+  readonly readProxying: () => Promise<readonly ProxyingNode[]>
+  /** Returns this node's plugins. */
+  readonly plugins: () => readonly Plugin[]
+}
+
+/** Wire format: fields may only be added. A node without a proxy does not know the method. */
+const method = 'unresolved-references'
+const references = z.array(z.string())
+const question = z.object({ references, vaults: z.array(z.looseObject({})) })
+
+/** Further references of a plan are not checked, so that the question fits into a frame. */
+const referencesMax = 1000
+/** The answer only yields a warning, so a silent node must not hold a write back for long. */
+const answerLimitMs = 500
+/** This many names leave room for the rest of a warning in its header. */
+const namedMax = 3
+
+export class ClusterAbilities implements NodeAbilities {
+  readonly #deps: ClusterAbilitiesDeps
+
+  constructor(deps: ClusterAbilitiesDeps) {
+    this.#deps = deps
+  }
+
+  async findUnmet(needs: RowNeeds): Promise<UnmetNeed[]> {
+    const [nodes, unresolved] = await Promise.all([
+      customAmong(needs).length > 0 ? this.#deps.readProxying() : [],
+      needs.references.length > 0 ? this.#askForReferences(needs) : [],
+    ])
+    return [...findLacking(needs, nodes), ...unresolved]
+  }
+
+  async guardWrite({ name: table }: Table) {
+    const hasPlugins = table === gatewayTables.plugins.name || table === apiPlugin.name
+    // A node writes only plugins that it has itself.
+    if (!hasPlugins || customNames(this.#deps.plugins()).length === 0) return {}
+    const nodes = await this.#deps.readProxying()
+    return {
+      beforeCommit(rows: readonly WrittenRow[]) {
+        const unmet = findLacking(needsOf(rows, table), nodes)
+        const refused = unmet.find(({ code }) => code === 'plugin-unavailable')
+        if (refused) throw new PluginUnavailable(refused.message)
+      },
+    }
+  }
+
+  async #askForReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
+    const asked = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
+    const replies = await this.#deps.cluster.ask(method, asked, { isReport: true, limitMs: answerLimitMs })
+    const answers = [...replies].map(([name, reply]) => ({
+      name,
+      unresolved: new Set('value' in reply ? references.safeParse(reply.value).data : []),
+    }))
+    return asked.references.flatMap((reference) => {
+      const lacking = answers.filter(({ unresolved }) => unresolved.has(reference))
+      if (lacking.length === 0) return []
+      const message = `${reference} has no value on ${listNames(lacking)}`
+      return { code: 'reference-unresolved', message, hint: 'give each node its variable or file' }
+    })
+  }
+}
+
+/** Shipped plugins are left out: a row of one is refused while a node is too old to have it. */
+export function announcementOf(setup: { config: Config; plugins: readonly Plugin[] }): Announcement {
+  return { proxies: takesTraffic(setup.config), plugins: customNames(setup.plugins) }
+}
+
+export function referenceAnswers(storedVaults: () => readonly Row[], sources: () => VaultSources): Answers {
+  return {
+    [method](params) {
+      const asked = question.parse(params)
+      const vaults = [...(asked.vaults as Row[]), ...storedVaults()]
+      const findVault = (prefix: string) => vaults.find((vault) => vault.prefix === prefix)
+      return asked.references.filter((one) => !readReference(one, findVault, process.env, sources()).value)
+    },
+  }
+}
+
+function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[]): UnmetNeed[] {
+  return customAmong(needs).flatMap((plugin) => {
+    const lacking = nodes.filter(({ plugins }) => plugins && !plugins.includes(plugin))
+    if (lacking.length === 0) return []
+    const isAll = lacking.length === nodes.length
+    const share = isAll ? 'all nodes that proxy' : `${lacking.length} of ${nodes.length} nodes that proxy`
+    return {
+      code: isAll ? 'plugin-unavailable' : 'plugin-lacking',
+      message: `the plugin ${plugin} is missing on ${share}: ${listNames(lacking)}`,
+      hint: 'its requests get 503 there until you add it to custom_plugins and reload',
+    }
+  })
+}
+
+function customAmong({ table, plugins }: RowNeeds): string[] {
+  const shipped = table === apiPlugin.name ? kong08Plugins : gatewayPlugins
+  return plugins.filter((name) => !shipped.some((plugin) => plugin.name === name))
+}
+
+function customNames(plugins: readonly Plugin[]): string[] {
+  return plugins.filter((plugin) => !kong08Plugins.includes(plugin)).map(({ name }) => name)
+}
+
+function listNames(nodes: readonly { readonly name: string }[]): string {
+  const names = nodes.slice(0, namedMax).map(({ name }) => name)
+  return `${names.join(', ')}${nodes.length > namedMax ? ` and ${nodes.length - namedMax} more` : ''}`
+}

@@ -1,0 +1,40 @@
+import { setImmediate as settled } from 'node:timers/promises'
+import { expect } from 'chai'
+import { systemClock } from '../../../../src/base/clock.ts'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { Announcer } from '../../../../src/cluster/membership/announcer.ts'
+import type { RegistrationState } from '../../../../src/cluster/membership/registry.ts'
+
+describe('the announcer', () => {
+  const identity = { name: 'a', address: '', version: '', ttlSeconds: 60, refusesAfterMs: null }
+
+  it('writes again after a failure, a lost row or a new registration, and not otherwise', async () => {
+    const written: number[] = []
+    let registration = { identity, life: 1 }
+    let fails = true
+    const announcer = new Announcer({
+      registry: {
+        async announce(_name, life) {
+          if (fails) throw new Error('refused')
+          written.push(life)
+        },
+      },
+      registration: () => registration,
+      isAway: () => false,
+      clock: systemClock,
+      logger: silentLogger,
+    })
+    const writesAfter = async (...states: RegistrationState[]) => {
+      for (const state of states) announcer.onHeartbeat(state)
+      await settled()
+      return written.splice(0)
+    }
+    await announcer.announce({ proxies: true, plugins: [] })
+    fails = false
+    expect(await writesAfter('held', 'held')).to.deep.equal([1])
+    expect(await writesAfter('gone', 'held')).to.deep.equal([1])
+    registration = { identity, life: 7 }
+    expect(await writesAfter('held')).to.deep.equal([7])
+    expect(await writesAfter('held')).to.deep.equal([])
+  })
+})
