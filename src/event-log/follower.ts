@@ -84,7 +84,7 @@ export class Follower {
   readonly #pastDigests = new Map<Position, string>()
   readonly #waiters = new Set<{ readonly position: Position; readonly resolve: () => void }>()
   readonly #caughtUp = Promise.withResolvers<void>()
-  /** See `resume`. It is 0 once a read has reached the end of the log, which may have lost that position. */
+  /** See `resume`. It is 0 after a reload or a read to the log's end, since the log may have lost it. */
   #due: Position = 0
   readonly #counts = { events: 0, transactions: 0, pulls: 0, loads: {} as Record<string, number> }
 
@@ -310,7 +310,7 @@ export class Follower {
 
   /** Returns true if this node lacks events of the log, and its reads have been refused for too long. */
   #isStuck(error: unknown): boolean {
-    const isBehind = !this.#mustLoad() && this.#expectedDigests.size > 0
+    const isBehind = !this.#mustLoad() && (this.#expectedDigests.size > 0 || this.#due > 0)
     if (isBehind && asOutage(error) === undefined)
       return this.#refusals.record(this.#applied.position, this.#deps.clock.monotonic())
     this.#refusals.clear()
@@ -340,10 +340,13 @@ export class Follower {
       if (this.#state !== 'following') return
       this.#loading = false
       this.#wanted = logEnd
+      this.#due = 0
       this.#expectedDigests.clear()
       this.#pastDigests.clear()
       this.#counts.loads[reason] = (this.#counts.loads[reason] ?? 0) + 1
       this.#advance(stamp)
+      // The next read may be refused too, so a start does not wait for it.
+      if (reason === 'refused' && !this.#mustLoad()) this.#caughtUp.resolve()
       this.#deps.logger.info('full reload finished', { reason, from: before, to: stamp.position })
     } catch (error) {
       this.#loadReason ??= reason

@@ -86,6 +86,20 @@ describe('a data plane that has missed a revocation', () => {
     tap.refused.clear()
   })
 
+  it('loads all rows at a restart if the log is refused, and then opens its ports', async () => {
+    await untilResumable(dataPlane)
+    dataPlane.signal('SIGTERM')
+    await dataPlane.ended()
+    await revoke('key-3')
+    // The control plane would otherwise send the events from its memory.
+    controlPlane.signal('SIGTERM')
+    await controlPlane.ended()
+    await controlPlane.launch()
+    tap.refused.add('log.fetch')
+    await dataPlane.launch().finally(() => tap.refused.clear())
+    expect([await statusOf('key-3'), await statusOf('key-2')]).to.deep.equal([401, 200])
+  })
+
   it('serves nothing while the datastore takes writes and refuses its registration', async () => {
     const { database } = planes.group
     const readiness = async () =>

@@ -404,6 +404,23 @@ describe('the follower', () => {
       expect(follower.applied()).to.deep.equal(head)
     })
 
+    it('reloads and ends a start from the copy, during which nobody polls the head', async () => {
+      const [log, clock] = [new MemoryLog(), new ManualClock()]
+      const subscriber = new Recorder(log)
+      const follower = new Follower({ ...parts, clock, log, subscriber })
+      followers.push(follower)
+      const [ofCopy, registration] = [log.append('update'), log.append('update')]
+      log.read = () => Promise.reject(refusal)
+      const started = follower.resume(ofCopy, registration.position)
+      for (let second = 0; second < 60; second++) {
+        await new Promise(setImmediate)
+        clock.advance(1000)
+      }
+      expect(subscriber.loads).to.deep.equal(['refused'])
+      await started
+      expect(follower.applied()).to.deep.equal(registration)
+    })
+
     it('reloads ever less often while changes go on', async () => {
       const { log, subscriber, pass } = await failing(refusal)
       await pass(120, () => log.append('update'))
