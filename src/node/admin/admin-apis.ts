@@ -26,6 +26,7 @@ import { adminSettings, listenerSettings, listenersOf } from '../../settings/lis
 import { tlsPolicyOf } from '../host/network-options.ts'
 import { nodeIdOf } from '../host/node-id.ts'
 import { entitiesOf, pluginTypes, routePlugins } from '../host/plugins.ts'
+import { isOptional } from '../host/ports.ts'
 import { AdminServer, type AdminSetup } from './admin-server.ts'
 
 /** Options of both Admin APIs. */
@@ -51,21 +52,9 @@ const apis = [listenerSettings.kong08Admin, listenerSettings.admin] as const
 
 type Api = (typeof apis)[number]
 
-/** The addresses that must be free, by setting. */
-export function adminAddresses(config: Config): Readonly<Record<string, readonly Listener[]>> {
-  const names = [...adminSettings, 'status_listen'] as const
-  const required = names.filter((name) => config[name] && !isOptional(config, name))
-  return Object.fromEntries(required.map((name) => [name, listenersOf(config, [name])]))
-}
-
 /** The configured listeners of both APIs. */
 export function adminListeners(config: Config): Listener[] {
   return listenersOf(config, adminSettings)
-}
-
-/** Another program may have the default port of the newer API, as older nodes start beside it. */
-function isOptional({ derived }: Config, setting: string): boolean {
-  return setting === 'admin_listen' && derived.includes(setting)
 }
 
 export class AdminApis {

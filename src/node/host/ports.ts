@@ -5,15 +5,49 @@ import { codeOf } from '../../base/errors.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { bindOptions, canBind, tryPort } from '../../base/os/port.ts'
+import type { Config } from '../../settings/config.ts'
+import { adminSettings, clusterListeners, listenersOf } from '../../settings/listeners.ts'
 import { PortTaken, type TakenPort } from './errors.ts'
 
-/**
- * @param listeners  addresses by setting
- * @throws {PortTaken} with all settings and addresses that can't be bound
- */
-export async function requireFreePorts(
-  listeners: Readonly<Record<string, Listener | readonly Listener[]>>,
-): Promise<void> {
+type ListenersBySetting = Readonly<Record<string, Listener | readonly Listener[]>>
+
+/** Returns the listeners without which a node does not start. */
+export function requiredListeners(config: Config): ListenersBySetting {
+  return {
+    proxy_listen: config.proxy_listen,
+    proxy_listen_ssl: config.proxy_listen_ssl,
+    stream_listen: config.stream_listen ?? [],
+    ...adminAddresses(config),
+    ...Object.fromEntries(clusterListeners[config.role].map((name) => [name, config[name]])),
+    cluster_listen_rpc: config.cluster_listen_rpc,
+  }
+}
+
+/** The addresses of the Admin APIs that must be free, by setting. */
+export function adminAddresses(config: Config): Readonly<Record<string, readonly Listener[]>> {
+  const names = [...adminSettings, 'status_listen'] as const
+  const required = names.filter((name) => config[name] && !isOptional(config, name))
+  return Object.fromEntries(required.map((name) => [name, listenersOf(config, [name])]))
+}
+
+/** Another program may have the default port of the newer Admin API, as older nodes start beside it. */
+export function isOptional({ derived }: Config, setting: string): boolean {
+  return setting === 'admin_listen' && derived.includes(setting)
+}
+
+/** @throws {PortTaken} with all settings and addresses that can't be bound */
+export async function requireFreePorts(listeners: ListenersBySetting): Promise<void> {
+  const taken = await findTaken(listeners)
+  if (taken.length > 0) throw new PortTaken(taken)
+}
+
+/** @throws {PortTaken} with the ports that this process has no right to open, whether in use or not */
+export async function requirePermittedPorts(listeners: ListenersBySetting): Promise<void> {
+  const forbidden = (await findTaken(listeners)).filter(({ code }) => code === 'EACCES')
+  if (forbidden.length > 0) throw new PortTaken(forbidden)
+}
+
+async function findTaken(listeners: ListenersBySetting): Promise<TakenPort[]> {
   const taken: TakenPort[] = []
   for (const [setting, value] of Object.entries(listeners)) {
     for (const address of [value].flat()) {
@@ -22,7 +56,7 @@ export async function requireFreePorts(
       })
     }
   }
-  if (taken.length > 0) throw new PortTaken(taken)
+  return taken
 }
 
 /** Returns `wanted`, or 1 if threads can't share a port on this platform. */

@@ -22,6 +22,7 @@ import { withObstacle } from './errors.ts'
 import { parseLinkSources, readLinkSources } from './link-trust.ts'
 import { bringsConfiguration } from './own-configuration.ts'
 import { loadUsablePlugins, pluginVersions } from './plugins.ts'
+import { requiredListeners, requirePermittedPorts } from './ports.ts'
 import { createUplink } from './uplink-options.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
@@ -36,8 +37,8 @@ const services = { clock: systemClock, random: systemRandom, logger: silentLogge
 /**
  * @param activeKey  the id of the key that the running node uses
  * @param wouldPause  asks the running node whether it would keep its lease
- * @throws the error with which a start would fail: the disk is full, a key is missing, or neither Postgres
- *   nor the local copy permits one
+ * @throws the error with which a start would fail: the disk is full, a port is forbidden, a key is missing,
+ *   or neither Postgres nor the local copy permits one
  */
 export async function requireRestartable(
   loaded: LoadedConfig,
@@ -46,6 +47,8 @@ export async function requireRestartable(
 ): Promise<void> {
   const { config } = loaded
   await prepareWorkingDir(config.working_dir, systemRandom)
+  // A supervisor may have given the running node the right to open low ports, which its user lacks.
+  await requirePermittedPorts(requiredListeners(config))
   // The running node may have the last instance of a key that was removed from the settings.
   const keyring = new Keyring(config.keyring_keys)
   requireKey(keyring, activeKey ?? null)

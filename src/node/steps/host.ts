@@ -7,13 +7,11 @@ import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
-import { clusterListeners } from '../../settings/listeners.ts'
-import { adminAddresses } from '../admin/admin-apis.ts'
 import { makeToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { NodeFiles } from '../host/node-files.ts'
 import { NodeLogs } from '../host/node-logs.ts'
-import { requireFreePorts } from '../host/ports.ts'
+import { requiredListeners, requireFreePorts } from '../host/ports.ts'
 import { handleSignals } from '../host/signals.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
@@ -83,14 +81,7 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     pluginCounters: new PluginCounters(),
   }
   removeHandlers = obeySignals(host)
-  await requireFreePorts({
-    proxy_listen: config.proxy_listen,
-    proxy_listen_ssl: config.proxy_listen_ssl,
-    stream_listen: config.stream_listen ?? [],
-    ...adminAddresses(config),
-    ...Object.fromEntries(clusterListeners[config.role].map((name) => [name, config[name]])),
-    cluster_listen_rpc: config.cluster_listen_rpc,
-  })
+  await requireFreePorts(requiredListeners(config))
   return host
 }
 

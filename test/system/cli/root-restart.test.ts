@@ -71,6 +71,18 @@ describe("root beside another user's node", () => {
       .and.not.include('[WARN]')
   })
 
+  it('does not stop a node whose user may not open one of its ports', async function () {
+    const portMin = Number(await readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8'))
+    // Containers often let every user open all ports.
+    if (portMin <= 80) this.skip()
+    await node.configure({ proxy_listen: '127.0.0.1:80' })
+    const output = await troop('restart').catch(({ stdout, stderr }) => stdout + stderr)
+    await node.configure({})
+    expect(output)
+      .to.match(/Not restarted: .*ports below 1024/)
+      .and.not.include('Stopped')
+  })
+
   it("warns before it starts a node of its own in that user's directory", async () => {
     await troop('stop')
     expect(await troop('start')).to.match(/\[WARN\] \S+ belongs to another user.*Setting working directory/s)
