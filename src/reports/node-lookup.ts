@@ -1,4 +1,5 @@
 // Finds the nodes that a person or a script means, for `troop cluster force-leave` and the Admin API.
+import { canonicalHost, parseAddress, unbracketed } from '../base/net/address.ts'
 import { hostOf } from '../base/node-name.ts'
 
 export interface ListedNode {
@@ -16,11 +17,13 @@ export interface ListedNode {
 export function findNodes(nodes: readonly ListedNode[], text: string): readonly ListedNode[] {
   const named = nodes.filter(({ name }) => name === text)
   if (named.length > 0) return named
+  const wanted = canonicalHost(unbracketed(text)).toLowerCase()
   return withoutLeft(
     nodes.filter(({ name, address }) => {
       const host = hostOf(name)
       if (text.length > host.length && name.startsWith(text)) return true
-      return [host.toLowerCase(), address, address.replace(/:\d+$/, '')].includes(text.toLowerCase())
+      const ip = canonicalHost(parseAddress(address)?.host ?? address)
+      return [host, address, ip].some((part) => part.toLowerCase() === wanted)
     }),
   )
 }

@@ -36,6 +36,14 @@ describe('the lookup of nodes', () => {
       expect(findNodes(all, text)).to.deep.equal(expected)
     })
 
+  it('finds an IPv6 address in any spelling, and takes no part of it for a port', () => {
+    const meshed = node('gw6', '[fd00::1]:7946', '6a')
+    const edge = { name: 'edge6_data-plane_6b', address: 'fd00::1:2', status: 'failed' }
+    for (const text of ['fd00::1', '[fd00::1]', '[fd00::1]:7946', 'FD00:0:0:0:0:0:0:1'])
+      expect(findNodes([meshed, edge], text), text).to.deep.equal([meshed])
+    expect(findNodes([meshed, edge], 'fd00::1:2')).to.deep.equal([edge])
+  })
+
   it('takes the beginning of a host from a person, unless a host is called so', () => {
     expect(findNames(all, 'gw1')).to.deep.equal([nodes.ten.name])
     expect(findNames(all, 'gw')).to.deep.equal([nodes.ten.name, nodes.lost.name, nodes.successor.name])
