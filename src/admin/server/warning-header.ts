@@ -3,18 +3,30 @@ import type { RouterContext } from '@koa/router'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 
-/** Together 5 kB: clients refuse responses with more than 16 kB of headers, and nginx with more than 8. */
 const warningsMax = 10
 const warningCharactersMax = 500
+/**
+ * Warnings share this room with `X-Troop-Lagging`. nginx answers 502 if the head of a response exceeds 4 KB,
+ * and a committed write would look as if it had failed.
+ */
+const sharedCharactersMax = 3000
 
 /** The checks take milliseconds, unless Postgres hangs or has no free connection. */
 const checkLimitMs = 1000
 
-/** Sets `X-Troop-Warning`. The log has the warnings too, since tools such as decK show no headers. */
+/**
+ * Sets `X-Troop-Warning`, after the delivery. The log has the warnings too, since tools such as decK show no
+ * headers.
+ */
 export function sendWarnings(ctx: RouterContext, warnings: readonly string[], logger: Logger): void {
   if (warnings.length === 0) return
   const lines = warnings.slice(0, warningsMax).map(toHeaderValue)
-  ctx.set('X-Troop-Warning', lines)
+  let room = sharedCharactersMax - (ctx.response.get('X-Troop-Lagging') ?? '').length
+  const fitting = lines.filter((line) => {
+    room -= line.length
+    return room >= 0
+  })
+  ctx.set('X-Troop-Warning', fitting)
   logger.warn('a write has doubtful values', { route: ctx.routerPath, warnings: lines })
 }
 

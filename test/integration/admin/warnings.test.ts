@@ -69,7 +69,7 @@ describe('a doubtful value', () => {
     expect(escaped.headers.get('x-troop-warning')).to.equal('config.words[0]: \\u6771\\u000d\\u000a! is loud')
     const many = await put(Array.from({ length: 100 }, () => '!'.repeat(1000)))
     expect(many.status).to.equal(200)
-    expect(many.headers.get('x-troop-warning')).to.have.length.below(6000)
+    expect(many.headers.get('x-troop-warning')).to.have.length.below(3500)
   })
 
   it('is a warning with its line at each place in a file', async () => {
