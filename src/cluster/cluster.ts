@@ -124,6 +124,9 @@ const savedPeersMax = 16
 /** After these errors, a write has certainly not happened. */
 const refusalCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'datastore-error'])
 
+/** Removing hundreds of failed nodes takes many seconds, and a node that returns meanwhile must stay. */
+const removalsPerRead = 20
+
 export class Cluster {
   /** Reads from other nodes while the datastore is unreachable. */
   readonly log: PeerLog
@@ -533,9 +536,14 @@ export class Cluster {
 
   /** Removes the failed nodes that are silent, and returns all failed ones. */
   async removeFailed(prune = false): Promise<FailedNodes> {
-    const failed = await this.failedNodes()
-    for (const name of failed.silent) await this.forceLeave(name, prune)
-    return failed
+    const removed: string[] = []
+    for (;;) {
+      const { silent, beating } = await this.failedNodes()
+      const batch = silent.slice(0, removalsPerRead)
+      for (const name of batch) await this.forceLeave(name, prune)
+      removed.push(...batch)
+      if (batch.length === silent.length) return { silent: removed, beating }
+    }
   }
 
   /** Returns the other running nodes that advertise the address of this one. */

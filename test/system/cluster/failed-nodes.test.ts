@@ -76,6 +76,15 @@ describe('failed nodes', () => {
     expect([response.status, response.headers.get('x-troop-applied')]).to.deep.equal([201, '1/82'])
     const names = String(response.headers.get('x-troop-lagging')).split(', ')
     expect([names[0], names.at(-1)]).to.deep.equal([nameOfTwo, `${82 - names.length} more`])
+
+    const paths = Array.from({ length: 10 }, (_, n) => `/${'long-'.repeat(20)}${n}/*`)
+    const doubtful = await fetch(`http://127.0.0.1:${nginx.place.port}/routes`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', 'x-troop-wait': '100' },
+      body: JSON.stringify({ paths }),
+    })
+    expect(doubtful.status, 'a write with warnings').to.equal(201)
+    expect(doubtful.headers.get('x-troop-warning')).to.include('paths[0]')
   })
 
   it('are removed by one call of the Admin API, which takes no other status', async () => {
@@ -87,6 +96,25 @@ describe('failed nodes', () => {
     expect(body).to.deep.equal({ removed: failed.sort(), skipped: [] })
     const { headers } = await one.askGateway('POST', '/consumers', { username: 'bob' })
     expect(headers.get('x-troop-applied')).to.equal('2/2')
+  })
+
+  it('stay if their heartbeat returns while many others are removed', async () => {
+    await eventually(async () => expect(await membersIn('failed')).to.deep.equal([]))
+    await addDeadPods(30)
+    const names = (await membersIn('failed')).map(({ name }) => String(name)).sort()
+    const last = names.pop()
+    await group.database.query(`
+      create function beat() returns trigger language plpgsql as $$ begin
+        update nodes set last_seen = now() + interval '10 minutes' where name = '${last}';
+        return null;
+      end $$;
+      create trigger beat after update on nodes for each row when (new.name = '${names[0]}')
+        execute function beat()`)
+    const { body } = await one.askGateway('DELETE', '/cluster/nodes?status=failed')
+    await group.database.query('drop function beat cascade')
+    await one.askGateway('DELETE', `/cluster/nodes/${last}`)
+    expect(body).to.deep.equal({ removed: names, skipped: [last] })
+    await eventually(async () => expect(await membersIn('failed')).to.deep.equal([]))
   })
 
   it('are found by host or address, and several candidates are listed and stay', async () => {
