@@ -370,8 +370,15 @@ describe('a node with all guards on', () => {
   it('answers the removal of a target only after waiting for its open request', async () => {
     await guarded.write('POST /upstreams', { name: 'pool' })
     await guarded.addRoute('pooled', undefined, 'http://pool')
-    // A busy machine can make one write as slow as the wait of 100 ms, but hardly each of them.
-    for (let round = 0; round < 5; round++) expect(await timeRemovalOfBusyTarget()).to.be.at.least(100)
+    // A busy machine can make any write as slow as the wait of 100 ms, so a round counts only if the write
+    // before it was quick.
+    for (let round = 0, counted = 0; round < 50 && counted < 5; round++) {
+      const startMs = systemClock.monotonic()
+      const target = `127.0.0.1:${guarded.upstream.port}`
+      const { id } = (await guarded.write('POST /upstreams/pool/targets', { target })).body
+      if (systemClock.monotonic() - startMs < 70) counted++
+      expect(await timeRemovalOfBusyTarget(id)).to.be.at.least(100)
+    }
   })
 
   describe('after a restart', () => {
@@ -532,11 +539,8 @@ async function greetingFor(name: string, order: { readonly by?: Issued }): Promi
 }
 
 /** Returns the milliseconds that the Admin API takes. */
-async function timeRemovalOfBusyTarget(): Promise<number> {
+async function timeRemovalOfBusyTarget(id: string): Promise<number> {
   const { upstream } = guarded
-  const { id } = (
-    await guarded.write('POST /upstreams/pool/targets', { target: `127.0.0.1:${upstream.port}` })
-  ).body
   const held: ServerResponse[] = []
   upstream.answer = (_, response) => held.push(response)
   const status = proxyStatus('/pooled')
