@@ -8,6 +8,9 @@ import type { World } from './world.ts'
 /** A disk that has stalled has worked off its queue after this. */
 const backlogMs = 200
 
+/** Rows never change, so a pair that was equal needs no second comparison. */
+const equalRows = new WeakMap<CopiedRow, Row>()
+
 /**
  * In every committed state, a complete entity has exactly the rows that the datastore had at the state's
  * stamp.
@@ -44,6 +47,13 @@ function findDifference(
 ): string | undefined {
   return [...new Set([...copied.keys(), ...rows.keys()])].find((id) => {
     const row = copied.get(id)
-    return !row?.isDamaged && !isDeepStrictEqual(row && JSON.parse(row.image), rows.get(id))
+    return !row?.isDamaged && !isEqual(row, rows.get(id))
   })
+}
+
+function isEqual(copied: CopiedRow | undefined, row: Row | undefined): boolean {
+  if (!copied || !row) return false
+  if (equalRows.get(copied) !== row && !isDeepStrictEqual(JSON.parse(copied.image), row)) return false
+  equalRows.set(copied, row)
+  return true
 }

@@ -1,10 +1,13 @@
 // The datastore of a simulated world, as its server sees it: the log, the tables, the nodes, and who listens.
 // Every call here happens at one instant; sessions.ts brings nodes here, late or never.
+
 import type { Row } from '../../src/base/json.ts'
+import type { Keyring } from '../../src/base/keyring.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
 import type { Flaw, Inspection } from '../../src/datastore/postgres/gate.ts'
+import { noSealing, type SealedColumns, Sealing } from '../../src/datastore/postgres/sealing.ts'
 import { eventDigest } from '../../src/event-log/digest.ts'
 import type { LogEvent, Operation } from '../../src/event-log/event.ts'
 import type { Page } from '../../src/event-log/event-log.ts'
@@ -25,6 +28,8 @@ export interface State extends Stamp {
   readonly before: State | undefined
   /** The id of its cluster. A datastore that is created again has another one. */
   readonly cluster: string
+  /** Seals the rows in events. `tables` and `changes` stay open, as a store returns them. */
+  readonly sealing: Sealing
   /** Lives of those that had not left, by name. */
   readonly registered: ReadonlyMap<string, Position>
 }
@@ -43,6 +48,7 @@ export interface NodeRow {
   readonly refuses_after_ms: number | null
   readonly forced_at: number | null
   readonly rejoined_at: number | null
+  readonly announcement?: { readonly plugins: string[] }
 }
 
 export interface Committed {
@@ -110,15 +116,17 @@ export class Datastore {
   }
 
   get fingerprint(): string {
-    return String(this.#generation)
+    return `${this.#generation} ${this.head.sealing.activation.id}`
   }
 
   inspect(): Inspection {
     const hasTables = this.#condition !== 'no-tables'
+    const { key_id: keyId } = this.head.sealing.activation
     return {
       flaw: flaws[this.#condition],
       cluster: hasTables && this.#secret !== undefined ? this.head.cluster : null,
       isWanted: this.#isAgreed || (hasTables && hasRoutes(this.tablesAt(this.head))),
+      ...(hasTables && keyId !== null && { keyId }),
       fingerprint: this.fingerprint,
     }
   }
@@ -267,6 +275,12 @@ export class Datastore {
     return { committed: this.#append(list, 'cluster', this.head.tables), changed: changed.length }
   }
 
+  /** As `activateKey`, whose only event is a reset. */
+  activate(keyring: Keyring, keyId: string | null, columns: SealedColumns): Committed {
+    const sealing = new Sealing(keyring, { id: this.head.position + 1, key_id: keyId, columns })
+    return this.#append([{ entity: 'log', old: null, new: null }], 'keyring', this.head.tables, sealing)
+  }
+
   /** Writes columns that no event tells of. */
   touchNode(name: string, change: Partial<NodeRow>): void {
     const row = this.#nodes.get(name)
@@ -354,21 +368,27 @@ export class Datastore {
     return { stamp: this.head, nodes: [] }
   }
 
-  #append(list: readonly RowChange[], actor: string | null, tables: Tables): Committed {
+  #append(
+    list: readonly RowChange[],
+    actor: string | null,
+    tables: Tables,
+    sealing = this.head.sealing,
+  ): Committed {
     const nodes = this.#recipients()
     if (list.length === 0) return { stamp: this.head, nodes }
     const first = this.head.position + 1
     let { digest } = this.head
     for (const change of list) {
       const position = (this.#events.at(-1) as LogEvent).position + 1
-      const operation: Operation = change.old === null ? 'create' : change.new === null ? 'delete' : 'update'
+      const [old, next] = [change.old, change.new].map((row) => row && sealing.seal(change.entity, row))
+      const operation = operationOf(change)
       // As Postgres prints it, where somebody looks.
-      const rest = JSON.stringify({ ...change, operation, actor, schema: 1 })
+      const rest = JSON.stringify({ ...change, old, new: next, operation, actor, schema: 1 })
       const body = `{"at": ${this.now()}, ${rest.slice(1)}`
       digest = eventDigest(digest, position, body)
       this.#events.push({ position, first, digest, body })
     }
-    const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list, this.head.cluster)
+    const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list, this.head.cluster, sealing)
     for (const tell of this.watchers) tell(state)
     for (const tell of this.listeners) tell(first)
     return { stamp: { position: state.position, digest: state.digest }, nodes }
@@ -379,6 +399,7 @@ export class Datastore {
     tables: Tables,
     changes: readonly RowChange[],
     cluster: string,
+    sealing = noSealing,
   ): State {
     const before = this.#history.at(-1)
     const rows = [...this.#nodes.values()].filter(({ life, status }) => life !== null && status !== 'left')
@@ -392,6 +413,7 @@ export class Datastore {
       changes,
       before,
       registered,
+      sealing,
       cluster,
     }
     if (hasRoutes(tables)) this.#wanted.add(cluster)
@@ -415,6 +437,11 @@ export class Datastore {
 
 export function hasRoutes(tables: Tables): boolean {
   return ['apis', 'gateway_routes'].some((name) => tables.get(name)?.size)
+}
+
+function operationOf({ old, new: row }: RowChange): Operation {
+  if (old === null) return row === null ? 'reset' : 'create'
+  return row === null ? 'delete' : 'update'
 }
 
 /** A page that ends where its last whole transaction does. */

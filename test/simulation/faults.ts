@@ -3,6 +3,7 @@
 
 import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'
+import { fleetFaults } from './fleet-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
@@ -19,6 +20,8 @@ export interface FaultSpec {
   readonly breaksLeases?: boolean
   /** It outlasts the unrest of its plan. That takes time, so few seeds have it. */
   readonly isLong?: boolean
+  /** While it lasts, data planes reach their control planes, and these the datastore. */
+  readonly sparesLinks?: boolean
   /** @returns the call that ends it, or undefined when there was nobody to hit */
   readonly begin: (world: World, draws: readonly [number, number, number]) => (() => void) | undefined
 }
@@ -353,6 +356,7 @@ export const faultSpecs = {
   ...ambushes,
   ...copyFaults,
   ...restoreFaults,
+  ...fleetFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

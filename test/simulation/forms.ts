@@ -3,10 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
-import { Keyring } from '../../src/base/keyring.ts'
+import type { Keyring } from '../../src/base/keyring.ts'
 import type { Stamp, Stamped } from '../../src/base/stamp.ts'
 import { cacheKey } from '../../src/catalog/keys.ts'
 import type {
+  Announcement,
   HeartbeatResult,
   NodeIdentity,
   RegisteredNode,
@@ -15,6 +16,7 @@ import type {
 } from '../../src/cluster/membership/registry.ts'
 import { DatastoreUnusable } from '../../src/datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../src/datastore/postgres/gate.ts'
+import { requireKey } from '../../src/datastore/postgres/sealing.ts'
 import { writeEach } from '../../src/datastore/rows/row-changes.ts'
 import type {
   Filter,
@@ -51,11 +53,13 @@ export function simulatedForms(session: Session, watcher = session.watcher): Mes
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
       prune: ({ keepEvents }) => session.ask((datastore) => datastore.prune(keepEvents), 'commit'),
     },
-    eventPages: { read: (request) => session.ask((datastore) => pageOfLog(datastore, request)) },
+    eventPages: {
+      read: (request) => session.ask((datastore) => pageOfLog(datastore, request, session.keyring)),
+    },
     subscribe: session.subscribe,
     store: new SimulatedStore(session, watcher),
     registry: new SimulatedRegistry(session, watcher),
-    keyring: new Keyring([]),
+    keyring: session.keyring,
     gate: session.gate,
   }
 }
@@ -82,11 +86,15 @@ export function watchPages(watcher: SessionWatcher): PageWatcher {
   }
 }
 
-function pageOfLog({ events, head }: Datastore, { after, size, operation }: LogRequest): LogPage {
+function pageOfLog(
+  { events, head }: Datastore,
+  { after, size, operation }: LogRequest,
+  keyring: Keyring,
+): LogPage {
   const searched = events.filter(({ position }) => position > after && position <= after + size)
   return {
     events: searched
-      .map((event) => toLoggedChange(event, new Keyring([])))
+      .map((event) => toLoggedChange(event, keyring))
       .filter((event) => !operation || event.operation === operation),
     until: searched.at(-1)?.position ?? after,
     digest: events.find(({ position }) => position === after)?.digest ?? null,
@@ -150,6 +158,8 @@ export class SimulatedStore extends SimulatedReader implements Store {
   ): Promise<FoundRows> {
     const read = (datastore: Datastore) => {
       const state = source === 'primary' ? datastore.head : datastore.replica()
+      // The gate of a replica does not look at keys.
+      requireKey(this.#session.keyring, state.sealing.activation.key_id)
       for (const values of keys) this.#watcher.read(cacheKey(lookup, values), state)
       const tables = datastore.tablesAt(state)
       const value = rowsUnder(tables, entity, lookup, keys)
@@ -343,12 +353,9 @@ function rowsUnder(
   lookup: Lookup,
   keys: readonly (readonly (string | null)[])[],
 ): Row[] {
-  const spelled = (values: readonly (string | null)[]) =>
-    JSON.stringify(lookup.by.map((_, i) => values[i] ?? null))
-  const wanted = new Set(keys.map(spelled))
-  if (lookup.everywhere && keys.length > 0) wanted.add(spelled([]))
+  const wanted = lookup.everywhere && keys.length > 0 ? [...keys, []] : keys
   return rowsOf(tables, entity.name).filter((row) =>
-    wanted.has(spelled(lookup.by.map((column) => (row[column] ?? null) as string | null))),
+    wanted.some((values) => lookup.by.every((column, i) => (row[column] ?? null) === (values[i] ?? null))),
   )
 }
 
@@ -377,7 +384,9 @@ export class SimulatedRegistry implements Registry {
       const { committed, changed } = datastore.commitNodes((rows) => {
         const old = rows.get(node.name)
         if (old && old.life !== (replaced ?? null)) return []
-        return [[node.name, { ...rowOf(datastore, node), created_at: old?.created_at ?? datastore.now() }]]
+        return [
+          [node.name, { ...old, ...rowOf(datastore, node), created_at: old?.created_at ?? datastore.now() }],
+        ]
       })
       if (changed === 0) return undefined
       watcher.registers('committed')
@@ -458,7 +467,11 @@ export class SimulatedRegistry implements Registry {
 
   async settle(): Promise<void> {}
 
-  async announce(): Promise<void> {}
+  announce(name: string, life: number, { plugins }: Announcement): Promise<void> {
+    return this.#session.ask((datastore) => {
+      if (datastore.nodes.get(name)?.life === life) datastore.touchNode(name, { announcement: { plugins } })
+    }, 'commit')
+  }
 
   async separate(): Promise<boolean> {
     return false

@@ -5,6 +5,7 @@ import { codeOf } from '../../src/base/errors.ts'
 import { Keyring } from '../../src/base/keyring.ts'
 import type { Logger } from '../../src/base/logs/logger.ts'
 import type { Random } from '../../src/base/random.ts'
+import { RpcProtocol } from '../../src/base/rpc/errors.ts'
 import type { Stamp } from '../../src/base/stamp.ts'
 import { cacheKey } from '../../src/catalog/keys.ts'
 import type { PeerHost } from '../../src/cluster/peers.ts'
@@ -26,7 +27,6 @@ import { commonFields, defineEntity, type Table } from '../../src/model/tables/d
 import type { Agent } from '../../src/node/agent/agent.ts'
 import type { AgentDatastore } from '../../src/node/agent/agent-datastore.ts'
 import { rowWriter } from '../../src/node/workers/row-writer.ts'
-import { noKeys } from '../support/unguarded.ts'
 import type { State } from './datastore.ts'
 import { simulatedForms, watchPages } from './forms.ts'
 import type { Process } from './process.ts'
@@ -85,7 +85,7 @@ export function carrierOf(
       rowWriter({
         store: agent.store,
         entities,
-        keyring: noKeys(),
+        keyring: session.keyring,
         publish(written, waitMs) {
           onWritten(written.stamp)
           return agent.publish(written, waitMs)
@@ -103,6 +103,7 @@ export function carrierOf(
     notes: { read: unsimulated, noteOtherCluster: unsimulated },
     suspects: { readAll: unsimulated, readOne: unsimulated },
   })
+  reportRefusals(calls, logger)
   const carrier = new Carrier({
     streams: wireOf(machine),
     permits: { connect: unsimulated },
@@ -116,6 +117,18 @@ export function carrierOf(
   })
   agent.events.watch({ apply: () => carrier.onApplied(), onGap: () => carrier.onApplied() })
   return carrier
+}
+
+/** Retries and reloads hide a call that does not fit its schema, so the run fails at the refusal. */
+function reportRefusals(calls: CarrierCalls, logger: Logger): void {
+  const answer = calls.answer.bind(calls)
+  calls.answer = (method, params) => {
+    const answering = answer(method, params)
+    answering.catch((error) => {
+      if (error instanceof RpcProtocol) logger.error(`the link refuses the call ${method}`, { error })
+    })
+    return answering
+  }
 }
 
 export class SimulatedDataPlane {

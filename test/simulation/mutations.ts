@@ -7,6 +7,8 @@ export interface Mutation {
   readonly edits: readonly Edit[]
   /** True if only seeds with data planes can show it. */
   readonly hybrid?: boolean
+  /** True if plain seeds cannot show it; see `PlanOptions.plain`. */
+  readonly fleet?: boolean
 }
 
 interface Edit {
@@ -21,6 +23,14 @@ function one(mistake: string, file: string, from: string, to: string): Mutation 
 
 function hybrid(mistake: string, file: string, from: string, to: string): Mutation {
   return { ...one(mistake, `src/hybrid/${file}`, from, to), hybrid: true }
+}
+
+/** Returns one mutation for seeds without data planes, and one for seeds with them. */
+function inFleets(mistake: string, file: string, from: string, to: string): Mutation[] {
+  return [
+    { ...one(mistake, file, from, to), fleet: true },
+    { ...one(`${mistake}, in hybrid mode`, file, from, to), fleet: true, hybrid: true },
+  ]
 }
 
 const follower = 'src/event-log/follower.ts'
@@ -549,5 +559,36 @@ export const mutations: readonly Mutation[] = [
     'carrier-calls.ts',
     "guard === guardOf(this.#deps.gate.lastFingerprint ?? '')",
     'true',
+  ),
+  {
+    mistake: 'a data plane sends a fraction as its limit of events, and the link demands an integer',
+    hybrid: true,
+    fleet: true,
+    edits: [
+      { file: 'src/catalog/agent-catalog.ts', from: 'Math.ceil((rows + 30', to: '((rows + 30' },
+      {
+        file: 'src/hybrid/calls.ts',
+        from: 'z.number().positive().transform(Math.ceil)',
+        to: 'z.int().positive()',
+      },
+    ],
+  },
+  ...inFleets(
+    'a node without the active key takes the datastore for away',
+    gate,
+    'if (!isReadOnly) await this.#user?.onKeyMissing(cluster, error)',
+    '',
+  ),
+  ...inFleets(
+    'a clone on another host name keeps the name',
+    'src/node/host/identity.ts',
+    'hostOf(name) === hostInName(role, host) ? name : undefined',
+    'name',
+  ),
+  ...inFleets(
+    'a node skips a plugin that it lacks',
+    'src/proxy/pipeline/plugin-chains.ts',
+    "return new RowUnusable('plugin', row, notInstalled)",
+    'return undefined',
   ),
 ]

@@ -2,6 +2,7 @@
 // sockets, threads and clocks, with the simulated forms of what the datastore is to it.
 
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
+import type { Keyring } from '../../src/base/keyring.ts'
 import type { Logger } from '../../src/base/logs/logger.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
@@ -16,6 +17,7 @@ import { Mesh } from '../../src/cluster/mesh.ts'
 import type { PeerHost } from '../../src/cluster/peers.ts'
 import { CarriedLinks } from '../../src/cluster/relay/carried-links.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
+import type { Gate } from '../../src/datastore/postgres/gate.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import type { Carrier } from '../../src/hybrid/carrier.ts'
 import { coreEntities } from '../../src/kong08/entities/entities.ts'
@@ -24,9 +26,11 @@ import { ipRestriction } from '../../src/kong08/plugins/ip-restriction.ts'
 import { keyAuth } from '../../src/kong08/plugins/key-auth.ts'
 import { ApiRouting } from '../../src/kong08/routing/api-routing.ts'
 import { Router } from '../../src/kong08/routing/router.ts'
+import { KeyringOperator, keyringAnswers } from '../../src/node/admin/keyring-operator.ts'
 import { Agent, type AgentOptions } from '../../src/node/agent/agent.ts'
 import type { Delay } from '../../src/node/agent/startup.ts'
 import { UpstreamFeed } from '../../src/node/agent/upstream-feed.ts'
+import { ownName } from '../../src/node/host/identity.ts'
 import { keyAuth as guardRoutes } from '../../src/plugins/shipped/key-auth/key-auth.ts'
 import { storedEntities } from '../../src/plugins/shipped/plugins.ts'
 import { requestTermination } from '../../src/plugins/shipped/request-termination/request-termination.ts'
@@ -45,6 +49,7 @@ import { Process } from './process.ts'
 import { type Question, sendTo, upstreams } from './request.ts'
 import { type Server, Session, type SessionWatcher } from './session.ts'
 import { type CopyWatcher, SimulatedCopyStorage, simulatedReceipts } from './storage.ts'
+import { waitingPlugins } from './waiting-plugins.ts'
 import { SimulatedWire } from './wire.ts'
 
 /** What outlives a process: its working directory. */
@@ -53,8 +58,6 @@ export interface Directory {
   /** Undefined if the node keeps no copy. */
   disk?: Disk | undefined
 }
-
-import { waitingPlugins } from './waiting-plugins.ts'
 
 export function cloneOf({ name, disk }: Directory): Directory {
   return { name, disk: disk?.clone() }
@@ -90,12 +93,21 @@ export interface NodeSettings {
   /** Whether there is an upstream with targets. */
   readonly hasTargets?: boolean
   readonly copy?: CopySettings
+  /** Whether a key of the keyring is active from the beginning. */
+  readonly isSealed?: boolean
+  /** Whether there are thousands of rows, and nodes fill their caches. It needs `hasRoutes`. */
+  readonly isLarge?: boolean
+  /** One machine lacks a plugin for routes. */
+  readonly missingPlugin?: { readonly host: string; readonly name: string }
 }
 
 export interface SimulatedNodeOptions {
   /** Of the process, unique in the world: n1, n1.2 after a restart. */
   readonly label: string
   readonly host: string
+  readonly hostName: string
+  /** As `keyring_keys`. */
+  readonly keys: readonly string[]
   readonly directory: Directory
   readonly isDataPlane: boolean
   /** The machines of the control planes; none in a world without data planes. */
@@ -115,14 +127,14 @@ export interface SimulatedNodeOptions {
 }
 
 const listenPort = 7946
-const plugins = [correlationId, ipRestriction, keyAuth]
+export const plugins = [correlationId, ipRestriction, keyAuth]
 const routePlugins = [guardRoutes, requestTermination, ...waitingPlugins]
 
 /** A start reads its name from a file. A node that resumes has its position by then, but no life yet. */
 const readNameMs = 8
 
-/** A worker gets them bit by bit, though no seed makes many. */
-const partRows = 1
+/** A worker gets its rows in several parts, however few they are. */
+const partRows = { small: 1, large: 200 }
 
 /** More than any seed makes. */
 const filterKeysMax = 10_000
@@ -144,6 +156,8 @@ export class SimulatedNode {
   readonly settings: NodeSettings
   readonly process: Process
   readonly agent: Agent
+  readonly keyring: Keyring
+  readonly missingPlugin: string | undefined
   /** Undefined on a node with Postgres. */
   readonly dataPlane: SimulatedDataPlane | undefined
   readonly directory: Directory
@@ -158,7 +172,6 @@ export class SimulatedNode {
   /** Undefined unless it is a control plane. */
   readonly #carrier: Carrier | undefined
   readonly #resources = new CleanupStack()
-  readonly #deadline: SharedArrayBuffer | undefined
   readonly #upstreams: HealthMonitor
 
   constructor(options: SimulatedNodeOptions) {
@@ -171,7 +184,7 @@ export class SimulatedNode {
     this.process = new Process({ scheduler: server.scheduler, random, rate })
     const { clock } = this.process
     const { maxStalenessMs, onStale } = settings
-    this.#deadline = maxStalenessMs !== undefined && onStale === 'refuse' ? deadlineBuffer() : undefined
+    const deadline = maxStalenessMs !== undefined && onStale === 'refuse' ? deadlineBuffer() : undefined
     this.#upstreams = new HealthMonitor({
       // Targets are addresses, and nobody checks them.
       resolver: {} as never,
@@ -184,8 +197,11 @@ export class SimulatedNode {
     this.#session = new Session(server, this.process, host, options.watcher)
     const machine = { host, process: this.process, server, clock, random, logger }
     const { isDataPlane, carriers, watcher, onAcknowledge } = options
-    const ownName = () => (directory.name ??= this.#newName())
-    this.dataPlane = isDataPlane ? new SimulatedDataPlane(machine, carriers, ownName, watcher) : undefined
+    const name = () => this.#storedName() ?? this.#rename()
+    this.dataPlane = isDataPlane ? new SimulatedDataPlane(machine, carriers, name, watcher) : undefined
+    this.keyring = (this.dataPlane?.datastore ?? this.#session).keyring
+    this.keyring.replace(options.keys)
+    this.missingPlugin = settings.missingPlugin?.host === host ? settings.missingPlugin.name : undefined
     const links = carriers.length > 0 && !isDataPlane ? new CarriedLinks() : undefined
     const entities = [
       ...coreEntities,
@@ -205,25 +221,22 @@ export class SimulatedNode {
         identify: async (port) => {
           if (directory.disk && directory.name) await clock.sleep(readNameMs)
           return {
-            name: ownName(),
+            name: name(),
             address: `${host}:${port}`,
             version: 'simulated',
             ttlSeconds: settings.ttlSeconds,
             refusesAfterMs: onStale === 'refuse' ? (maxStalenessMs ?? null) : null,
           }
         },
-        rename: async () => {
-          directory.name = this.#newName()
-          return directory.name
-        },
+        rename: async () => this.#rename(),
+        answers: keyringAnswers(this.keyring, () => plugins),
         purgeOnJoin: isDataPlane ? 'self' : settings.purgeOnJoin,
         ackTimeoutMs: () => settings.ackTimeoutMs,
-        staleness:
-          maxStalenessMs === undefined ? undefined : { maxMs: maxStalenessMs, deadline: this.#deadline },
+        staleness: maxStalenessMs === undefined ? undefined : { maxMs: maxStalenessMs, deadline },
       },
       cacheBytes: settings.cacheBytes,
       filterKeysMax,
-      partRows,
+      partRows: settings.isLarge ? partRows.large : partRows.small,
       ...this.#copyOptions(),
       retention: { keepDays: 90, keepEvents: settings.keepEvents },
       settle: () => this.#upstreams.settle(),
@@ -253,6 +266,8 @@ export class SimulatedNode {
         if (!waits && !isCatchingUp) throw error
       },
     })
+    const { announced } = this
+    if (announced) await this.agent.cluster.announcer.announce({ proxies: true, plugins: announced })
     if (this.#carrier) await this.#carrier.start()
     for (let i = 1; i <= this.settings.workers; i++) await this.addWorker(i)
     this.servesSinceMs = server.scheduler.now
@@ -288,12 +303,27 @@ export class SimulatedNode {
     return this.agent.events.applied()
   }
 
+  /** The plugin that one machine lacks counts as a custom one. In other worlds, no node announces any. */
+  get announced(): string[] | undefined {
+    const custom = this.settings.missingPlugin
+    return custom && (this.missingPlugin ? [] : [custom.name])
+  }
+
+  get gate(): Gate {
+    return (this.dataPlane?.calls ?? this.#session).gate
+  }
+
   isRunning(): boolean {
     return this.process.state !== 'dead'
   }
 
   serves(): boolean {
     return this.process.state === 'running' && this.servesSinceMs !== undefined && this.workers.length > 0
+  }
+
+  /** @param id  absent if nothing is sealed */
+  hasKey(id: string | null | undefined): boolean {
+    return !id || this.keyring.find(id) !== undefined
   }
 
   /** Requests at targets. */
@@ -328,7 +358,7 @@ export class SimulatedNode {
       maxBytes: cacheBytes,
     })
     await catalog.ready
-    const freshness = this.#deadline && new Deadline(this.#deadline, clock)
+    const freshness = new Deadline(this.agent.cluster.deadline, clock)
     const balancing = hasTargets
       ? new Balancing({ end: this.#upstreams.connect(number), worker: number, random, clock })
       : undefined
@@ -354,7 +384,7 @@ export class SimulatedNode {
       fairShare: undefined,
       minPositionWaitMs,
       routes,
-      routePlugins,
+      routePlugins: routePlugins.filter(({ name }) => name !== this.missingPlugin),
       kong08: (chains, product) => new ApiRouting(router, chains, product),
       host: {
         logger,
@@ -411,6 +441,23 @@ export class SimulatedNode {
     }
   }
 
+  /** Activates a key as the Admin API does, if all nodes confirm that they have it. */
+  async activate(keyId: string | null): Promise<WriteResult> {
+    const operator = new KeyringOperator({
+      // Only reports read it.
+      database: {} as never,
+      cluster: this.agent.cluster,
+      activateKey: ({ columns }) =>
+        this.#session.ask(
+          (datastore) => ({ ...datastore.activate(this.keyring, keyId, columns), value: 0 }),
+          'commit',
+        ),
+      plugins: () => plugins,
+      logger: this.#options.logger,
+    })
+    return (await operator.activate(keyId, 'simulation')).written
+  }
+
   #makeMesh(peerHost: PeerHost, links: CarriedLinks | undefined): Mesh {
     const { host, server, settings, random } = this.#options
     const { clock } = this.process
@@ -443,20 +490,27 @@ export class SimulatedNode {
       copy: {
         ...settings.copy,
         isKept: this.dataPlane !== undefined,
-        storage: new SimulatedCopyStorage(disk, this.process, copyWatcher),
+        storage: new SimulatedCopyStorage(disk, this.process, copyWatcher, this.keyring),
       },
       resumption: {
         receipts: simulatedReceipts(disk, this.process),
         mode: settings.copy.start,
         circumstances: () => ({ version: 'simulated' }),
-        self: async () => ({ name: directory.name, address }),
+        self: async () => ({ name: this.#storedName(), address }),
       },
     }
   }
 
-  #newName(): string {
-    const middle = this.#options.isDataPlane ? dataPlaneMark : `${this.host}:${listenPort}`
-    return `sim_${middle}_${this.#options.random.hex(4)}`
+  #storedName(): string | undefined {
+    const { isDataPlane, hostName } = this.#options
+    return ownName(this.directory.name, isDataPlane ? 'data_plane' : 'traditional', hostName)
+  }
+
+  #rename(): string {
+    const { isDataPlane, hostName, random } = this.#options
+    const middle = isDataPlane ? dataPlaneMark : `${this.host}:${listenPort}`
+    this.directory.name = `${hostName}_${middle}_${random.hex(4)}`
+    return this.directory.name
   }
 }
 

@@ -10,6 +10,7 @@ import { isDataPlane } from '../../src/cluster/membership/member.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import { watchCopy } from './copy-oracle.ts'
+import { CountOracle } from './count-oracle.ts'
 import type { State } from './datastore.ts'
 import { copyOf, keysOf } from './forms.ts'
 import { ticket } from './hybrid.ts'
@@ -17,7 +18,7 @@ import type { SimulatedNode } from './node.ts'
 import type { Question } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
-import { keysOfGatewayRow } from './routes.ts'
+import { keysOfGatewayRow, needsPlugin } from './routes.ts'
 import { rowsOf, type Tables } from './tables.ts'
 import { hasTarget, upstreamIdOf } from './targets.ts'
 import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
@@ -43,6 +44,8 @@ export type Claim =
   | 'kept'
   | 'start'
   | 'once'
+  | 'counted'
+  | 'closed'
   | 'spread'
   | 'health'
 
@@ -110,6 +113,7 @@ export class Oracle {
   violation: Violation | undefined
   readonly restarts: RestartOracle
   readonly restores: RestoreOracle
+  readonly #counts: CountOracle
   readonly #world: World
   readonly #records = new Map<SimulatedNode, Record>()
   /** The newest write that was answered complete, when all nodes refuse, and when. */
@@ -127,6 +131,7 @@ export class Oracle {
     this.#world = world
     this.restarts = new RestartOracle(world)
     this.restores = new RestoreOracle(world)
+    this.#counts = new CountOracle(world)
     world.datastore.watchers.add((state) => this.#committed(state))
   }
 
@@ -149,6 +154,7 @@ export class Oracle {
 
   watch(node: SimulatedNode): void {
     this.restores.onStart(node)
+    this.#counts.watch(node)
     const record: Record = {
       states: [],
       lives: [],
@@ -217,6 +223,8 @@ export class Oracle {
     record.loads++
     // It may find out late, where it had heard of what was lost and had not got there.
     if (reason === 'other-history' && this.#historiesLost > 0) record.isOutlived = true
+    // In another history, a later registration can have a lower position.
+    if (reason === 'other-history') record.startLife &&= 0
   }
 
   /** A read of its was carried out. */
@@ -301,22 +309,32 @@ export class Oracle {
     const startMs = scheduler.now
     const complete = this.#complete
     const hasHadCopy = watchCopy(this.#world, node)
+    const { missingPlugin, agent } = node
+    const wasExcluded = agent.cluster.excluded !== undefined
+    const isClosedAt = ({ tables }: State) => missingPlugin && needsPlugin(tables, question, missingPlugin)
     return (answer) => {
       const what = () => `${node.label} answered ${question.path} with ${question.key}: ${answer}`
       const states = record.states.slice(from)
       // Of what was asked for it can't tell any more what has become of it, where that was evicted meanwhile.
       const hasChangedTooOften = states.length > attemptsMax
+      // The claim `health` checks that an exclusion has a cause, and C4 that it ends.
+      if (answer === '503' && (wasExcluded || agent.cluster.excluded))
+        return void this.#world.marks.note('request: refused by a node that cannot register')
+      if (answer === '503' && states.some(isClosedAt))
+        return void this.#world.marks.note('request: refused for a missing plugin')
       if (answer === '503')
         return hasChangedTooOften
           ? undefined
           : this.#unanswered(node, worker, question, startMs, hasHadCopy(), what)
+      if (states.every(isClosedAt)) return this.fail('closed', `${what()}; and it lacks ${missingPlugin}`)
+      this.#counts.checkServed(node, record.lives.at(-1)?.life, startMs)
       if (states.length > 1) this.#world.marks.note('request: met several positions')
       if ((question.minPosition ?? 0) > (states[0]?.position ?? 0)) {
         this.#world.marks.note('request: waited for a position')
       }
       // The upstream was deleted after the request had found it.
       if (answer === '502' && states.some((state) => answerAt(state, question) === '404')) return
-      const fitting = states.filter((state) => answerAt(state, question) === answer)
+      const fitting = states.filter((state) => answerAt(state, question) === answer && !isClosedAt(state))
       if (fitting.length === 0) {
         const wanted = states.map((state) => `${answerAt(state, question)} at ${state.position}`)
         return this.fail(states.length > 1 ? 'C8' : 'C2', `${what()}; right would be ${wanted.join(' or ')}`)
@@ -490,7 +508,7 @@ export class Oracle {
     const { datastore, nodes, trace } = this.#world
     const { head } = datastore
     for (const node of nodes) {
-      if (!node.serves()) this.fail('C4', `${node.label} does not serve`)
+      if (!node.serves() || node.agent.cluster.excluded) this.fail('C4', `${node.label} does not serve`)
       const { position, digest } = node.applied
       if (digest !== head.digest)
         this.fail('C4', `${node.label} is at ${position}, the log at ${head.position}`)

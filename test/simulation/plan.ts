@@ -1,10 +1,12 @@
 // What a seed means: a world, and what is to happen in it and when. Plain data, so that a part of it can be
 // left out.
+
 import type { Random } from '../../src/base/random.ts'
 import { ambushes } from './ambushes.ts'
 import { between, chanceFor, pick, whole } from './chance.ts'
 import { copyFaults } from './copy-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
+import { fleetFaults } from './fleet-faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
@@ -56,6 +58,8 @@ export interface PlanOptions {
   readonly nodes?: number | undefined
   /** True to make some of the nodes data planes. */
   readonly hybrid?: boolean | undefined
+  /** True to leave out what `withFleet` adds, so that a seed keeps a history that a test relies on. */
+  readonly plain?: boolean | undefined
   /** Those that may happen; undefined: what the seed says. */
   readonly faults?: readonly FaultKind[] | undefined
   readonly unrestMs?: number | undefined
@@ -63,8 +67,46 @@ export interface PlanOptions {
 
 /** Nodes start, meet and load; then it begins. */
 const warmUpMs = 1000
+/** They come on top of a seed's other faults, and more would leave too few nodes that serve. */
+const fleetFaultsMax = 3
 
 export function planOf(options: PlanOptions): Plan {
+  if (options.plain) return plainPlanOf(options, false)
+  // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
+  const isLarge = options.seed % 100 === 20
+  return withFleet(plainPlanOf(options, isLarge), isLarge, options)
+}
+
+/** Adds a keyring, a machine that lacks a plugin, the faults of fleets, and a large gateway. */
+function withFleet(plan: Plan, isLarge: boolean, options: PlanOptions): Plan {
+  const { seed, nodes, unrestMs, operations } = plan
+  const random = chanceFor(seed, 'fleet')
+  const part = pick(random, [0, 0, 0.4, 0.8])
+  const kinds = options.faults
+    ? []
+    : faultKinds.filter((kind) => isOfFleets(kind) && random.fraction() < part)
+  const added = faultsOf(random, kinds, unrestMs, operations)
+    .filter(({ id }) => id < fleetFaultsMax)
+    .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
+  const faults = [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs)
+  const missingPlugin = {
+    host: hostOf(whole(random, nodes)),
+    name: pick(random, ['key-auth', 'request-termination']),
+  }
+  const settings = {
+    ...(isLarge ? enlarged(plan.settings) : plan.settings),
+    isSealed: faults.some(({ kind }) => isOfFleets(kind)) && random.fraction() < 0.7,
+    ...(plan.settings.hasRoutes && random.fraction() < 0.25 && { missingPlugin }),
+  }
+  return { ...plan, settings, faults }
+}
+
+function enlarged({ copy, ...settings }: NodeSettings): NodeSettings {
+  const roomyCopy = copy && { copy: { ...copy, pageRows: 300, queueBytesMax: 10_000_000 } }
+  return { ...settings, ...roomyCopy, isLarge: true, cacheBytes: 10_000_000 }
+}
+
+function plainPlanOf(options: PlanOptions, needsRoutes: boolean): Plan {
   const { seed } = options
   const random = chanceFor(seed, 'plan')
   const nodes = options.nodes ?? pick(random, [2, 3, 3, 3, 4, 5]) + (options.hybrid ? 1 : 0)
@@ -80,7 +122,7 @@ export function planOf(options: PlanOptions): Plan {
     ...(chanceFor(seed, 'connections').fraction() < 0.2 ? [refusedConnections] : []),
   ]
   // Drawn apart, so that the other seeds stay what they were before there were routes.
-  const hasRoutes = chanceFor(seed, 'routes').fraction() < 0.5
+  const hasRoutes = needsRoutes || chanceFor(seed, 'routes').fraction() < 0.5
   const hasTargets = !hasRoutes && chanceFor(seed, 'targets').fraction() < 0.5
   const settings = { ...settingsOf(random, isRefusing), hasRoutes, hasTargets, ...(copy && { copy }) }
   const replicaLagMs = random.fraction() < 0.3 ? between(random, 50, 800) : 0
@@ -129,7 +171,7 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
   const possible = possibleFaults(isRefusing).filter(
-    (kind) => !needsCopy(kind) && !isOfRestores(kind) && kind !== refusedConnections,
+    (kind) => !needsCopy(kind) && !isOfRestores(kind) && !isOfFleets(kind) && kind !== refusedConnections,
   )
   const chosen = possible.filter(() => random.fraction() < part)
   const ambush = pick(random, possible.filter(isAmbush))
@@ -179,6 +221,10 @@ function needsCopy(kind: FaultKind): boolean {
 
 function isOfRestores(kind: FaultKind): boolean {
   return Object.hasOwn(restoreFaults, kind)
+}
+
+function isOfFleets(kind: FaultKind): boolean {
+  return Object.hasOwn(fleetFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

@@ -13,6 +13,8 @@ interface Start {
   readonly atMs: number
   readonly receipt: Receipt | undefined
   readonly copy: CopyFile | undefined
+  /** Whether the process could open its copy when it began. */
+  readonly hasKey: boolean
   readonly registrations: Set<'committed' | 'unknown'>
 }
 
@@ -27,7 +29,8 @@ export class RestoreOracle {
   onStart(node: SimulatedNode): void {
     const { disk } = node.directory
     const files = { receipt: disk?.peek<Receipt>('receipt'), copy: disk?.peek<CopyFile>('copy') }
-    this.#starts.set(node, { ...files, atMs: this.#world.scheduler.now, registrations: new Set() })
+    const hasKey = node.hasKey(files.copy?.state.keyId)
+    this.#starts.set(node, { ...files, hasKey, atMs: this.#world.scheduler.now, registrations: new Set() })
   }
 
   onRegistration(node: SimulatedNode, outcome: 'committed' | 'unknown'): void {
@@ -80,8 +83,9 @@ export class RestoreOracle {
   }
 
   #hasValidCopy(node: SimulatedNode): boolean {
-    const { receipt, copy } = this.#startOf(node)
+    const { receipt, copy, hasKey } = this.#startOf(node)
     if (!receipt || !copy || !this.#couldRead(node) || node.settings.onStale === 'refuse') return false
+    if (!hasKey) return false
     const { copyId, stamp, registration, writtenAt, leaseEndsAt } = receipt
     const now = node.process.clock.now()
     const isOwn =

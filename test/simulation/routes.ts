@@ -29,6 +29,9 @@ export const routeWeights = {
 export type RouteOperation = keyof typeof routeWeights
 
 export const routePaths = ['/r0', '/r1', '/r2']
+/** A large gateway has a consumer and a route for each of these keys. */
+export const bulkKeys = Array.from({ length: 1000 }, (_, i) => `b${i}`)
+const bulkTags = ['bulk']
 /** What a plugin answers in place of the upstream. */
 const stopStatus = 418
 
@@ -54,6 +57,23 @@ export function populateRoutes(
   for (const { name } of waitingPlugins) changes.insert(plugins, { ...forAll, name, config: {} }, made())
 }
 
+/** Adds the routes, consumers and keys of a large gateway. Their ids sort among those of the other rows. */
+export function populateBulk(changes: Changes, made: () => { id: string; created_at: number }): void {
+  const bulk = () => ({ ...made(), tags: bulkTags })
+  const owners = bulkKeys.map((username) => ({ ...bulk(), username }))
+  const keyRows = owners.map(({ id, username }) => ({ ...bulk(), consumer: id, key: username }))
+  changes.load(consumers, owners)
+  changes.load(credentials, keyRows)
+  addBulkRoutes(changes, made, bulkKeys)
+}
+
+export function addBulkRoutes(changes: Changes, made: () => Row, names: readonly string[]): void {
+  const [service] = changes.rows(services.name)
+  if (!service) return
+  const rows = names.map((name) => ({ ...made(), ...routeRow(`/${name}`, service), tags: bulkTags }))
+  changes.load(routes, rows)
+}
+
 /**
  * What an operation does in a transaction; undefined if there is nothing to do it to.
  * @param one, other  draws
@@ -64,7 +84,9 @@ export function routeWriteOf(
   { one, other, key, revision }: RouteDraws,
 ): ((transaction: StoreTransaction) => Promise<unknown>) | undefined {
   const pick = <T>(list: readonly T[], draw = one): T | undefined => list[Math.floor(draw * list.length)]
-  const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name).filter(isChangeable), draw)
+  // Most writes spare the bulk, since they would hardly ever meet a request there.
+  const isMeant = (row: Row) => isChangeable(row) && (!row.tags || revision % 3 === 0)
+  const any = ({ name }: Table, draw = one) => pick(rowsOf(tables, name).filter(isMeant), draw)
   const insert = (entity: Table, row: Row) => (transaction: StoreTransaction) =>
     transaction.insert(entity, row)
   const revise = (entity: Table, change: (row: Row) => Row) => {
@@ -137,6 +159,16 @@ export function answerOfRoute(tables: Tables, { path, key }: Question): string {
     ({ name, consumer }) => name === stop.name && (consumer === null || consumer === subscriber),
   )
   return isStopped ? String(stopStatus) : `200 ${service.host} ${subscriber ?? 'nobody'}`
+}
+
+/** Returns true if the plugin `name` is configured for a request, so that a node without it must refuse. */
+export function needsPlugin(tables: Tables, { path, key }: Question, name: string): boolean {
+  const found = findRoute(tables, path)
+  if (!found) return false
+  const subscriber = found.isGuarded ? subscriberOf(tables, key) : null
+  return found.plugins.some(
+    (row) => row.name === name && (row.consumer === null || row.consumer === subscriber),
+  )
 }
 
 /** The keys under which that is cached. All but consumers and what they have is in whole tables. */

@@ -1,6 +1,8 @@
 // One process's way to the simulated datastore: questions that may come late, twice as late, or not at all,
 // and answers that get lost after what they answer has happened.
+
 import { withTimeout } from '../../src/base/clock.ts'
+import { Keyring } from '../../src/base/keyring.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position } from '../../src/base/stamp.ts'
 import {
@@ -158,7 +160,8 @@ export type Statement = <T>(key: string | null, look: () => T) => Promise<T>
 export class Session {
   readonly server: Server
   readonly watcher: SessionWatcher
-  readonly gate = new Gate(undefined)
+  readonly keyring = new Keyring([])
+  readonly gate = new Gate(this.keyring)
   readonly #replicaGate = new Gate(undefined)
   readonly #process: Process
   readonly #host: string
@@ -312,7 +315,12 @@ export class Session {
   }
 
   inspect(): Promise<Inspection> {
-    return this.#send((reply) => reply.resolve(this.server.datastore.inspect()), 'read')
+    const { server } = this
+    const inspect = () => ({
+      ...server.datastore.inspect(),
+      ...(server.mode === 'read-only' && { isReadOnly: true }),
+    })
+    return this.#send((reply) => reply.resolve(inspect()), 'read')
   }
 
   #send<T>(execute: (reply: Reply<T>) => void, kind: Kind): Promise<T> {

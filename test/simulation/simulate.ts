@@ -8,7 +8,7 @@ import { runPlan } from './run.ts'
 import { shrink } from './shrink.ts'
 
 const usage =
-  'npm run simulate -- [--seed N] [--count N | --minutes N] [--jobs N] [--nodes N] [--hybrid] [--faults all|NAME,…] [--trace]'
+  'npm run simulate -- [--seed N] [--count N | --minutes N] [--jobs N] [--nodes N] [--hybrid] [--plain] [--faults all|NAME,…] [--trace]'
 const { values } = toolArgs(usage, {
   options: {
     seed: { type: 'string' },
@@ -17,6 +17,7 @@ const { values } = toolArgs(usage, {
     jobs: { type: 'string' },
     nodes: { type: 'string' },
     hybrid: { type: 'boolean', default: false },
+    plain: { type: 'boolean', default: false },
     faults: { type: 'string' },
     trace: { type: 'boolean', default: false },
     'keep-faults': { type: 'string' },
@@ -34,21 +35,21 @@ const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : Date.now() + mi
 const count = told('count') ?? (minutes === undefined ? 1 : Number.POSITIVE_INFINITY)
 const faults = faultsNamed(values.faults)
 const nodes = told('nodes')
-const { hybrid } = values
+const { hybrid, plain } = values
 const jobs = told('jobs') ?? 1
 
 const isPart = values['keep-faults'] !== undefined || values['keep-writes'] !== undefined
 if (count === 1 || isPart || values.trace) {
   for (let i = 0; i < count; i++) await lookAt(seed + i)
 } else {
-  const failed = async (at: number) => tell(kept(planOf({ seed: at, nodes, hybrid, faults })))
-  if (!(await campaign({ from: seed, count, endMs, jobs, nodes, hybrid, faults, failed })))
+  const failed = async (at: number) => tell(kept(planOf({ seed: at, nodes, hybrid, plain, faults })))
+  if (!(await campaign({ from: seed, count, endMs, jobs, nodes, hybrid, plain, faults, failed })))
     process.exitCode = 1
 }
 
 /** One seed, and all that is to be said of it. */
 async function lookAt(one: number): Promise<void> {
-  const plan = kept(planOf({ seed: one, nodes, hybrid, faults }))
+  const plan = kept(planOf({ seed: one, nodes, hybrid, plain, faults }))
   const outcome = await runPlan(plan, values.trace ? 'lines' : 'hash')
   for (const line of outcome.lines) process.stdout.write(`${line}\n`)
   if (!outcome.violation) process.stdout.write(`seed ${one}: every claim holds; trace ${outcome.hash}\n`)
@@ -103,6 +104,7 @@ function commandFor(plan: Plan): string {
     `--seed ${plan.seed}`,
     ...(values.nodes ? [`--nodes ${values.nodes}`] : []),
     ...(hybrid ? ['--hybrid'] : []),
+    ...(plain ? ['--plain'] : []),
     ...(values.faults ? [`--faults '${values.faults}'`] : []),
     `--keep-faults '${rangesOf(plan.faults)}' --keep-writes '${rangesOf(plan.operations)}' --trace`,
   ]

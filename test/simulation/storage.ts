@@ -1,4 +1,5 @@
 // The local copy and the receipt of one process, on the simulated disk of its machine.
+import type { Keyring } from '../../src/base/keyring.ts'
 import type { Stamped } from '../../src/base/stamp.ts'
 import type {
   CopyRows,
@@ -7,6 +8,7 @@ import type {
   StoredCopy,
   StoredRow,
 } from '../../src/catalog/local-copy/copy-storage.ts'
+import { CopyKeyMissing } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
 import type { Disk } from './disk.ts'
 import type { Process } from './process.ts'
@@ -40,6 +42,7 @@ export class SimulatedCopyStorage implements CopyStorage {
   readonly #disk: Disk
   readonly #process: Process
   readonly #watcher: CopyWatcher
+  readonly #keyring: Keyring
   /**
    * No later process reads a successor, so it lives here. Its calls meet the troubles of the disk all the
    * same.
@@ -47,14 +50,17 @@ export class SimulatedCopyStorage implements CopyStorage {
   #successor: { file?: CopyFile } | undefined
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(disk: Disk, process: Process, watcher: CopyWatcher) {
+  constructor(disk: Disk, process: Process, watcher: CopyWatcher, keyring: Keyring) {
+    this.#keyring = keyring
     this.#disk = disk
     this.#process = process
     this.#watcher = watcher
   }
 
   async readState(): Promise<StoredCopy | undefined> {
-    return (await this.#read())?.state
+    const state = (await this.#read())?.state
+    if (state?.keyId && !this.#keyring.find(state.keyId)) throw new CopyKeyMissing(state.keyId)
+    return state
   }
 
   beginSuccessor(): Promise<void> {
@@ -148,10 +154,12 @@ function pageOf({ tables }: CopyFile, entity: string, after: string | null, size
 
 function written(before: CopyFile['tables'] | undefined, writes: readonly RowWrite[]): CopyFile['tables'] {
   const tables = new Map(before)
-  for (const { entity, id, row } of writes) {
+  for (const [entity, own] of Map.groupBy(writes, ({ entity }) => entity)) {
     const rows = new Map(tables.get(entity))
-    if (row) rows.set(id, row)
-    else rows.delete(id)
+    for (const { id, row } of own) {
+      if (row) rows.set(id, row)
+      else rows.delete(id)
+    }
     tables.set(entity, rows)
   }
   return tables

@@ -94,6 +94,16 @@ export class Changes {
     return row
   }
 
+  /** Inserts many rows without checks, which would take quadratic time. */
+  load(entity: Table, given: readonly Row[]): void {
+    const rows = new Map(this.#tables.get(entity.name))
+    for (const row of given.map((one) => completed(entity, one))) {
+      rows.set(idOf(row), row)
+      this.list.push({ entity: entity.name, old: null, new: row })
+    }
+    this.#tables = new Map(this.#tables).set(entity.name, rows)
+  }
+
   update(entity: Table, old: Row, given: Row): Row {
     const { id, created_at } = old
     const row = completed(entity, { ...given, id, created_at } as Row)

@@ -13,7 +13,16 @@ import { type SimulatedDataPlane, ticket } from './hybrid.ts'
 import type { SimulatedNode } from './node.ts'
 import type { Operation } from './plan.ts'
 import { clientAddress, type Question, questionOf } from './request.ts'
-import { populateRoutes, type RouteOperation, routePaths, routeWeights, routeWriteOf } from './routes.ts'
+import {
+  addBulkRoutes,
+  bulkKeys,
+  populateBulk,
+  populateRoutes,
+  type RouteOperation,
+  routePaths,
+  routeWeights,
+  routeWriteOf,
+} from './routes.ts'
 import { type Changes, rowsOf, type Tables } from './tables.ts'
 import { populateTargets, type TargetOperation, targetPath, targetWeights, targetWriteOf } from './targets.ts'
 import type { World } from './world.ts'
@@ -44,6 +53,7 @@ export type OperationKind = keyof typeof operationWeights | RouteOperation | Tar
 /** Few, so that writes and lookups meet. */
 export const paths = ['/a0', '/a1', '/a2']
 export const keys = ['k0', 'k1', 'k2', 'k3']
+const usedBulkKeys = bulkKeys.slice(0, 300)
 const usernames = ['u0', 'u1', 'u2']
 
 /** An API that asks for a key, and a key. */
@@ -79,8 +89,9 @@ export class Workload {
         .map((username) => changes.insert(consumer, { username }, made()))
       changes.insert(credential, { consumer_id: someone?.id as string, key: keys[0] as string }, made())
       changes.insert(plugin, guard(first as Row), made())
-      const { hasRoutes, hasTargets } = this.#world.plan.settings
+      const { hasRoutes, hasTargets, isLarge } = this.#world.plan.settings
       if (hasRoutes) populateRoutes(changes, made, keys[0] as string)
+      if (isLarge) populateBulk(changes, made)
       if (hasTargets) populateTargets(changes, made)
     })
   }
@@ -88,6 +99,7 @@ export class Workload {
   run({ kind, draws, waits }: Operation): void {
     const { datastore, trace } = this.#world
     if (this.isResting) return
+    if (this.#world.plan.settings.isLarge) this.#grow()
     if (kind === 'guard for a moment past all nodes') {
       this.#guardForAMoment(draws)
       return
@@ -120,6 +132,12 @@ export class Workload {
     if (write) await this.#carryOut(node, kind, write, 10_000)
   }
 
+  /** Sends a node of a large gateway the requests of many consumers. Each leaves three cache entries. */
+  fillCaches(node: SimulatedNode): void {
+    for (const [i, key] of usedBulkKeys.entries())
+      this.#world.scheduler.after(i, () => this.#world.ask(node, i, questionOf('/r1', key)))
+  }
+
   /** People do nothing for a while. */
   rest(forMs: number): void {
     this.#restsUntilMs = this.#world.scheduler.now + forMs
@@ -144,7 +162,8 @@ export class Workload {
     const { requests } = this.#world.chance
     const path = this.#paths[Math.floor(requests.fraction() * this.#paths.length)] as string
     const key = requests.fraction() < 0.15 ? undefined : keys[Math.floor(requests.fraction() * keys.length)]
-    return questionOf(path, key)
+    const isOfBulk = this.#world.plan.settings.isLarge && requests.fraction() < 0.3
+    return questionOf(path, isOfBulk ? pickOf(usedBulkKeys, requests.fraction()) : key)
   }
 
   /** Every request that there is. */
@@ -155,6 +174,13 @@ export class Workload {
   get #paths(): readonly string[] {
     const { hasRoutes, hasTargets } = this.#world.plan.settings
     return [...paths, ...(hasRoutes ? routePaths : []), ...(hasTargets ? [targetPath] : [])]
+  }
+
+  /** Nodes compute limits from their numbers of rows, so a large gateway must pass through many sizes. */
+  #grow(): void {
+    const { datastore } = this.#world
+    const made = () => ({ id: datastore.uuid(), created_at: datastore.now() })
+    datastore.commit(null, (changes) => addBulkRoutes(changes, made, [`g${++this.#revision}`]))
   }
 
   /** Like a client, it tries again after an error that says that nothing was written. */

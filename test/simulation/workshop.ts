@@ -47,7 +47,7 @@ export class Workshop {
    * Runs seeds until one fails.
    * @throws when the mistake can't be made any more
    */
-  async try({ mistake, edits, hybrid }: Mutation, seed: number): Promise<Found> {
+  async try({ mistake, edits, hybrid, fleet }: Mutation, seed: number): Promise<Found> {
     const originals = new Map<string, string>()
     try {
       for (const { file, from, to } of edits) {
@@ -59,7 +59,7 @@ export class Workshop {
           text.replace(from, () => to),
         )
       }
-      return { mistake, ...(await this.#seedsUntilFailure(seed, hybrid)) }
+      return { mistake, ...(await this.#seedsUntilFailure(seed, hybrid, fleet)) }
     } finally {
       for (const [file, text] of originals) await writeFile(join(this.#dir, file), text)
     }
@@ -69,13 +69,18 @@ export class Workshop {
     await rm(this.#dir, { recursive: true, force: true })
   }
 
-  async #seedsUntilFailure(seed: number, hybrid = false): Promise<Pick<Found, 'seeds' | 'claim'>> {
+  async #seedsUntilFailure(
+    seed: number,
+    hybrid = false,
+    fleet = false,
+  ): Promise<Pick<Found, 'seeds' | 'claim'>> {
     const file = join(this.#dir, 'test', 'simulation', 'first-failure.ts')
     const { stdout } = await promisify(execFile)(process.execPath, [
       file,
       String(seed),
       String(this.#seedsMax),
       ...(hybrid ? ['--hybrid'] : []),
+      ...(fleet ? [] : ['--plain']),
     ])
     const [seeds, claim] = stdout.trim().split(' ')
     return seeds === 'none' ? { seeds: undefined, claim: undefined } : { seeds: Number(seeds), claim }

@@ -1,7 +1,10 @@
 // A whole cluster in one process: its machines and their network, its datastore, what people do with it, what
 // goes wrong, and the oracle that looks on. One plan, one history.
+
+import { Keyring } from '../../src/base/keyring.ts'
 import type { LogFields, Logger } from '../../src/base/logs/logger.ts'
 import { isDataPlane } from '../../src/cluster/membership/member.ts'
+import { sealedColumnsOf } from '../../src/node/host/sealed-columns.ts'
 import type { CopyState } from '../../src/reports/copy-state.ts'
 import { askForEverything } from './ambush-steps.ts'
 import { chanceFor } from './chance.ts'
@@ -9,9 +12,10 @@ import { checkCommit } from './copy-oracle.ts'
 import { Datastore, type State } from './datastore.ts'
 import { Disk } from './disk.ts'
 import { type FaultSpec, faultSpecs } from './faults.ts'
+import { KeyFiles } from './key-files.ts'
 import { Marks } from './marks.ts'
 import { Network } from './network.ts'
-import { type Directory, SimulatedNode } from './node.ts'
+import { type Directory, plugins, SimulatedNode } from './node.ts'
 import { Oracle, type Violation } from './oracle.ts'
 import { type Fault, hostOf, type Plan } from './plan.ts'
 import type { Question } from './request.ts'
@@ -60,22 +64,27 @@ export class World {
   readonly server: Server
   readonly oracle: Oracle
   readonly workload: Workload
+  readonly keyFiles: KeyFiles
+  /** The machines that data planes dial. */
+  readonly carriers: readonly string[]
   readonly chance: { readonly requests: ReturnType<typeof chanceFor> }
   /** Those that run, or stand still. */
   nodes: SimulatedNode[] = []
   /** True from the loss of the datastore until a person has dealt with it. */
   isRestoring = false
   readonly #seats: string[]
+  readonly #hostNames = new Map<string, string>()
   readonly #incarnations = new Map<string, number>()
   /** By the calls that end them. */
   readonly #disturbances = new Map<() => void, { readonly hosts: readonly string[]; untilMs: number }>()
   /** How to end the faults that last. */
   readonly #ends = new Set<() => void>()
   #lastFaultMs = Number.NEGATIVE_INFINITY
+  /** The number of faults that may break the links of data planes, and when the last one ended. */
+  readonly #linkFaults = { lasting: 0, endedMs: Number.NEGATIVE_INFINITY }
   #isOver = false
   /** True from the moment at which all have come together, until the next fault. */
   #isSettled = false
-  readonly #carriers: readonly string[]
 
   constructor(plan: Plan, kept: Kept = 'nothing') {
     const { seed } = plan
@@ -88,8 +97,9 @@ export class World {
     this.chance = { requests: chanceFor(seed, 'requests') }
     this.oracle = new Oracle(this)
     this.workload = new Workload(this)
+    this.keyFiles = new KeyFiles(this)
     this.#seats = Array.from({ length: plan.nodes }, (_, i) => hostOf(i))
-    this.#carriers = plan.dataPlanes ? this.#seats.slice(0, -plan.dataPlanes) : []
+    this.carriers = plan.dataPlanes ? this.#seats.slice(0, -plan.dataPlanes) : []
   }
 
   /** Everything, from the first start to the last check. In a turn of its own: see scheduler.ts. */
@@ -104,6 +114,10 @@ export class World {
   /** Nodes are started, and what the plan has takes its course as time passes. */
   begin(): void {
     const { scheduler, plan } = this
+    if (plan.settings.isSealed) {
+      const keyId = this.keyFiles.add()
+      this.datastore.activate(new Keyring(this.keyFiles.read()), keyId, sealedColumnsOf(plugins))
+    }
     this.workload.populate()
     for (const [i, host] of this.#seats.entries()) {
       scheduler.at(i * 20, () => this.start(host, { name: undefined }))
@@ -136,10 +150,16 @@ export class World {
     return this.#seats
   }
 
-  newHost(): string {
+  newHost({ hasOwnName = false } = {}): string {
     const host = hostOf(this.#seats.length)
     this.#seats.push(host)
+    if (hasOwnName) this.#hostNames.set(host, `sim-${this.#seats.length}`)
     return host
+  }
+
+  /** Most machines share one host name, so that their clones keep the names of their nodes. */
+  hostNameOf(host: string): string {
+    return this.#hostNames.get(host) ?? 'sim'
   }
 
   /** One of those that run, by a draw. */
@@ -162,9 +182,11 @@ export class World {
     const node: SimulatedNode = new SimulatedNode({
       label,
       host,
+      hostName: this.hostNameOf(host),
+      keys: this.keyFiles.read(host),
       directory,
       isDataPlane: directory.name ? isDataPlane(directory.name) : this.#isSeatOfDataPlane(index),
-      carriers: this.#carriers,
+      carriers: this.carriers,
       server,
       settings: plan.settings,
       random: chanceFor(plan.seed, label),
@@ -207,6 +229,7 @@ export class World {
       () => {
         trace.say(label, 'serves', { name: node.name, life: node.life })
         this.oracle.begunToServe(node)
+        this.#fillCaches(node)
       },
       (error) => {
         trace.say(label, 'could not start', { error: String(error) })
@@ -240,16 +263,28 @@ export class World {
     return calm
   }
 
+  /** Data planes may lack a way to the datastore, until the call that is returned. */
+  breakLinks(): () => void {
+    this.#linkFaults.lasting++
+    return () => {
+      this.#linkFaults.lasting--
+      this.#linkFaults.endedMs = this.scheduler.now
+    }
+  }
+
   /** @param but  what `disturb` returned, of a disturbance that is not meant */
   isDisturbed(host: string, but?: () => void): boolean {
     // Any fault may hit the way of a data plane, which leads through another node.
-    const isCarried = this.nodes.some((node) => node.host === host && node.dataPlane)
-    if (isCarried && !this.#isSettled && !this.isCalm(relinkMs)) return true
-    for (const [calm, { hosts, untilMs }] of this.#disturbances) {
-      if (untilMs <= this.scheduler.now) this.#disturbances.delete(calm)
-      else if (calm !== but && hosts.includes(host)) return true
-    }
-    return false
+    if (this.#isCarried(host) && !this.#isSettled && !this.isCalm(relinkMs)) return true
+    return this.keyFiles.wasFrozenSince(host, this.scheduler.now - aftermathMs) || this.#isHit(host, but)
+  }
+
+  /** Like `isDisturbed`, but a missing key does not count. */
+  isCutOff(host: string): boolean {
+    const { lasting, endedMs } = this.#linkFaults
+    return (
+      this.#isHit(host) || (this.#isCarried(host) && (lasting > 0 || this.scheduler.now < endedMs + relinkMs))
+    )
   }
 
   /** Whether nothing was wrong anywhere for so long, and all have met before that. */
@@ -260,7 +295,7 @@ export class World {
 
   /** Begins a fault, now. Returns the call that ends it before its time. */
   strike({ kind, id, forMs, draws }: Omit<Fault, 'atMs'>): () => void {
-    const { begin, breaksLeases, losesWrites } = specOf(kind)
+    const { begin, breaksLeases, losesWrites, sparesLinks } = specOf(kind)
     const end = begin(this, draws)
     if (!end) return () => undefined
     if (breaksLeases || losesWrites) this.oracle.restarts.breakLeases()
@@ -268,10 +303,12 @@ export class World {
     this.trace.say('fault', `${kind} begins`, { id, forMs: Math.round(forMs) })
     this.marks.note(`fault: ${kind}`)
     this.#lastFaultMs = this.scheduler.now
+    const mendLinks = sparesLinks ? undefined : this.breakLinks()
     const stop = () => {
       if (!this.#ends.delete(stop)) return
       this.#lastFaultMs = this.scheduler.now
       this.trace.say('fault', `${kind} ends`, { id })
+      mendLinks?.()
       end()
     }
     this.#ends.add(stop)
@@ -279,8 +316,24 @@ export class World {
     return stop
   }
 
+  #isCarried(host: string): boolean {
+    return this.nodes.some((node) => node.host === host && node.dataPlane)
+  }
+
+  #isHit(host: string, but?: () => void): boolean {
+    for (const [calm, { hosts, untilMs }] of this.#disturbances) {
+      if (untilMs <= this.scheduler.now) this.#disturbances.delete(calm)
+      else if (calm !== but && hosts.includes(host)) return true
+    }
+    return false
+  }
+
   #isSeatOfDataPlane(index: number): boolean {
-    return this.#carriers.length > 0 && index >= this.#carriers.length && index < this.plan.nodes
+    return this.carriers.length > 0 && index >= this.carriers.length && index < this.plan.nodes
+  }
+
+  #fillCaches(node: SimulatedNode): void {
+    if (this.plan.settings.isLarge && !this.#isOver && node.serves()) this.workload.fillCaches(node)
   }
 
   #askOnAndOn(): void {
@@ -366,6 +419,11 @@ export class World {
     if (behind) return `C4: ${behind.label} is at ${behind.applied.position}, the log at ${head.position}`
     const uncopied = this.nodes.find(({ agent: { copyState } }) => !isAtRest(copyState))
     if (uncopied) return `C4: the copy of ${uncopied.label} is ${JSON.stringify(uncopied.agent.copyState)}`
+    const unannounced = this.nodes.find(
+      ({ name, announced }) =>
+        announced?.join() !== this.datastore.nodes.get(name)?.announcement?.plugins.join(),
+    )
+    if (unannounced) return `C4: the row of ${unannounced.label} lacks its plugins`
     const disagreement = this.oracle.disagreement()
     return disagreement && `C5: ${disagreement}`
   }
@@ -397,6 +455,7 @@ export class World {
       }
       if (sentence === 'registered') this.oracle.started(node(), Number(rest.life))
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
+      if (sentence === 'full reload finished') this.#fillCaches(node())
       if (level === 'error' && !this.#mayFail(sentence, node())) {
         this.oracle.fail('health', `${label}: ${sentence} ${String(error ?? '')}`)
       }
@@ -412,21 +471,26 @@ export class World {
   }
 
   /** The errors of a server or a disk are reported as errors. */
-  #mayFail(sentence: string, { directory }: SimulatedNode): boolean {
+  #mayFail(sentence: string, { directory, host, missingPlugin }: SimulatedNode): boolean {
+    if (sentence.endsWith('cannot run a row that concerns them')) return missingPlugin !== undefined
     if (sentence === 'the receipt of the local copy cannot be written') {
       return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)
     }
     if (sentence === 'the datastore has lost changes') return this.oracle.hasLostWrites
+    if (sentence === excluded && this.keyFiles.wasFrozenSince(host, this.scheduler.now - aftermathMs))
+      return true
     if (afterUnknownErrors.has(sentence)) return this.marks.counts.has('fault: datastore errors')
     const hasFaults = this.plan.faults.length > 0 || this.marks.counts.has('fault: datastore errors')
     return /^(log not read|full reload failed)$/.test(sentence) && hasFaults
   }
 }
 
+const excluded = 'this node cannot register, and serves nothing'
+
 const afterUnknownErrors: ReadonlySet<string> = new Set([
   'the start from the local copy cannot be completed',
   'full reload not begun',
-  'this node cannot register, and serves nothing',
+  excluded,
 ])
 
 function isAtRest({ state, resumedMs }: CopyState): boolean {

@@ -36,14 +36,17 @@ export async function identify(
   }
 }
 
+export async function readOwnName({ role, working_dir }: NameSettings): Promise<string | undefined> {
+  return ownName(await readName(workingDirAt(working_dir).nameFile), role, hostname())
+}
+
 /**
  * Returns the stored name, unless it was made for another role or on another host name. The machine that made
  * it may still serve under it, even if it is silent, and writes must go on counting that machine.
  */
-export async function readOwnName(config: NameSettings): Promise<string | undefined> {
-  const name = await readName(workingDirAt(config.working_dir).nameFile)
-  if (name === undefined || isDataPlane(name) !== (config.role === 'data_plane')) return undefined
-  return hostOf(name) === ownHost(config) ? name : undefined
+export function ownName(name: string | undefined, role: Config['role'], host: string): string | undefined {
+  if (name === undefined || isDataPlane(name) !== (role === 'data_plane')) return undefined
+  return hostOf(name) === hostInName(role, host) ? name : undefined
 }
 
 /** Stores and returns a new name. */
@@ -51,7 +54,8 @@ export async function rename(config: NameSettings, address: string): Promise<str
   const { nameFile } = workingDirAt(config.working_dir)
   const lineage = lineageOf((await readName(nameFile)) ?? '') ?? systemRandom.hex(8)
   const place = config.role === 'data_plane' ? dataPlaneMark : address
-  return replaceName(nameFile, `${ownHost(config)}_${place}_${systemRandom.hex(8)}${lineage}`, systemRandom)
+  const host = hostInName(config.role, hostname())
+  return replaceName(nameFile, `${host}_${place}_${systemRandom.hex(8)}${lineage}`, systemRandom)
 }
 
 export function findAdvertised(
@@ -74,6 +78,6 @@ function advertise(config: Config, port: number, report: (line: string) => void,
 }
 
 /** Control planes refuse other characters in the name of a data plane (hybrid/calls.ts). */
-function ownHost({ role }: NameSettings): string {
-  return role === 'data_plane' ? hostname().replace(/[^\w.-]/g, '-') : hostname()
+function hostInName(role: Config['role'], host: string): string {
+  return role === 'data_plane' ? host.replace(/[^\w.-]/g, '-') : host
 }

@@ -19,22 +19,22 @@ describe('simulated cluster with a seed that failed before', () => {
   })
 
   it('does not resume a life whose registration the node has not applied (8999) @slow', async () => {
-    const { violation, lines } = await runPlan(planOf({ seed: 8999 }), 'lines')
+    const { violation, lines } = await runPlan(planOf({ seed: 8999, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
   it('reloads without an error if the log has lost changes that a receipt names (3657) @slow', async () => {
-    const { violation, lines } = await runPlan(planOf({ seed: 3657 }), 'lines')
+    const { violation, lines } = await runPlan(planOf({ seed: 3657, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
   it('follows no empty cluster while it finishes its requests after a stop (1255) @slow', async () => {
-    const { violation, lines } = await runPlan(planOf({ seed: 1255 }), 'lines')
+    const { violation, lines } = await runPlan(planOf({ seed: 1255, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
   it('finishes a request to an upstream that another history has replaced (4344) @slow', async () => {
-    const { violation, lines } = await runPlan(planOf({ seed: 4344 }), 'lines')
+    const { violation, lines } = await runPlan(planOf({ seed: 4344, plain: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 

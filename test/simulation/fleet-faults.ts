@@ -1,0 +1,127 @@
+// Faults of machines that come and go: they start from an image of another one, or lack a key of the keyring.
+import { codeOf } from '../../src/base/errors.ts'
+import { askForEverything, Ends, isolate, servingBut } from './ambush-steps.ts'
+import { restart } from './copy-faults.ts'
+import type { FaultSpec } from './faults.ts'
+import { cloneOf, type SimulatedNode } from './node.ts'
+import type { World } from './world.ts'
+
+/** A person repeats a refused activation after this time. */
+const retryMs = 300
+
+export const fleetFaults = {
+  /** The original runs on, and is cut off in most cases. The clone quits or is killed at the end. */
+  'clone on another host name': {
+    forMs: [2000, 9000],
+    begin(world, [who, alone, how]) {
+      const node = servingBut(world, who)
+      if (!node) return undefined
+      const ends = new Ends()
+      const host = world.newHost({ hasOwnName: true })
+      if (alone < 0.7) cutOffSilently(world, node, ends)
+      world.start(host, cloneOf(node.directory))
+      ends.add(() => {
+        const clone = world.nodes.find((one) => one.host === host)
+        if (how < 0.5 && clone?.serves()) void clone.stop()
+        world.scheduler.after(retryMs, () => world.retire(host))
+      })
+      return ends.call
+    },
+  },
+  /** All machines get the key. Now and then the keyring is switched off instead. */
+  rotation: {
+    forMs: [300, 3000],
+    sparesLinks: true,
+    begin(world, [by, off]) {
+      const ends = new Ends()
+      activate(world, ends, { keyId: off < 0.15 ? null : world.keyFiles.add(), by })
+      return ends.call
+    },
+  },
+  /** A node is killed, paused or cut off, and is removed. It returns after a rotation, with its old keys. */
+  'rotation missed': {
+    forMs: [2000, 36_000],
+    isLong: true,
+    sparesLinks: true,
+    begin(world, [who, how, by]) {
+      const absent = servingBut(world, who)
+      const mend = absent && withAdminApi(world, by, absent) && world.keyFiles.freeze(absent.host)
+      if (!absent || !mend) return undefined
+      const [ends, absence] = [new Ends(), new Ends()]
+      ends.add(mend)
+      ends.add(absence.call)
+      absence.add(world.breakLinks())
+      takeAway(world, absent, how, absence)
+      activate(world, ends, { keyId: world.keyFiles.add(), by, absent, onActive: absence.call })
+      return ends.call
+    },
+  },
+  /** A node restarts without the active key, which seals its copy too. */
+  'key lost': {
+    forMs: [500, 6000],
+    begin(world, [who, how]) {
+      const node = servingBut(world, who)
+      const { key_id: keyId } = world.datastore.head.sealing.activation
+      const mend = node && keyId !== null && world.keyFiles.freeze(node.host, keyId)
+      if (!node || !mend) return undefined
+      restart(world, node, how)
+      return mend
+    },
+  },
+} as const satisfies Readonly<Record<string, FaultSpec>>
+
+function takeAway(world: World, node: SimulatedNode, how: number, ends: Ends): void {
+  const { host, process, directory } = node
+  if (how < 0.5) {
+    process.kill()
+    ends.add(() => world.start(host, directory))
+  } else if (how < 0.7) {
+    ends.add(world.disturb([host]))
+    process.pause()
+    ends.add(() => process.resume())
+  } else cutOffSilently(world, node, ends)
+}
+
+function cutOffSilently(world: World, { host }: SimulatedNode, ends: Ends): void {
+  ends.add(world.disturb([host]))
+  isolate(world, host, ends)
+}
+
+interface Rotation {
+  readonly keyId: string | null
+  /** A draw for the node that is asked. */
+  readonly by: number
+  readonly absent?: SimulatedNode
+  readonly onActive?: () => void
+}
+
+/** Tries until the key is active or the fault is over. */
+function activate(world: World, ends: Ends, rotation: Rotation): void {
+  const node = withAdminApi(world, rotation.by, rotation.absent)
+  const retry = () => world.scheduler.after(retryMs, () => ends.areOver || activate(world, ends, rotation))
+  if (!node) return void retry()
+  activateBy(world, node, rotation).catch((error) => {
+    const code = codeOf(error)
+    if (code === undefined) world.oracle.fail('health', `an activation failed unexpectedly: ${error}`)
+    world.marks.note(`activation: ${code}`)
+    retry()
+  })
+}
+
+/** Nodes that are gone cannot confirm the key, so they are removed first, as the refusal advises. */
+async function activateBy(world: World, node: SimulatedNode, { keyId, absent, onActive }: Rotation) {
+  const isPresent = (name: string) => world.nodes.some((one) => one !== absent && one.directory.name === name)
+  for (const { name, status } of world.datastore.nodes.values())
+    if (status !== 'left' && !isPresent(name)) await node.agent.cluster.forceLeave(name)
+  const written = await node.activate(keyId)
+  askForEverything(world)
+  const { ackTimeoutMs } = node.settings
+  const delivered = await node.agent.publish(written, ackTimeoutMs).finally(onActive)
+  world.oracle.answered(node, written, delivered, ackTimeoutMs)
+  if (!world.workload.isResting) await world.workload.changeBy(node)
+}
+
+function withAdminApi(world: World, draw: number, but?: SimulatedNode): SimulatedNode | undefined {
+  const nodes = world.nodes.filter((node) => node !== but && node.serves() && !node.dataPlane)
+  return nodes[Math.floor(draw * nodes.length)]
+}
