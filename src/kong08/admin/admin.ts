@@ -66,7 +66,7 @@ export function createKong08Admin(options: Kong08AdminOptions): Koa {
     return undefined
   })
   app.use(serveRobots)
-  app.use(nameOtherApi)
+  app.use(nameOtherApi(options.store))
   app.use(requireContentType)
   app.use(parseWait)
   app.use(dispatch(createRouter(options), refuseMethod))

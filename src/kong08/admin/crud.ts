@@ -32,7 +32,7 @@ import { api } from '../entities/api.ts'
 import { plugin } from '../entities/plugin.ts'
 import { applySeals, type Seals, sealAttributes, sealsAtOnce } from './attribute-hashing.ts'
 import { nextUrl, parseListing } from './listing.ts'
-import { warnOfOtherApi } from './other-api.ts'
+import { warningMember, warnOfOtherApi } from './other-api.ts'
 import { toReply } from './row-reply.ts'
 import { findWarnings } from './warnings.ts'
 
@@ -135,17 +135,20 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     if (!first) throw notFound()
     const { operation, row } = first
     await deliver(ctx, written, options)
-    if (operation === 'delete') ctx.status = 204
-    else {
+    // Whoever writes an API has not mistaken the port.
+    const warnOfPort = () =>
+      entity !== api && options.hasOnlyRoutes?.() ? warnOfOtherApi(ctx, options.logger) : {}
+    if (operation === 'delete') {
+      warnOfPort()
+      ctx.status = 204
+    } else {
       const { fields } = shapeOf?.(row) ?? entity
       const unmet = await checkCommitted(abilities.findUnmet(needsOf(written.rows, plugin.name)), options)
       sendWarnings(ctx, [...unmet.map(describeUnmet), ...findWarnings(fields, row)], options.logger)
       const shown = toReply(entity, row)
       ctx.set('ETag', entityTag(shown))
-      send(ctx, operation === 'create' ? 201 : 200, shown)
+      send(ctx, operation === 'create' ? 201 : 200, { ...shown, ...warnOfPort() })
     }
-    // Whoever writes an API has not mistaken the port.
-    if (entity !== api && options.hasOnlyRoutes?.()) warnOfOtherApi(ctx, options.logger)
   }
 
   return {
@@ -228,7 +231,12 @@ export function whereId(id: string, attribute = 'id'): Filter {
  * @param fields  tell which attributes are lists
  */
 function nestAttributes({ query, form, json }: SentParameters, fields: TableFields): JsonObject {
-  return nest([...joinLists(query, fields), ...joinLists(form, fields)], json)
+  // A client may send a response back as it came.
+  const { [warningMember]: _, ...attributes } = nest(
+    [...joinLists(query, fields), ...joinLists(form, fields)],
+    json,
+  )
+  return attributes
 }
 
 /** Turns `a=1&a=2` into `a=1,2` if `a` is a list. Of other attributes, the last value stays. */

@@ -2,22 +2,53 @@
 import type { RouterContext } from '@koa/router'
 import type { Middleware } from 'koa'
 import { AdminError } from '../../admin/server/errors.ts'
+import type { JsonObject } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import type { Store } from '../../datastore/rows/store.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 
-const hint = 'services and routes have an Admin API of their own, at admin_listen (by default 127.0.0.1:8002)'
+export const otherApiHint =
+  'services and routes have an Admin API of their own, at admin_listen (by default 127.0.0.1:8002)'
 
-export const nameOtherApi: Middleware = (ctx, next) => {
-  if (!/^\/(?:services|routes|upstreams)(?:\/|$)/.test(ctx.path)) return next()
-  throw new AdminError(404, `Not found: ${hint}`)
+/** This member of a response has the warning too, since curl and scripts show no headers. */
+export const warningMember = 'troop_warning'
+
+export function nameOtherApi(store: Pick<Store, 'read'>): Middleware {
+  const elsewhere = () => new AdminError(404, `Not found: ${otherApiHint}`)
+  return async (ctx, next) => {
+    if (/^\/(?:services|routes|upstreams)(?:\/|$)/.test(ctx.path)) throw elsewhere()
+    try {
+      await next()
+    } catch (error) {
+      const isMissing = error instanceof AdminError && error.response.status === 404
+      throw isMissing && (await namesOtherConsumer(ctx.path, store).catch(() => false)) ? elsewhere() : error
+    }
+  }
+}
+
+/** A script would take a bare 404 for proof that the consumer is gone. */
+async function namesOtherConsumer(path: string, store: Pick<Store, 'read'>): Promise<boolean> {
+  const [, collection, key] = path.split('/').map(decodeURIComponent)
+  if (collection !== 'consumers' || !key) return false
+  return (await store.read(gatewayTables.consumers, isUuid(key) ? { id: key } : { username: key })) !== null
 }
 
 /**
  * Both APIs take the same calls for consumers and global plugins, so a write at the wrong port succeeds and
  * guards nothing.
+ * @returns  members to add to the body
  */
-export function warnOfOtherApi(ctx: RouterContext, logger: Logger): void {
+export function warnOfOtherApi(ctx: RouterContext, logger: Logger): JsonObject {
   const warning = 'a write to the Admin API of Kong 0.8 does not concern routes'
-  ctx.append('X-Troop-Warning', `${warning}: ${hint}`)
+  const text = `${warning}: ${otherApiHint}`
+  ctx.append('X-Troop-Warning', text)
   // The path itself may hold a key.
-  logger.warn(warning, { method: ctx.method, route: ctx.routerPath, requestId: ctx.state.requestId, hint })
+  logger.warn(warning, {
+    method: ctx.method,
+    route: ctx.routerPath,
+    requestId: ctx.state.requestId,
+    hint: otherApiHint,
+  })
+  return { [warningMember]: text }
 }

@@ -9,7 +9,6 @@ import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { PostgresRowSearch } from '../../datastore/rows/row-search.ts'
 import type { CacheView } from '../../kong08/admin/cache-view.ts'
-import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { requiresToken } from '../../settings/admin-tokens.ts'
 import { maskConfiguration, signInOf } from '../../settings/config.ts'
@@ -28,6 +27,7 @@ import type { ActivityReply } from '../metrics/node-activity.ts'
 import { ClusterTail } from '../requests/cluster-tail.ts'
 import { isStale, statusSourcesOf, type WithMetrics } from './metrics.ts'
 import { retentionOf } from './node-setup.ts'
+import { hasOnlyRoutes } from './problems.ts'
 
 export interface WithAdminParts extends WithMetrics {
   readonly database: Database
@@ -51,7 +51,7 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     streamListeners: config.stream_listen ?? [],
     publish: (written, waitMs) => agent.publish(written, waitMs),
     ackTimeoutMs: config['cluster.ack_timeout'],
-    hasOnlyRoutes: () => agent.catalog.hasRows(gatewayTables.routes) && !agent.catalog.hasRows(api),
+    hasOnlyRoutes: () => hasOnlyRoutes(node),
     requireWritable: () => node.expected.requireWritable(),
     abilities: node.abilities,
     runApart: node.configurationProcesses.run,

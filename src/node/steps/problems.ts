@@ -5,6 +5,7 @@ import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
 import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
+import { IdlePlugins } from '../problems/idle-plugins.ts'
 import { KeyringProblems } from '../problems/keyring-problems.ts'
 import { lagProblems } from '../problems/lag-problems.ts'
 import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
@@ -37,6 +38,12 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
     onNewProblem: () => problems.logOthers(),
     clock,
   })
+  const idlePlugins = new IdlePlugins({
+    store: agent.store,
+    log: agent.events,
+    hasOnlyRoutes: () => hasOnlyRoutes(node),
+  })
+  if (datastore.database) node.life.resources.use('idle plugins', idlePlugins).start()
   const problems: ProblemMonitor = new ProblemMonitor({
     catalog: agent.catalog,
     log: agent.events,
@@ -44,6 +51,7 @@ export async function watchProblems(node: WithFiles): Promise<WithProblems> {
     otherProblems: () => [
       ...ofKeyring.problems,
       ...expected.problems,
+      ...idlePlugins.problems,
       ...lagProblems(agent),
       ...(node.kongWatcher?.problems ?? []),
       ...(later.jobs?.problems ?? []),
@@ -81,6 +89,10 @@ async function watchExpectations(node: WithFiles): Promise<ExpectedConfiguration
   if (expected.lack && !agent.isAway()) await firstRead
   for (const { reason } of expected.problems) node.options.report(`Warning: ${reason}`)
   return expected
+}
+
+export function hasOnlyRoutes({ agent: { catalog } }: WithFiles): boolean {
+  return catalog.hasRows(gatewayTables.routes) && !catalog.hasRows(api)
 }
 
 export function sourcesOf({ config, plugins, pluginFailures, proxy, adminPair }: NodeSetup): ProblemSources {
