@@ -5,6 +5,7 @@ import { splitList } from '../base/list.ts'
 import type { ConfigIssue } from './errors.ts'
 import { parseListFile } from './list-file.ts'
 import { type SettingName, settings, type Values } from './settings.ts'
+import { isUnfilled } from './unfilled.ts'
 
 const tokenSettings = ['admin_api_token', 'admin_api_tokens', 'admin_api_read_tokens'] as const
 
@@ -97,6 +98,7 @@ const mistakes: readonly (readonly [pattern: RegExp, reason: string])[] = [
 ]
 
 function findMistake(entry: string): string | undefined {
+  if (isUnfilled(entry, 'token')) return 'it has a placeholder or a reference, and not the token itself'
   return mistakes.find(([pattern]) => pattern.test(entry))?.[1]
 }
 

@@ -8,7 +8,7 @@ import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
-import { requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
+import { isTokenSetting, requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
 import { defaultBodyBudget } from './body-budget.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
@@ -95,15 +95,23 @@ export async function configurationPath(options: LoadOptions = {}): Promise<stri
  * @throws {ConfigurationUnparsable} if the file is not YAML
  */
 export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfig> {
+  const { faults, ...loaded } = await loadDespiteFaults(options)
+  if (faults.length > 0) throw new ConfigurationInvalid(faults)
+  return loaded
+}
+
+/** Settings with a fault have their defaults in the result, so no node may run with it. */
+export async function loadDespiteFaults(
+  options: LoadOptions,
+): Promise<LoadedConfig & Pick<Loaded, 'faults'>> {
   const path = await configurationPath(options)
   const loaded = await load(path, options)
-  const faults = [...loaded.faults, ...contradictions(loaded)]
-  if (faults.length > 0) throw new ConfigurationInvalid(faults)
   const filesMax = 'openFilesMax' in options ? options.openFilesMax : openFilesMax()
   const config = withDerivedDefaults(loaded, filesMax)
   return {
     config,
     path,
+    faults: [...loaded.faults, ...blankFaults(loaded), ...contradictions(loaded)],
     kongConfPath: loaded.kongConfPath,
     origins: loaded.origins,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
@@ -317,6 +325,27 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
     })
   }
   return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
+}
+
+/**
+ * An empty value is the usual way to leave a setting out. It is refused only if the default would open the
+ * Admin API, or would make the node serve from another database.
+ */
+function blankFaults(loaded: Loaded): ConfigIssue[] {
+  const { values, blanks, faults, namesDatabase } = loaded
+  if (values.role === 'data_plane' || faults.length > 0) return []
+  const isOpen = !requiresToken(values) && !values.admin_api_insecure
+  const effectOf = (name: string) => {
+    if (isOpen && isTokenSetting(name as SettingName)) return 'the Admin API would ask for no token'
+    if (isEmbedded(loaded) && !namesDatabase && ['postgres.url', 'postgres.host'].includes(name))
+      return 'the node would use an embedded Postgres'
+    return undefined
+  }
+  return blanks.flatMap(({ name, origin }) => {
+    const effect = effectOf(name.replace(/_file$/, ''))
+    const remedy = 'give it a value, in quotes if that begins with #, & or !, or remove the setting'
+    return effect ? { property: name, place: origin, reason: `is empty, so ${effect}`, remedy } : []
+  })
 }
 
 function signInFaults({ values, faults }: Loaded): ConfigIssue[] {

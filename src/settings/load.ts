@@ -10,21 +10,15 @@ import { decodeText } from '../base/text.ts'
 import { pathBelow } from '../base/vault-files.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { ignoreVariables, kongVariables, translateVariables } from './kong-env/kong-env.ts'
-import { isFileReference } from './kong-env/references.ts'
 import { readKongSources } from './kong-env/sources.ts'
-import {
-  type ParsedSource,
-  parseEnvironment,
-  parseFile,
-  type RawSetting,
-  shown,
-  withoutLogin,
-} from './parse.ts'
+import { parseEnvironment, parseFile, shown, withoutLogin } from './parse.ts'
 import { defaultsOf, forRole } from './roles.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
+import type { BlankSetting, ParsedSource, RawSetting } from './source.ts'
 import { readTemplateFiles } from './template-files.ts'
+import { doubtfulSecrets, fillSource } from './unfilled.ts'
 import { type BaseDirs, isDefaultWord, type ParseResult, parseSetting } from './value.ts'
 
 /** By default, the values of this process. */
@@ -49,9 +43,12 @@ export interface Loaded {
   /** Settings that have their value from a variable or a default of Kong. */
   readonly fromKong: readonly SettingName[]
   readonly kongConfPath: string | undefined
+  readonly blanks: readonly BlankSetting[]
+  /** True also if `database` is `off`, which leaves it without a value. */
+  readonly namesDatabase: boolean
 }
 
-type Merged = Omit<Loaded, 'warnings' | 'fromKong' | 'kongConfPath'>
+type Merged = Pick<Loaded, 'values' | 'origins' | 'faults' | 'notices'>
 
 /**
  * @param path  of the file, absolute; undefined without one
@@ -61,21 +58,26 @@ type Merged = Omit<Loaded, 'warnings' | 'fromKong' | 'kongConfPath'>
 export async function load(path: string | undefined, options: LoadOptions): Promise<Loaded> {
   const { env = process.env, home = homeDir(), cwd = process.cwd() } = options
   const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
-  const own = [fromFile, parseEnvironment(env)]
-  const { kong_env: readsKong, working_dir: workingDir } = merge(own, { home, cwd }).values
+  const written = [fromFile, parseEnvironment(env)]
+  const { kong_env: readsKong, working_dir: workingDir } = merge(written, { home, cwd }).values
   const { variables, faults, confPath } = readsKong
     ? await readKongSources(env, cwd)
     : { variables: kongVariables(env), faults: [], confPath: undefined }
-  const around = { own: own.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
+  const around = { own: written.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
   let ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
-  if (readsKong && variables.some(({ text }) => isFileReference(text))) {
-    // One of Kong's variables can name the folder, so it is known only now.
-    const folder = merge([ofKong, ...own], { home, cwd }).values.vault_fs_prefix
-    if (folder !== undefined)
-      ofKong = translateVariables(variables, { ...around, vaultFiles: await readVaultFolder(folder) })
-  }
-  const { role } = merge([ofKong, ...own], { home, cwd }).values
-  const sources = [defaultsOf(role), ofKong, ...own.map((source) => forRole(role, source))]
+  // Kong's variables can set up the vaults, so these are known only now.
+  const { vault_fs_prefix: folder, vault_env_prefix: envPrefix = '' } = merge([ofKong, ...written], {
+    home,
+    cwd,
+  }).values
+  const refersToFiles = JSON.stringify([around.own, variables]).includes('{vault://fs/')
+  const files = refersToFiles && folder !== undefined ? await readVaultFolder(folder) : undefined
+  if (readsKong && files) ofKong = translateVariables(variables, { ...around, vaultFiles: files })
+  const { role } = merge([ofKong, ...written], { home, cwd }).values
+  const filled = [ofKong, ...written.map((source) => forRole(role, source))].map((source) =>
+    fillSource(source, { env, envPrefix, files }),
+  )
+  const sources = [defaultsOf(role), ...filled]
   const merged = await withSecretFiles(merge(sources, { home, cwd }))
   const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
   const fromKong = ofKong.given.map(({ name }) => name)
@@ -89,7 +91,16 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
       ...(await misplacedKeyring(merged)),
       ...templates.faults,
     ],
-    warnings: [...ofKong.warnings, ...merged.warnings, ...templates.warnings],
+    warnings: [
+      ...ofKong.warnings,
+      ...merged.warnings,
+      ...templates.warnings,
+      ...doubtfulSecrets(merged.values),
+    ],
+    blanks: written.flatMap(({ blanks = [] }) => blanks),
+    namesDatabase:
+      around.own.some(({ name }) => name === 'database') ||
+      (readsKong && variables.some(({ variable, text }) => variable === 'KONG_DATABASE' && text !== '')),
     fromKong,
     kongConfPath: confPath,
   }
@@ -113,10 +124,13 @@ function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
   const origins = new Map<SettingName, string>()
   const values: Record<string, unknown> = {}
   for (const [name, setting] of settingsList) values[name] = defaultValue(setting, bases)
-  for (const given of sources.flatMap((source) => source.given)) {
-    const { name, raw, origin } = given
+  const all = sources.flatMap((source) => source.given)
+  for (const given of all) {
+    const { name, raw, origin, refusal } = given
+    // A placeholder in the file does no harm if a variable gives the value.
+    if (refusal && all.findLast((other) => other.name === name) !== given) continue
     const setting: Setting = settings[name]
-    const outcome = parseSetting(setting, raw, bases)
+    const outcome = refusal ?? parseSetting(setting, raw, bases)
     if (isDefaultWord(setting, raw)) {
       values[name] = defaultValue(setting, bases)
       origins.delete(name)

@@ -1,9 +1,11 @@
 // Finds the settings in a file or in the environment. Pure functions; value.ts parses the values.
-import type { LineCounter, Pair, YAMLMap } from 'yaml'
+import type { Document, LineCounter, Pair, YAMLMap } from 'yaml'
 import { loadYaml } from '../base/packages.ts'
 import { nearest } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationUnparsable } from './errors.ts'
+import { rowOf } from './kong-env/table.ts'
 import { environmentName, type SettingName, settings, settingsList } from './settings.ts'
+import type { BlankSetting, ParsedSource, RawSetting } from './source.ts'
 
 /** By name and alias. */
 const settingsByProperty: ReadonlyMap<string, SettingName> = new Map(
@@ -13,22 +15,6 @@ const settingsByVariable: ReadonlyMap<string, SettingName> = new Map(
   [...settingsByProperty].map(([property, name]) => [environmentName(property), name]),
 )
 
-/** A setting with its unparsed value. */
-export interface RawSetting {
-  readonly name: SettingName
-  readonly raw: unknown
-  /** `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. */
-  readonly origin: string
-  /** True if messages must hide the value, although the setting is no secret. */
-  readonly isSecret?: boolean
-}
-
-export interface ParsedSource {
-  readonly given: readonly RawSetting[]
-  readonly faults: readonly ConfigIssue[]
-  readonly notices: readonly ConfigIssue[]
-}
-
 /**
  * Parses a file. A property without a value counts as not given, with a notice.
  * @param path  for messages
@@ -37,7 +23,11 @@ export interface ParsedSource {
 export function parseFile(text: string, path: string): ParsedSource {
   const { isAlias, isMap, LineCounter, parseDocument } = loadYaml()
   const lines = new LineCounter()
-  const document = parseDocument(withPlainBlanks(text), { lineCounter: lines })
+  const source = withPlainBlanks(text)
+  // A group may stand twice, as the guides add to it one by one. `repeated` finds settings that do.
+  const uniqueKeys = (one: unknown, other: unknown) =>
+    String(one) === String(other) && !isKnownKey(String(one))
+  const document = parseDocument(source, { lineCounter: lines, uniqueKeys })
   const error = document.errors[0]
   if (error) {
     const remedy = /^ *\t/m.test(text) ? ' Indent with blanks instead of tabs.' : ''
@@ -47,11 +37,17 @@ export function parseFile(text: string, path: string): ParsedSource {
     const reason = 'it sets nothing, so all defaults hold'
     return { given: [], faults: [], notices: [{ property: 'the file', place: path, reason }] }
   }
+  keepTemplatesAsText(document, source)
   if (!isMap(document.contents)) {
     throw new ConfigurationUnparsable(path, 'expected properties at the top, such as "workers: 2"')
   }
+  if (document.has('_format_version')) {
+    const remedy = 'check it with "troop config validate", and use it with "troop start --apply"'
+    throw new ConfigurationUnparsable(path, `this is a file of entities, not of settings: ${remedy}`)
+  }
 
   const given: RawSetting[] = []
+  const blanks: BlankSetting[] = []
   const faults: ConfigIssue[] = []
   const notices: ConfigIssue[] = []
   const walk = (map: YAMLMap, prefix: string) => {
@@ -60,7 +56,12 @@ export function parseFile(text: string, path: string): ParsedSource {
       const origin = `${path}:${lineOf(pair, lines)}`
       const name = settingsByProperty.get(property)
       const value = isAlias(pair.value) ? pair.value.resolve(document) : pair.value
-      if (isMissing(value)) {
+      if (name !== undefined && isBlank(value)) blanks.push({ name, origin })
+      if (hasForeignTag(value)) {
+        const refusal = { reason: 'has the tag of another tool', remedy: 'give the value itself' }
+        if (name !== undefined) given.push({ name, raw: plain(value), origin, refusal })
+        else faults.push({ property, place: origin, ...refusal })
+      } else if (isMissing(value)) {
         const reason = 'it has no value; put one that begins with #, & or ! in quotes'
         if (name !== undefined) notices.push({ property, place: origin, reason })
       } else if (name !== undefined) given.push({ name, raw: typed(value, name), origin })
@@ -70,7 +71,32 @@ export function parseFile(text: string, path: string): ParsedSource {
     }
   }
   walk(document.contents, '')
-  return { given, faults: [...faults, ...repeated(given)], notices }
+  return { given, blanks, faults: [...faults, ...repeated(given)], notices }
+}
+
+function isKnownKey(key: string): boolean {
+  return settingsList.some(([name]) => `.${name}.`.includes(`.${key}.`))
+}
+
+/** Without quotes, YAML takes `{{ token }}` and `{vault://env/token}` for maps whose key has no value. */
+function keepTemplatesAsText(document: Document, source: string): void {
+  const { Scalar, visit } = loadYaml()
+  visit(document, {
+    Map(_, { range, flow }) {
+      const text = flow && range ? source.slice(range[0], range[1]) : ''
+      return /^\{(\{|vault:)/.test(text) ? new Scalar(text) : undefined
+    },
+  })
+}
+
+/** `null` and `~` ask for the default on purpose. */
+function isBlank(node: unknown): boolean {
+  return !node || (loadYaml().isScalar(node) && node.source?.trim() === '')
+}
+
+/** Examples are Ansible's `!vault` and `!ENV ${TOKEN}`. */
+function hasForeignTag(node: unknown): boolean {
+  return loadYaml().isScalar(node) && node.tag?.startsWith('!') === true && Boolean(node.value)
 }
 
 /** YAML takes a word after `#` for a comment, after `&` for an anchor, and after `!` for a tag. */
@@ -105,14 +131,17 @@ function typed(node: unknown, name: SettingName): unknown {
 export function parseEnvironment(env: Readonly<Record<string, string | undefined>>): ParsedSource {
   const given: RawSetting[] = []
   const faults: ConfigIssue[] = []
+  const blanks: BlankSetting[] = []
   const variables = [...settingsByVariable.keys(), ...Object.keys(otherVariables)]
   for (const [variable, text] of Object.entries(env)) {
-    if (!variable.startsWith('TROOP_') || !text || isServiceLink(variable, text)) continue
+    if (!variable.startsWith('TROOP_') || text === undefined || isServiceLink(variable, text)) continue
     const name = settingsByVariable.get(variable)
+    if (name !== undefined && unquoted(text, name).trim() === '') blanks.push({ name, origin: variable })
+    if (text === '') continue
     if (name !== undefined) given.push({ name, raw: unquoted(text, name), origin: variable })
     else if (!(variable in otherVariables)) faults.push(unknown(variable, 'environment', variables))
   }
-  return { given, faults: [...faults, ...repeated(given)], notices: [] }
+  return { given, blanks, faults: [...faults, ...repeated(given)], notices: [] }
 }
 
 /** `docker run --env-file` keeps the quotes around a value. In a secret they may belong to the value. */
@@ -182,10 +211,18 @@ export function isServiceLink(variable: string, text: string): boolean {
 }
 
 function unknown(property: string, origin: string, names: readonly string[]): ConfigIssue {
-  const name = withOneMoreWord(property, names) ?? nearest(property, names)
+  const name = byOtherName(property) ?? withOneMoreWord(property, names) ?? nearest(property, names)
   const remedy =
     name === undefined ? 'see docs/reference/configuration.md for all of them' : `did you mean ${name}?`
   return { property, reason: 'unknown property', place: origin, remedy }
+}
+
+/** Finds `postgres.host` for Kong's `pg_host`, and `proxy.drain_delay` for `drain_delay`. */
+function byOtherName(property: string): string | undefined {
+  const word = property.replace(/^TROOP_/, '').toLowerCase()
+  const grouped = settingsList.filter(([name]) => name.endsWith(`.${word}`)).map(([name]) => name)
+  const names = grouped.length > 0 ? grouped : (rowOf(word.toUpperCase())?.settings.slice(0, 1) ?? [])
+  return (property.startsWith('TROOP_') ? names.map(environmentName) : names).join(' or ') || undefined
 }
 
 /** Finds `admin_api_token` for `admin_token`, which is as few edits away from `admin_listen`. */

@@ -2,8 +2,8 @@
 // role does not use gets a notice, and is no fault.
 import type { ConfigIssue } from './errors.ts'
 import { type LinkFile, linkFiles } from './key-pairs.ts'
-import type { ParsedSource } from './parse.ts'
 import type { SettingName, Values } from './settings.ts'
+import type { ParsedSource } from './source.ts'
 import { hybridSettings } from './topics/hybrid.ts'
 
 export type Role = Values['role']

@@ -7,6 +7,7 @@ import type { ConfigIssue } from './errors.ts'
 import { parseListFile } from './list-file.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
+import { fillValue } from './unfilled.ts'
 import { type ParseResult, parseSetting } from './value.ts'
 
 export interface SecretFiles {
@@ -61,7 +62,7 @@ export async function readSecretFiles(settingValues: Values, occasion: Occasion)
 function parseSecretFile(holds: SettingName, bytes: Buffer): ParseResult | TokenFile {
   if (isTokenSetting(holds)) return parseTokenFile(holds, bytes)
   const setting: Setting = settings[holds]
-  return setting.type === 'list' ? parseKeys(setting, bytes) : parseSecret(setting, decodeText(bytes))
+  return setting.type === 'list' ? parseKeys(setting, bytes) : parseSecret(holds, decodeText(bytes))
 }
 
 /** Deleting a file of admin tokens takes its tokens away. */
@@ -91,9 +92,11 @@ function parseKeys(setting: Setting, bytes: Buffer): ParseResult {
 }
 
 /** A password can have any character, so its file has no comments. */
-function parseSecret(setting: Setting, text: string | undefined): ParseResult {
+function parseSecret(name: SettingName, text: string | undefined): ParseResult {
   if (text === undefined) return { reason: 'the file is not UTF-8' }
   if (text.trim() === '') return { reason: 'the file is empty' }
-  const outcome = parseSetting(setting, text.replace(/[\r\n]+$/, ''), noDirs)
+  const filled = fillValue(name, text.replace(/[\r\n]+$/, ''))
+  const outcome =
+    'raw' in filled ? parseSetting(settings[name], filled.raw, noDirs) : { reason: filled.reason }
   return 'reason' in outcome ? { ...outcome, reason: `its content ${outcome.reason}` } : outcome
 }

@@ -37,7 +37,7 @@ const remedy = 'see docs/reference/admin-sign-in.md'
 
 /** @param raw  a mapping, or its JSON */
 export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason: string; remedy: string } {
-  const given = typeof raw === 'string' ? parseJson(raw) : raw
+  const given = typeof raw === 'string' ? parseSignInJson(raw) : raw
   if (!isObject(given))
     return { reason: 'must be a mapping, or JSON with double quotes and no comma before }', remedy }
   const reader = new MemberReader(given)
@@ -56,7 +56,7 @@ export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason:
 }
 
 /** `docker run --env-file` keeps the quotes around a value. */
-function parseJson(text: string): unknown {
+export function parseSignInJson(text: string): unknown {
   try {
     return JSON.parse(text.trim().replace(/^'(.*)'$/s, '$1'))
   } catch {

@@ -1,6 +1,7 @@
 // Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text
 // gets in.
 import { isObject, type Row } from '../../base/json.ts'
+import { isPlaceholder, looksLikePlaceholder } from '../../base/placeholder.ts'
 import { RecordFaults } from '../fault.ts'
 import { chooseShape } from '../model.ts'
 import type { Entity, Fields } from '../schema.ts'
@@ -13,27 +14,6 @@ export interface PlaceholderSecret {
   /** False if it may be a real password. */
   readonly isCertain: boolean
 }
-
-/**
- * Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`.
- */
-const certain: readonly RegExp[] = [
-  /^\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}$/,
-  /^\$\([A-Z_]\w*\)$/,
-  /^\$?\{\{.*\}\}$/,
-]
-
-/** Each of them contains one of these. */
-export const placeholderStarts = ['${', '$(', '{{']
-
-/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
-const likely: readonly RegExp[] = [
-  /^\$[A-Z_][A-Z\d_]*$/,
-  /^\$[a-z]+(?:_[a-z\d]+)+$/,
-  /^\$\{[A-Za-z_][^}]*\}$/,
-  /\$\{[A-Z_][A-Z\d_]+\}/,
-  /\{\{ [^{}]+ \}\}/,
-]
 
 /**
  * Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls.
@@ -68,16 +48,4 @@ export function admits(entity: Entity, row: Row): boolean {
   // The fields of a custom plugin's table do not mean what those of jwt and oauth2 mean.
   if (entity.table) return true
   return ('consumer' in entity.fields || entity.name === 'oauth2_tokens') && needsSecret(row)
-}
-
-export function isPlaceholder(text: string): boolean {
-  return matchesAny(certain, text)
-}
-
-export function looksLikePlaceholder(text: string): boolean {
-  return isPlaceholder(text) || matchesAny(likely, text)
-}
-
-function matchesAny(patterns: readonly RegExp[], text: string): boolean {
-  return patterns.some((pattern) => pattern.test(text.trim()))
 }

@@ -1,6 +1,7 @@
 // Kong's variables for error pages. Troop 0.3.0 started with any value of them, so no value stops the start.
+
 import { type SettingName, settings } from '../settings.ts'
-import { isReference } from './references.ts'
+import { isUnfilled } from '../unfilled.ts'
 import { type Row, translated } from './row.ts'
 
 const types: readonly string[] = settings.error_default_type.choices
@@ -19,6 +20,8 @@ export const errorRows: Record<string, Row> = {
 
 function template(name: SettingName): Row {
   return translated([name], 'See [error pages](error-pages.md#coming-from-kong).', (text) =>
-    isReference(text) ? { unused: 'its reference cannot be resolved' } : { texts: { [name]: text } },
+    isUnfilled(text, 'plain')
+      ? { unused: 'its placeholder or reference cannot be resolved' }
+      : { texts: { [name]: text } },
   )
 }

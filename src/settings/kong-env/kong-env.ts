@@ -2,21 +2,17 @@
 import { joinWithAnd } from '../../base/list.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { ConfigIssue } from '../errors.ts'
-import { isServiceLink, type ParsedSource, type RawSetting } from '../parse.ts'
+import { isServiceLink } from '../parse.ts'
+import type { Environment } from '../references.ts'
 import { whyUnusedFromKong } from '../roles.ts'
 import type { Setting } from '../setting.ts'
 import { environmentName, type SettingName, settings } from '../settings.ts'
+import type { ParsedSource, RawSetting, Refusal } from '../source.ts'
+import { fillText, kindOf } from '../unfilled.ts'
 import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
 import { serverVariables } from './postgres-rows.ts'
-import {
-  type Environment,
-  isFileReference,
-  isReference,
-  resolveFileReference,
-  resolveReference,
-} from './references.ts'
-import type { Context, Outcome, Refusal, Row, SettingTexts } from './row.ts'
+import type { Context, Outcome, Row, SettingTexts } from './row.ts'
 import { kongDefaults, rowOf, rows } from './table.ts'
 
 export interface KongVariable {
@@ -52,7 +48,7 @@ interface Known extends KongVariable {
   readonly row: Row
   /** True if the text came from a reference. */
   readonly isSecret: boolean
-  /** Set if the text is a reference that cannot be resolved. */
+  /** Set if the text is a placeholder, or a reference that cannot be resolved. */
   readonly refusal?: Refusal
 }
 
@@ -119,12 +115,12 @@ function rankOf(name: string): number {
   return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
 }
 
-function resolved(one: Known, { env, vaultFiles }: Surroundings, prefix: string): Known {
-  if (['unneeded', 'difference'].includes(one.row.kind) || !isReference(one.text)) return one
-  const result = isFileReference(one.text)
-    ? resolveFileReference(one.text, vaultFiles)
-    : resolveReference(one.text, env, prefix)
-  return typeof result === 'string' ? { ...one, text: result, isSecret: true } : { ...one, refusal: result }
+function resolved(one: Known, { env, vaultFiles: files }: Surroundings, envPrefix: string): Known {
+  if (['unneeded', 'difference'].includes(one.row.kind)) return one
+  const kind = one.row.settings.map(kindOf).find((kind) => kind !== 'plain') ?? 'plain'
+  const result = fillText(one.text, kind, { env, envPrefix, files })
+  if (typeof result !== 'string') return { ...one, refusal: result }
+  return { ...one, text: result, isSecret: result !== one.text }
 }
 
 function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroundings): Context {

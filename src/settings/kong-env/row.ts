@@ -1,6 +1,7 @@
 // The kinds of rows in the table of Kong's variables, and how Kong reads a value.
 import type { Role } from '../roles.ts'
 import type { SettingName } from '../settings.ts'
+import type { Refusal } from '../source.ts'
 
 /** The values are written as in an environment variable of Troop. */
 export type SettingTexts = Partial<Record<SettingName, string | undefined>>
@@ -15,11 +16,6 @@ export interface Outcome {
   /** How the effect differs from the one that its author expects. */
   readonly warning?: string
   readonly refusal?: Refusal
-}
-
-export interface Refusal {
-  readonly reason: string
-  readonly remedy: string
 }
 
 /** The other variables and settings, as far as the meaning of a variable depends on them. */

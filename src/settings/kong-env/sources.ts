@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { type ConfigIssue, ConfigurationMissing } from '../errors.ts'
+import type { Environment } from '../references.ts'
 import { imagePrefix, kongDefaultPrefix, prefersKongPrefix } from './image-prefix.ts'
 import { type KongVariable, kongDefaultOrigin, kongVariables } from './kong-env.ts'
-import type { Environment } from './references.ts'
 import { rowOf } from './table.ts'
 
 export interface KongSources {

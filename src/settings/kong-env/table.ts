@@ -4,6 +4,7 @@
 
 import { isAbsolute, join } from 'node:path'
 import { splitList } from '../../base/list.ts'
+import { allowsFileVault } from '../references.ts'
 import type { SettingName } from '../settings.ts'
 import { differingRows } from './differences.ts'
 import { dnsRows } from './dns-rows.ts'
@@ -16,7 +17,6 @@ import { directiveRow, tuning } from './nginx-rows.ts'
 import { pageRows } from './page-rows.ts'
 import { pluginRows } from './plugin-rows.ts'
 import { postgresDefaults, postgresRows } from './postgres-rows.ts'
-import { allowsFileVault } from './references.ts'
 import {
   type Context,
   each,

@@ -2,13 +2,13 @@
 import { splitList } from '../../base/list.ts'
 import type { PairPart } from '../key-pairs.ts'
 import type { SettingName } from '../settings.ts'
+import type { Refusal } from '../source.ts'
 import {
   type Context,
   each,
   guard,
   isOn,
   type Outcome,
-  type Refusal,
   type Row,
   switchedOff,
   translated,

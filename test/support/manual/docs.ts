@@ -74,7 +74,7 @@ dots is nested: \`postgres.host\` is \`postgres: {host: db.internal}\`.
 
 ## Where settings come from
 
-1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`. Empty variables are ignored.
+1. **Environment:** \`postgres.host\` is \`TROOP_POSTGRES_HOST\`; \`.\` and \`-\` become \`_\`. Empty variables are [mostly ignored](#placeholders-and-references).
 2. **File:** the one that \`-c\` names, else \`TROOP_CONFIG\`, else \`/etc/troop/troop.yml\`.
 3. **[Kong's variables](kong-variables.md)**, with \`kong_env\`.
 4. **Defaults.**
@@ -89,6 +89,19 @@ troop are ignored. \`TROOP_ADMIN_TOKEN\` is no setting: it holds the token that 
 | address | \`host:port\`, or the port alone. With port 0 the system chooses one. IPv6 is written as \`[::1]:8000\`. [Listeners](listeners.md) take a list, flags and \`off\`. |
 | file | \`~/\` is the home directory; other relative paths start at the current directory. |
 | list | A YAML list, or one string with commas. |
+
+### Placeholders and references
+
+Troop fills no templates in settings. The same rules hold for the file, for variables and for the files of secrets:
+
+| A value has | Result |
+|---|---|
+| a placeholder such as \`\${TOKEN}\`, \`$(TOKEN)\`, \`{{ token }}\` or \`<no value>\`, or a tag such as \`!vault\` | It is refused. In a file of admin tokens, its line admits nobody. |
+| \`$\` or braces within a secret | It is the secret. A text such as \`$SECRET\` gets a warning, and \`$ADMIN_TOKEN\` is refused as a token. |
+| a [reference](vaults.md) such as \`{vault://env/token}\` or \`ci:{vault://fs/token}\` | It is resolved in secret settings and in Kong's variables, at the start and at a reload. Elsewhere it is refused, also in \`keyring_keys\` and within files of secrets. |
+| nothing | The default holds. But an empty admin token is refused if no other is set, and so is an empty \`postgres.url\` or \`postgres.host\` that would lead to the embedded Postgres. |
+
+Prefer the \`_file\` forms to references: entities can refer to the same values, and \`troop reload\` needs the same variables as the node.
 
 ### Secrets from files
 

@@ -148,8 +148,8 @@ postgres: {host: DB.internal, port: "5433", password: 0123}
       const noticed = async (yaml: string) =>
         (await load(yaml)).notices.map(({ property, reason }) => `${property}: ${reason}`)
       for (const token of ['#hush', '&hush', '!hush']) {
-        expect(await noticed(`workers: 2\nadmin_api_token: ${token}`)).to.deep.equal([
-          'admin_api_token: it has no value; put one that begins with #, & or ! in quotes',
+        expect(await noticed(`workers: 2\npostgres.password: ${token}`)).to.deep.equal([
+          'postgres.password: it has no value; put one that begins with #, & or ! in quotes',
         ])
       }
       expect(await noticed('# workers: 2\n')).to.deep.equal([

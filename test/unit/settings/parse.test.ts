@@ -12,9 +12,10 @@ describe('parsing a file', () => {
   })
 
   it('rejects text that is not a map, and repeated keys', () => {
-    for (const text of ['- a', 'just text', 'workers: 1\nworkers: 2']) {
+    for (const text of ['- a', 'just text', 'admin_gui_auth_conf: {issuer: a, issuer: b}']) {
       expect(() => parseFile(text, 'f'), text).to.throw('Could not parse configuration at: f')
     }
+    expect(parseFile('workers: 1\nworkers: 2', 'f').faults[0]).to.include({ place: 'f:1 and f:2' })
     expect(parseFile('', 'f').given).to.deep.equal([])
   })
 })
@@ -27,7 +28,7 @@ describe('parsing the environment', () => {
       TROOP_CONFIG: 'a.yml',
       XTROOP_WORKERS: '1',
     })
-    expect(reading).to.deep.equal({ given: [], faults: [], notices: [] })
+    expect(reading).to.deep.include({ given: [], faults: [], notices: [] })
   })
 })
 

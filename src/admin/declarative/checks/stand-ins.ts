@@ -1,11 +1,12 @@
 // Refuses an unfilled placeholder, such as `${KEY}` or `!ENV KEY`, where its text would become a secret or
 // disable a guard. In other fields, values.ts only warns of it.
 
+import { isPlaceholder, looksLikePlaceholder } from '../../../base/placeholder.ts'
 import { printPath } from '../../../model/checks/warnings.ts'
 import { RecordFaults } from '../../../model/fault.ts'
 import { chooseShape } from '../../../model/model.ts'
 import type { Field } from '../../../model/schema.ts'
-import { admits, isPlaceholder, looksLikePlaceholder } from '../../../model/secrets/placeholder-secrets.ts'
+import { admits } from '../../../model/secrets/placeholder-secrets.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'

@@ -1,16 +1,23 @@
-// Resolves `{vault://env/name}`, `{vault://env/name/key}` and `{vault://fs/path}` in the values of Kong's
-// variables.
-import { splitList } from '../../base/list.ts'
-import { findFileValue, memberOf, type VaultFiles } from '../../base/vault-files.ts'
-import type { Refusal } from './row.ts'
+// Resolves `{vault://env/name}`, `{vault://env/name/key}` and `{vault://fs/path}` in the values of settings.
+import { splitList } from '../base/list.ts'
+import { findFileValue, memberOf, type VaultFiles } from '../base/vault-files.ts'
+import type { Refusal } from './source.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-export function isReference(text: string): boolean {
-  return /(^|,)\s*\{vault:/.test(text)
+export interface ReferenceSources {
+  readonly env: Environment
+  /** This prefix is put before the name of a variable. */
+  readonly envPrefix: string
+  /** Undefined without `vault_fs_prefix`. */
+  readonly files: VaultFiles | undefined
 }
 
-export function isFileReference(text: string): boolean {
+export function isReference(text: string): boolean {
+  return /^\s*\{vault:/.test(text)
+}
+
+function isFileReference(text: string): boolean {
   return /^\{vault:\/\/fs\/[^?#{}]+\}$/.test(text.trim())
 }
 
@@ -19,8 +26,7 @@ export function allowsFileVault(vaults: string | undefined): boolean {
   return splitList(vaults || 'bundled').some((name) => name === 'bundled' || name === 'fs')
 }
 
-/** @param files  undefined without `vault_fs_prefix` */
-export function resolveFileReference(reference: string, files: VaultFiles | undefined): string | Refusal {
+function resolveFileReference(reference: string, files: VaultFiles | undefined): string | Refusal {
   const found = findFileValue(files, reference)
   if (found.value !== undefined) return found.value.trim()
   return { reason: `refers to a file, but ${found.cause}`, remedy: 'see docs/reference/vaults.md' }
@@ -28,9 +34,12 @@ export function resolveFileReference(reference: string, files: VaultFiles | unde
 
 /**
  * Returns the text that a reference stands for. A reference that cannot be resolved is never used as a value.
- * @param prefix  is put before the name of the variable
  */
-export function resolveReference(reference: string, env: Environment, prefix: string): string | Refusal {
+export function resolveReference(
+  reference: string,
+  { env, envPrefix, files }: ReferenceSources,
+): string | Refusal {
+  if (isFileReference(reference)) return resolveFileReference(reference, files)
   const [, name, key] = /^\{vault:\/\/env\/([\w-]+)(?:\/([^/?#{}]+))?\}$/.exec(reference) ?? []
   if (name === undefined) {
     return {
@@ -38,7 +47,7 @@ export function resolveReference(reference: string, env: Environment, prefix: st
       remedy: 'give the value itself, or one reference such as {vault://env/my-secret}',
     }
   }
-  const variable = `${prefix}${name}`.replaceAll('-', '_').toUpperCase()
+  const variable = `${envPrefix}${name}`.replaceAll('-', '_').toUpperCase()
   const text = key === undefined ? env[variable] : memberOf(env[variable] ?? '', key)
   const lack = key === undefined ? 'is not set' : `is no JSON object with the text ${key}`
   return text?.trim() || { reason: `refers to ${variable}, which ${lack}`, remedy: `set ${variable}` }

@@ -1,0 +1,34 @@
+// Recognizes the texts that a template leaves where it has not filled in a secret.
+
+/**
+ * Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`.
+ */
+const certain: readonly RegExp[] = [
+  /^\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}$/,
+  /^\$\([A-Z_]\w*\)$/,
+  /^\$?\{\{.*\}\}$/,
+]
+
+/** Each of them contains one of these. */
+export const placeholderStarts = ['${', '$(', '{{']
+
+/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
+const likely: readonly RegExp[] = [
+  /^\$[A-Z_][A-Z\d_]*$/,
+  /^\$[a-z]+(?:_[a-z\d]+)+$/,
+  /^\$\{[A-Za-z_][^}]*\}$/,
+  /\$\{[A-Z_][A-Z\d_]+\}/,
+  /\{\{ [^{}]+ \}\}/,
+]
+
+export function isPlaceholder(text: string): boolean {
+  return matchesAny(certain, text)
+}
+
+export function looksLikePlaceholder(text: string): boolean {
+  return isPlaceholder(text) || matchesAny(likely, text)
+}
+
+function matchesAny(patterns: readonly RegExp[], text: string): boolean {
+  return patterns.some((pattern) => pattern.test(text.trim()))
+}

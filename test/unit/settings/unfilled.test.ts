@@ -1,0 +1,119 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the tests are about such texts
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { loadConfig, rotatedConfig } from '../../../src/settings/config.ts'
+import { describeFaults } from '../../../src/settings/errors.ts'
+
+const token = '0123456789abcdef0123'
+const kong = { TROOP_KONG_ENV: 'true', KONG_PG_HOST: 'db' }
+
+describe('settings that were not filled', () => {
+  let dir: string
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-unfilled-'))
+  })
+  after(() => rm(dir, { recursive: true }))
+
+  const write = (name: string, text: string) => writeFile(join(dir, name), text)
+  const load = async (text: string, env = {}) => {
+    await write('troop.yml', text)
+    return loadConfig({ path: 'troop.yml', env, cwd: dir })
+  }
+  const refusal = (text: string, env = {}) =>
+    load(text, env).then(
+      () => `accepted: ${text} ${Object.keys(env)}`,
+      ({ faults, hint }) => (faults ? JSON.stringify(describeFaults(faults)) : hint),
+    )
+
+  for (const text of ['${TOKEN}', '${token:-none}', '$(TOKEN)', '{{token}}', '{{ a.b }}', '<no value>'])
+    it(`refuses ${text} from each source`, async () => {
+      await write('secret', `${text}\n`)
+      const cases: [string, object?][] = [
+        [`admin_api_token: ${text}`],
+        [`admin_api_tokens: ['ci:${text}']`],
+        [`working_dir: '/var/${text}/troop'`],
+        [`postgres: {url: 'postgres://me:${text}@db/troop'}`],
+        [`admin_gui_auth_conf: {client_secret: '${text}'}`],
+        ['postgres: {password_file: secret}'],
+        ['', { TROOP_ADMIN_API_READ_TOKENS: `${token},ci:${text}` }],
+        ['', { TROOP_ADMIN_API_TOKEN: `"${text}"` }],
+        ['', { TROOP_ADMIN_API_TOKENS: '{vault://env/all}', ALL: `${text},${token}` }],
+        ['', { ...kong, KONG_PG_PASSWORD: text }],
+        ['', { ...kong, KONG_PG_SSL_REQUIRED: text }],
+      ]
+      for (const one of cases) expect(await refusal(...one)).to.include('placeholder that was not filled')
+    })
+
+  it('admits nobody by such a line of a token file, also while the node runs', async () => {
+    await write('tokens', `old:${token}x`)
+    const { config } = await load('admin_api_tokens_file: tokens')
+    await write('tokens', `a:{{a_token}}\nb: {vault://env/b}\n$CI_TOKEN\nok:${token}`)
+    const rotated = await rotatedConfig(config)
+    expect(rotated.config.admin_api_tokens).to.deep.equal([`ok:${token}`])
+    expect(rotated.warnings).to.have.length(3)
+  })
+
+  it('resolves references in secret settings', async () => {
+    await mkdir(join(dir, 'vault'))
+    await write('vault/db', 'hush\n')
+    const text = `vault_fs_prefix: vault\nvault_env_prefix: my_\nadmin_api_token: {vault://env/token}
+admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/db}'}`
+    expect((await load(text, { MY_TOKEN: token })).config).to.deep.include({
+      admin_api_token: token,
+      admin_api_tokens: [`ci:${token}`],
+      'postgres.password': 'hush',
+    })
+    expect(await refusal(text)).to.include('refers to MY_TOKEN, which is not set')
+  })
+
+  it('refuses references in other settings, and for the keyring', async () => {
+    for (const name of ['postgres.user', 'keyring_keys'])
+      expect(await refusal(`${name}: '{vault://env/x}'`, { X: 'x' })).to.include('not resolved in this place')
+  })
+
+  it('keeps real secrets with dollars and braces, and warns in doubt', async () => {
+    for (const secret of ['pa$$word', '$ecret', 'a${b}c', '{x}', 'a{{b}}c', '$2b$10$abc', '$SECRET']) {
+      const env = { TROOP_ADMIN_API_TOKEN: secret, TROOP_POSTGRES_PASSWORD: secret }
+      const { config, warnings } = await load('', env)
+      expect(config).to.include({ admin_api_token: secret, 'postgres.password': secret })
+      expect(JSON.stringify(warnings).includes('placeholder')).to.equal(secret === '$SECRET')
+    }
+  })
+
+  it('ignores a placeholder that a variable overrides', async () => {
+    const { config } = await load('admin_api_token: ${TOKEN}', { TROOP_ADMIN_API_TOKEN: token })
+    expect(config.admin_api_token).to.equal(token)
+  })
+
+  it('takes no default for a template, a foreign tag, or an empty token or server', async () => {
+    expect(await refusal('postgres: {{ postgres }}')).to.include('must be a table')
+    expect(await refusal('trusted_ips: !ENV IPS')).to.include('tag of another tool')
+    for (const value of ['', '#hush', '&hush', '!hush'])
+      expect(await refusal(`admin_api_token: ${value}`)).to.include('would ask for no token')
+    expect(await refusal('admin_api_token: null')).to.include('accepted')
+    expect(await refusal('', { TROOP_ADMIN_API_TOKENS_FILE: '' })).to.include('would ask for no token')
+    expect(await refusal('', { TROOP_POSTGRES_URL: '' })).to.include('embedded Postgres')
+    const unused = { TROOP_POSTGRES_URL: '', TROOP_ADMIN_API_TOKENS: '', TROOP_KEYRING_KEYS: '' }
+    for (const database of ['database: off', 'postgres: {host: db}'])
+      expect(await refusal(`admin_api_token: ${token}\n${database}`, unused)).to.include('accepted')
+  })
+
+  it('names the remedy for common mistakes in the file', async () => {
+    const meant = {
+      pg_host: 'postgres.host',
+      drain_delay: 'proxy.drain_delay',
+      access_log: 'proxy.access_log',
+    }
+    for (const [typed, name] of Object.entries(meant))
+      expect(await refusal(`${typed}: x`)).to.include(`did you mean ${name}?`)
+    expect(await refusal('_format_version: "3.0"\nservices: []')).to.include('file of entities')
+    const twice = 'cluster: {ack_timeout: 2s}\ncluster: {ttl_on_failure: 90}'
+    expect((await load(twice)).config).to.include({
+      'cluster.ack_timeout': 2000,
+      'cluster.ttl_on_failure': 90,
+    })
+    expect(await refusal(`${twice}\ncluster: {ack_timeout: 3s}`)).to.include('ack_timeout: is given 2 times')
+  })
+})
