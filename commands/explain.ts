@@ -6,6 +6,7 @@ import { QuestionInvalid } from '../src/cli/errors.ts'
 import { explanationLines } from '../src/cli/explain-report.ts'
 import { Printer } from '../src/cli/printer.ts'
 import { failureLines, readRouteFailures } from '../src/cli/requests/route-failures.ts'
+import { loadForRunningNode } from '../src/cli/running-settings.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf } from '../src/cli/wrap.ts'
 import {
@@ -14,7 +15,6 @@ import {
   requestExplanation,
   requestQuestion,
 } from '../src/reports/request-explanation.ts'
-import { loadConfig } from '../src/settings/config.ts'
 
 /** With --exit-code, if no service gets the request. */
 const notServedCode = 2
@@ -85,7 +85,7 @@ export class Explain extends TroopCommand {
   }
 
   async #askNode(path: string | undefined, question: RequestQuestion): Promise<Answer> {
-    const loaded = await loadConfig({ path })
+    const loaded = await loadForRunningNode({ path })
     const node = await this.findAnyNode(loaded)
     const told = await node.ask((client) => client.explain(question))
     return { told, admin: await adminOf(node, loaded.config).catch(() => undefined) }

@@ -3,11 +3,11 @@
 import { Flags } from '@oclif/core'
 import { agreementOf } from '../src/cli/cluster/convergence.ts'
 import { describeLink, viewNode } from '../src/cli/node-report.ts'
+import { loadForRunningNode } from '../src/cli/running-settings.ts'
 import { pairLines } from '../src/cli/table.ts'
 import { TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf, wrapped } from '../src/cli/wrap.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
-import { loadConfig } from '../src/settings/config.ts'
 
 /** Commands, described by their summaries, and groups of them with a meaning of their own. */
 const groups: Readonly<Record<string, readonly (string | Hint)[]>> = {
@@ -81,7 +81,7 @@ export class Overview extends TroopCommand {
   }
 
   async #printState(): Promise<void> {
-    const { config, path } = await loadConfig({})
+    const { config, path } = await loadForRunningNode({})
     const node = await NodeClient.find(config.working_dir)
     const help: Hint = ['troop help', 'all commands']
     if (!node) {

@@ -29,7 +29,7 @@ export class Status extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(Status)
     if (flags.json) this.printToStderr()
-    const loaded = await this.loadConfiguration(flags.config)
+    const loaded = await this.loadNodeSettings(flags.config)
     const { config, path } = loaded
     const node = await this.lookForNode(loaded).catch((error) => {
       if (flags.json && codeOf(error) === 'node-elsewhere')
@@ -52,7 +52,10 @@ export class Status extends TroopCommand {
       const reason = `process ${found.pid} runs and does not serve: ${found.reason}`
       this.printer.line('error', reason, ['troop restart'])
     } else {
-      const logFile = config.log_output ?? workingDirAt((node as NodeClient).workingDir).logFile
+      const usualLog = found.status.foreground
+        ? undefined
+        : workingDirAt((node as NodeClient).workingDir).logFile
+      const logFile = config.log_output ?? usualLog
       this.printLines(
         statusReport(await viewNode(node as NodeClient), path, logFile === 'off' ? undefined : logFile),
       )

@@ -11,7 +11,7 @@ export class Stop extends TroopCommand {
 
   override async run(): Promise<void> {
     const { flags } = await this.parse(Stop)
-    const node = await this.findNode(await this.loadConfiguration(flags.config))
+    const node = await this.findNode(await this.loadNodeSettings(flags.config))
     await this.endNode(node, 'stop', flags.timeout)
   }
 }

@@ -22,7 +22,7 @@ export class ClusterForceLeave extends TroopCommand {
     const { args, flags } = await this.parse(ClusterForceLeave)
     const { name } = args
     if (!name === !flags.failed) this.error('Expected either the name of a node, or --failed')
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     await node.ask((client) =>
       name ? this.#removeOne(client, name, flags.prune) : this.#removeFailed(client, flags.prune),
     )

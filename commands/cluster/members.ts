@@ -32,7 +32,7 @@ export class ClusterMembers extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ClusterMembers)
     this.printToStderr()
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const wanted = flags.status === 'active' ? 'alive' : flags.status
     if (flags.watch) {
       await node.ask((client) => untilInterrupted((signal) => this.#watch(client, wanted, signal)))

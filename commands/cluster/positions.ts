@@ -10,7 +10,7 @@ export class ClusterPositions extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ClusterPositions)
     this.printToStderr()
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const positions = await node.ask((client) => client.positions())
     if (flags.json) this.printJson(positions)
     else this.printLines(positionLines(positions))

@@ -12,7 +12,7 @@ export class ClusterReachability extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ClusterReachability)
     if (flags.json) this.printToStderr()
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const reaches = await node.ask((client) => client.reachability())
     const broken = brokenLinks(reaches)
     process.exitCode = broken.length === 0 ? 0 : 1

@@ -9,7 +9,7 @@ export class ClusterRotateKey extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ClusterRotateKey)
     if (flags.json) this.printToStderr()
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const { confirmed, lagging } = await node.ask((client) => client.rotateKey())
     process.exitCode = lagging.length === 0 ? 0 : 1
     if (flags.json) return this.printJson({ confirmed, lagging })

@@ -18,7 +18,7 @@ export class ClusterVerify extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ClusterVerify)
     if (flags.json) this.printToStderr()
-    const node = await this.findAnyNode(await this.loadConfiguration(flags.config))
+    const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const audits = await node.ask((client) => client.verify(flags.timeout))
     process.exitCode = Object.values(audits).every(isConsistent) ? 0 : 1
     if (flags.json) return this.printJson(audits)

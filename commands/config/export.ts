@@ -16,6 +16,11 @@ export class ConfigExport extends TroopCommand {
   static override summary = 'Write the configuration as a file'
   static override description =
     'With all secrets. "troop config apply" accepts it. The same configuration gives the same bytes, so it can live in git. A token that can only read gets masks in place of secrets, and that file cannot be applied. With --copy it needs neither Postgres nor a running node, and the file has all rows with their ids, for "troop config import".'
+  // oclif prints empty alternatives if two flags exclude the same others.
+  static override usage = [
+    'config export [-o <file>] [--tags <a,b>] [--at <moment>] [--format kong|deck] [--admin <url>] [-c <path>]',
+    'config export --copy | --copy-dir <folder> [-o <file>] [-c <path>]',
+  ]
   static override examples = [
     'troop config export -o kong.yml',
     'troop config export --tags team-a',

@@ -28,6 +28,24 @@ export function adviceOnFlags(unknown: readonly string[], flags: object): string
   return questionAbout(meant ? [`--${meant}`] : [])
 }
 
+/**
+ * Like `adviceOnFlags`, for a file that is named in the way of another program.
+ * @param refused  the flags and arguments that the command does not take
+ */
+export function adviceOnFiles(
+  refused: readonly unknown[],
+  { flags = {}, args = {} }: { readonly flags?: object; readonly args?: object },
+): string {
+  const words = refused.filter((word) => typeof word === 'string')
+  const takesFiles = Object.keys(args).some((name) => /^files?$/.test(name))
+  if (takesFiles && words.some((word) => /^(-f|--file|-s|--state)(=|$)/.test(word)))
+    return '. Name the file without a flag.'
+  const file = words.find((word) => /^[^-].*\.(ya?ml|json|conf)$/i.test(word))
+  if (file === undefined || !('config' in flags)) return ''
+  const forEntities = 'apply' in flags ? `, or "--apply ${file}" for services and routes` : ''
+  return `. Write "--config ${file}" for the settings of a node${forEntities}.`
+}
+
 /** Returns a question to append to an error; it is empty without names. */
 export function questionAbout(names: readonly string[]): string {
   return names.length === 0 ? '' : `. Did you mean "${names.join('" or "')}"?`

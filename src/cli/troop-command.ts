@@ -1,4 +1,6 @@
 // Base class of all commands: configuration, output and errors.
+
+import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { Command, Errors, Flags } from '@oclif/core'
@@ -17,7 +19,8 @@ import { startedLines, viewNode } from './node-report.ts'
 import { warningForRoot } from './node-user.ts'
 import { isTerminal, Printer } from './printer.ts'
 import { Progress } from './progress.ts'
-import { adviceOnFlags } from './suggestions.ts'
+import { loadForRunningNode } from './running-settings.ts'
+import { adviceOnFiles, adviceOnFlags } from './suggestions.ts'
 import { tableLines } from './table.ts'
 
 export const configFlag = Flags.string({
@@ -68,15 +71,20 @@ export abstract class TroopCommand extends Command {
     process.stdout.write(`${JSON.stringify(value, null, 2)}\n`)
   }
 
-  protected async loadConfiguration(path: string | undefined): Promise<LoadedConfig> {
+  protected async loadConfiguration(path: string | undefined, load = loadConfig): Promise<LoadedConfig> {
     const found = await configurationPath({ path })
     if (found) this.printer.step(`Using configuration: ${found}`)
     // Troop's own settings decide whether a kong.conf is read, so it is known only afterwards.
-    const loaded = await loadConfig({ path: found })
+    const loaded = await load({ path: found })
     const { kongConfPath } = loaded
     if (kongConfPath || !found)
       this.printer.step(`Using configuration: ${kongConfPath ?? 'built-in defaults'}`)
     return loaded
+  }
+
+  /** For commands that only talk to a running node. */
+  protected loadNodeSettings(path: string | undefined): Promise<LoadedConfig> {
+    return this.loadConfiguration(path, loadForRunningNode)
   }
 
   /**
@@ -119,7 +127,7 @@ export abstract class TroopCommand extends Command {
     readonly config: string | undefined
   }): Promise<AdminAccess> {
     if (flags.admin) return namedAdmin(flags.admin)
-    const loaded = await loadConfig({ path: flags.config })
+    const loaded = await loadForRunningNode({ path: flags.config })
     return adminOf(await this.findAnyNode(loaded), loaded.config)
   }
 
@@ -176,7 +184,9 @@ export abstract class TroopCommand extends Command {
   }
 
   /** Prints settings without effect and probable mistakes. */
-  protected printNotices({ notices, warnings }: LoadedConfig): void {
+  protected printNotices({ path, notices, warnings }: LoadedConfig): void {
+    if (path === undefined && existsSync(join(this.callerDir, 'troop.yml')))
+      this.printer.line('warn', 'troop.yml in this folder is not read', ['name it with --config troop.yml'])
     for (const { cause, remedies } of describeFaults(warnings)) this.printer.line('warn', cause, remedies)
     for (const { property, place, reason } of notices) {
       this.printer.line('warn', `${property}: has no effect: ${reason} (${place})`)
@@ -195,7 +205,9 @@ export abstract class TroopCommand extends Command {
       // Usage errors of oclif.
       const [cause] = error.message.split('\nSee more help with --help')
       const unknown = 'flags' in error && Array.isArray(error.flags) ? error.flags : []
-      const advice = adviceOnFlags(unknown, this.ctor.flags ?? {})
+      const surplus = 'args' in error && Array.isArray(error.args) ? error.args : []
+      const advice =
+        adviceOnFiles([...unknown, ...surplus], this.ctor) || adviceOnFlags(unknown, this.ctor.flags ?? {})
       process.stderr.write(
         `${cause}${advice}\nSee "${this.config.bin} ${this.id?.replaceAll(':', ' ')} --help".\n`,
       )

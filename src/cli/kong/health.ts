@@ -26,6 +26,6 @@ export async function requireHealthy(): Promise<string> {
 async function* workingDirs(): AsyncGenerator<string> {
   const named = process.env.TROOP_WORKING_DIR || process.env.KONG_PREFIX
   if (named) yield resolve(named)
-  const { loadConfig } = await import('../../settings/config.ts')
-  yield (await loadConfig()).config.working_dir
+  const { loadForRunningNode } = await import('../running-settings.ts')
+  yield (await loadForRunningNode()).config.working_dir
 }

@@ -9,9 +9,9 @@ export const systemSurroundings: Surroundings = {
     return (textOf('KONG_NGINX_MAIN_DAEMON') || textOf('KONG_NGINX_DAEMON')) !== 'off'
   },
   async isRunning() {
-    const { loadConfig } = await import('../../settings/config.ts')
+    const { loadForRunningNode } = await import('../running-settings.ts')
     const { NodeClient } = await import('../../node/host/node-client.ts')
-    return (await NodeClient.find((await loadConfig()).config.working_dir)) !== undefined
+    return (await NodeClient.find((await loadForRunningNode()).config.working_dir)) !== undefined
   },
   get canAsk() {
     return process.stdin.isTTY === true

@@ -1,0 +1,65 @@
+// Mistakes of the first day, and the remedies that commands and responses name.
+import { execFile } from 'node:child_process'
+import { expect } from 'chai'
+import { troopProgram } from '../../support/node/bundle.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { eventually } from '../../support/wait.ts'
+
+describe('common mistakes @slow', () => {
+  let group: NodeGroup
+  let node: NodeProcess
+  before(async () => {
+    group = await NodeGroup.make()
+    node = await group.start()
+    await node.askGateway('POST', '/routes', { paths: ['/shop'] })
+    await node.askGateway('POST', '/consumers', { username: 'eve' })
+  })
+  after(() => group?.remove())
+
+  function troop(line: string): Promise<string> {
+    const options = { cwd: node.dir, env: { ...process.env, INIT_CWD: node.dir } }
+    return new Promise((resolve) =>
+      execFile(process.execPath, [troopProgram, ...line.split(' ')], options, (error, stdout, stderr) =>
+        resolve(`${stdout}${stderr}exit ${error?.code ?? 0}`),
+      ),
+    )
+  }
+
+  const remedies = {
+    check: 'troop.yml in this folder is not read',
+    'check troop.yml': '--config troop.yml',
+    'start kong.yml': '--apply kong.yml',
+    'config apply -f kong.yml': 'without a flag',
+    'config export --help': '--copy | --copy-dir <folder> [-o',
+  }
+  for (const [line, remedy] of Object.entries(remedies))
+    it(`names the right form for "troop ${line}"`, async () => expect(await troop(line)).to.include(remedy))
+
+  it('says in the body and in the status that a plugin at the port of Kong 0.8 guards no route', async () => {
+    const { status, body } = await node.ask('POST', '/plugins', { name: 'key-auth' })
+    expect(status).to.equal(201)
+    expect(body.troop_warning).to.include('admin_listen')
+    expect((await node.ask('PUT', '/plugins', body)).status).to.equal(200)
+    const problems = async () => (await node.askGateway('GET', '/cluster/problems')).body.data
+    await eventually(async () => expect(await problems()).to.have.length(1))
+    expect(await troop('status -c troop.yml')).to.match(/key-auth: .* applies to nothing/)
+    await node.ask('DELETE', `/plugins/${body.id}`)
+    await eventually(async () => expect(await problems()).to.be.empty)
+  })
+
+  it('names the other port in the 404 for a consumer of the routes, and only then', async () => {
+    const { status, body } = await node.ask('DELETE', '/consumers/eve')
+    expect(status).to.equal(404)
+    expect(body.message).to.include('admin_listen')
+    expect((await node.ask('DELETE', '/consumers/bob')).body).to.deep.equal({ message: 'Not found' })
+  })
+
+  it('stops a node whose file has gained a mistake, unless the mistake may name another node', async () => {
+    await node.configure({ working_dri: 'elsewhere' })
+    expect(await troop('quit -c troop.yml')).to.match(/exit 1$/)
+    await node.configure({ wokers: 2 })
+    expect(await troop('quit -c troop.yml')).to.match(/wokers: unknown property.*exit 0$/s)
+    expect(await node.ended()).to.equal(0)
+  })
+})
