@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
-import { NodeProcess, patientCluster } from './node-process.ts'
+import { type Launch, NodeProcess, patientCluster } from './node-process.ts'
 
 export class NodeGroup {
   readonly database: TestDatabase
@@ -21,8 +21,8 @@ export class NodeGroup {
   }
 
   /** @param settings  with `cluster`, the defaults of Troop apply to its other members */
-  async start(settings: JsonObject = {}): Promise<NodeProcess> {
-    const node = await NodeProcess.start(this.database, { cluster: patientCluster, ...settings })
+  async start(settings: JsonObject = {}, how: Launch = {}): Promise<NodeProcess> {
+    const node = await NodeProcess.start(this.database, { cluster: patientCluster, ...settings }, how)
     this.nodes.push(node)
     return node
   }

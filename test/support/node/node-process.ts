@@ -78,8 +78,12 @@ export class NodeProcess {
    * Starts a node on `datastore`, and resolves when it serves. It has one worker, as each further one adds
    * half of the start time. Tests about threads set `workers: 2`.
    */
-  static async start(datastore: DatastoreAddress, settings: JsonObject = {}): Promise<NodeProcess> {
-    const node = await NodeProcess.prepare(datastore, settings)
+  static async start(
+    datastore: DatastoreAddress,
+    settings: JsonObject = {},
+    how: Launch = {},
+  ): Promise<NodeProcess> {
+    const node = await NodeProcess.prepare(datastore, settings, how)
     try {
       await node.launch()
       return node

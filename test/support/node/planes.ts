@@ -52,14 +52,15 @@ export class Planes {
   }
 
   /** The node has no proxy, and keeps its port for data planes when it is launched again. */
-  async startControlPlane(settings: JsonObject = {}): Promise<NodeProcess> {
+  async startControlPlane(settings: JsonObject = {}, how: Launch = {}): Promise<NodeProcess> {
     const cluster = {
       ...patientCluster,
       data_plane_listen: await freeAddress(),
       ...(settings.cluster as object),
     }
     const closed = { proxy_listen: 'off', proxy_listen_ssl: 'off' }
-    return this.group.start({ role: 'control_plane', ...closed, ...this.certificate, ...settings, cluster })
+    const all = { role: 'control_plane', ...closed, ...this.certificate, ...settings, cluster }
+    return this.group.start(all, how)
   }
 
   /**

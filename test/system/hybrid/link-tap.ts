@@ -1,5 +1,5 @@
 // Stands between data planes and a control plane with their shared certificate, and keeps in clear all that
-// the control plane sends. It can make the control plane refuse calls.
+// both ends send. It can make the control plane refuse calls.
 import { readFile } from 'node:fs/promises'
 import { Transform } from 'node:stream'
 import { connect, createServer, type Server } from 'node:tls'
@@ -12,6 +12,8 @@ import { nextEvent } from '../../support/wait.ts'
 
 export class LinkTap {
   port = 0
+  /** The bytes from the data planes, as Latin-1. */
+  sent = ''
   /** The control plane gets these calls under a name that it does not know. */
   readonly refused = new Set<string>()
   /** The pieces of each link. */
@@ -31,6 +33,9 @@ export class LinkTap {
       const pieces: Buffer[] = []
       this.#links.push(pieces)
       far.on('data', (piece: Buffer) => pieces.push(piece))
+      near.on('data', (piece: Buffer) => {
+        this.sent += piece.toString('latin1')
+      })
       const misspelling = new Transform({ transform: (piece, _, done) => done(null, this.#misspell(piece)) })
       near.pipe(misspelling).pipe(far)
       far.pipe(near)
