@@ -33,6 +33,7 @@ const slowFiles = [
  */
 const longest = [
   'test/containers/image.test.ts',
+  'test/system/autoscaling/autoscaling.test.ts',
   'test/bench/bench.test.ts',
   'test/system/plugins/credentials.test.ts',
   'test/clients/transparency/transparency.test.ts',

@@ -47,6 +47,7 @@ const parts: Readonly<Record<string, Part>> = {
       'clients/rolling-replacement',
     ],
   },
+  autoscaling: { files: ['system/autoscaling/*'] },
   guides: {
     files: ['clients/production', 'system/manual/settings-file', 'system/cli/{dev,plugin-commands}'],
   },

@@ -1,0 +1,71 @@
+// A day of autoscaling, compressed. TEST_SEED chooses another day, and TEST_RELEASE the commit of the nodes.
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import { chanceFor } from '../../simulation/chance.ts'
+import { checkOutRelease } from '../../support/node/released-checkout.ts'
+import { requireNamespaces } from '../../support/programs/namespaces.ts'
+import { requireProgram } from '../../support/programs/program.ts'
+import { Clients } from './clients.ts'
+import { Day } from './day.ts'
+import { Fleet } from './fleet.ts'
+import type { Call } from './history.ts'
+import { judge, type Verdict } from './judge.ts'
+
+const seed = Number(process.env.TEST_SEED ?? 1)
+const commit = process.env.TEST_RELEASE
+
+describe(`a day of autoscaling with the seed ${seed}`, function () {
+  // The judge needs a day that is shorter than `cluster.ttl_on_failure`, which is an hour.
+  this.timeout(20 * 60_000)
+  const resources = new AsyncDisposableStack()
+  let day: Day
+  let verdict: Verdict
+
+  before(async function () {
+    requireNamespaces(this)
+    requireProgram(this, 'nft')
+    const nginx = requireProgram(this, 'nginx')
+    const release = commit && resources.adopt(await checkOutRelease(this, commit), (made) => made.remove())
+    const fleet = await Fleet.make(resources, nginx, release ? { checkout: release.dir } : {})
+    const clients = resources.adopt(new Clients(fleet, chanceFor(seed, 'calls')), (made) => made.stop())
+    const startedAt = systemClock.monotonic()
+    const report = (line: string) => {
+      const seconds = Math.round((systemClock.monotonic() - startedAt) / 1000)
+      console.log(`      ${seconds} s, write ${clients.history.writes.length}: ${line}`)
+    }
+    day = new Day(fleet, clients, chanceFor(seed, 'events'), report)
+    await day.run()
+    verdict = judge(clients.history, await clients.readEnding())
+    report(JSON.stringify(verdict.counts))
+  })
+  after(() => resources.disposeAsync())
+
+  it('lets no node accept a revoked key unless the response named it, or it is removed and away', () => {
+    expect(summarize(verdict.broken)).to.deep.equal([])
+  })
+
+  it('loses no confirmed write', () => {
+    expect(verdict.lost).to.deep.equal([])
+  })
+
+  it('lets all nodes converge', () => {
+    expect(day.givenUp.length, day.givenUp.join('\n\n')).to.equal(0)
+    expect(summarize(verdict.diverged)).to.deep.equal([])
+  })
+
+  it('confirms most writes without naming a node', () => {
+    expect(verdict.counts.namingNoNode).to.be.above(verdict.counts.writes / 2)
+  })
+
+  it('sees revoked keys pass on named and on removed nodes, which shows that the cuts are real', () => {
+    expect(verdict.counts.passedOnNamed).to.be.above(0)
+    expect(verdict.counts.passedOnRemoved).to.be.above(0)
+  })
+})
+
+/** The number in a key is that of its write, so it leads to a line of the report. */
+function summarize(calls: readonly Call[]): string[] {
+  return [...Map.groupBy(calls, ({ host, status }) => `${host} answers ${status}`)].map(
+    ([what, own]) => `${what} to ${own.length} calls, from ${own[0]?.key} to ${own.at(-1)?.key}`,
+  )
+}
