@@ -1,46 +1,44 @@
 // Lists of IP addresses and CIDR ranges.
-import { BlockList, isIP } from 'node:net'
+import { isIP } from 'node:net'
+import { addressBits } from './address-bits.ts'
 
-/** `10.1.2.3`, `10.0.0.0/8`, `fd00::/8`. */
-interface Range {
-  readonly address: string
-  readonly family: 'ipv4' | 'ipv6'
-  /** Prefix length. */
-  readonly bits: number
-}
-
-/** Returns undefined for a valid address or range, else the reason. */
+/** Returns undefined for an address or a range such as `10.0.0.0/8`, else the reason. */
 export function validateRange(text: string): string | undefined {
   const range = parseRange(text)
   return typeof range === 'string' ? range : undefined
 }
 
 export class AddressList {
-  readonly #list = new BlockList()
+  readonly #ranges = new Set<string>()
+  /** A list of thousands of ranges has few lengths, and each takes one lookup. */
+  readonly #lengths = new Set<number>()
 
   /** @throws {TypeError} for an invalid element */
   constructor(ranges: readonly string[]) {
     for (const text of ranges) {
       const range = parseRange(text)
       if (typeof range === 'string') throw new TypeError(`cannot parse '${text}': ${range}`)
-      this.#list.addSubnet(range.address, range.bits, range.family)
+      this.#ranges.add(range.bits)
+      this.#lengths.add(range.bits.length)
     }
   }
 
   /** @param address  `::ffff:10.1.2.3` equals `10.1.2.3` */
   has(address: string): boolean {
-    const family = isIP(address)
-    return family !== 0 && this.#list.check(address, family === 6 ? 'ipv6' : 'ipv4')
+    const bits = this.#ranges.size === 0 ? undefined : addressBits(address)
+    if (bits === undefined) return false
+    for (const length of this.#lengths) if (this.#ranges.has(bits.slice(0, length))) return true
+    return false
   }
 }
 
 /** Returns the range, or the reason why `text` is invalid. */
-function parseRange(text: string): Range | string {
-  const [address = '', bits, more] = text.trim().split('/')
-  const family = isIP(address) === 6 ? 'ipv6' : 'ipv4'
+function parseRange(text: string): { readonly bits: string } | string {
+  const [address = '', length, more] = text.trim().split('/')
   if (isIP(address) === 0 || more !== undefined) return 'Invalid IP'
-  const most = family === 'ipv6' ? 128 : 32
-  if (bits === undefined) return { address, family, bits: most }
-  const valid = /^\d{1,3}$/.test(bits) && Number(bits) <= most
-  return valid ? { address, family, bits: Number(bits) } : `Invalid prefix: /${bits}`
+  const bits =
+    length === undefined
+      ? addressBits(address)
+      : /^\d{1,3}$/.test(length) && addressBits(address, Number(length))
+  return bits ? { bits } : `Invalid prefix: /${length}`
 }

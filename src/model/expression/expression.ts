@@ -32,7 +32,7 @@ export type Comparison = Part &
     readonly isAny: boolean
   }
 
-/** Addresses and ranges are texts of bits (address-bits.ts). */
+/** Addresses and ranges are texts of bits (base/net/address-bits.ts). */
 export type Test =
   | { readonly operator: '==' | '!='; readonly operand: string | number }
   | { readonly operator: '^=' | '=^' | 'contains' | 'in' | 'not in'; readonly operand: string }

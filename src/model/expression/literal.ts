@@ -1,5 +1,5 @@
 // The values on the right side of a comparison.
-import { addressBits, parseRange } from './address-bits.ts'
+import { addressBits, parseExactRange } from '../../base/net/address-bits.ts'
 import type { Scanner } from './scanner.ts'
 import type { ValueType } from './subjects.ts'
 
@@ -22,7 +22,7 @@ const forms: Readonly<Record<LiteralType, Form>> = {
   range: {
     description: 'a range such as 10.0.0.0/8 without quotes',
     pattern: /[\da-f:.]+\/\d+/iy,
-    parse: parseRange,
+    parse: parseExactRange,
   },
 }
 

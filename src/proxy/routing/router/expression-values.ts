@@ -1,6 +1,6 @@
 // The values that the fields of an expression have in a request.
 import { decodeParameter } from '../../../base/http/query.ts'
-import { addressBits } from '../../../model/expression/address-bits.ts'
+import { addressBits } from '../../../base/net/address-bits.ts'
 import type { Subject } from '../../../model/expression/subjects.ts'
 import { plainAddress } from '../../http/client-address.ts'
 import { headerValues } from './header-condition.ts'

@@ -26,6 +26,16 @@ describe('an address list', () => {
     expect(new AddressList(['::/0']).has('fd00::1')).equal(true)
   })
 
+  it('contains no IPv4 client in an IPv6 range, as a running Kong 3.9.3 answered', () => {
+    for (const range of ['::/0', '::/3', '::ffff:0:0/95'])
+      for (const address of ['127.0.0.1', '::ffff:127.0.0.1', '::ffff:7f00:1'])
+        expect(new AddressList(['192.0.2.0/24', range]).has(address), `${address} in ${range}`).equal(false)
+  })
+
+  it('ignores the zone of an address', () => {
+    expect(new AddressList(['fe80::1']).has('fe80::1%eth0.5')).equal(true)
+  })
+
   it('contains exactly the addresses that share the prefix', () => {
     const number = fc.integer({ min: 0, max: 2 ** 32 - 1 })
     const text = (value: number) => [24, 16, 8, 0].map((shift) => (value >>> shift) & 255).join('.')

@@ -67,6 +67,8 @@ describe('routes with an expression', () => {
     ['net.src.ip in 10.0.0.4/30 && net.src.ip not in 10.0.0.0/30', true],
     ['net.src.ip == 10.0.0.7', true, { from: '::ffff:10.0.0.7' }],
     ['net.src.ip in ::/0', false],
+    ['net.src.ip in 10.0.0.0/8 && net.src.ip not in ::/0', true, { from: '::ffff:a00:7' }],
+    ['net.src.ip in ::ffff:10.0.0.0/104', true],
     [
       'net.src.ip == fd00:0::0:1 && net.src.ip in fc00::/7 && net.src.ip != fd00:1::',
       true,
