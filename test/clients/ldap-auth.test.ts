@@ -69,6 +69,11 @@ describe('ldap-auth', () => {
   const configure = (config: JsonObject) =>
     gateway.catalog.put('plugins', { ...plugin, config: { ...(plugin.config as JsonObject), ...config } })
 
+  it('ignores the line feed of `echo | base64`, but sends no empty password', async () => {
+    expect((await send({ authorization: ldap('curie', 'radium:polonium\n') })).status).equal(200)
+    expect((await send({ authorization: ldap('curie', '\n') })).status).equal(403)
+  })
+
   it('responds with 401 and a challenge to a request without credentials [contract 468]', async () => {
     const answered = await send({})
     expect(told(answered)).deep.equal([401, { message: 'Unauthorized' }])

@@ -6,6 +6,9 @@ import { PerRequest } from '../per-request.ts'
 
 const names = ['proxy-authorization', 'authorization']
 
+/** Which headers are hidden: all, none, or those with a value that passes the test. */
+export type Hiding = boolean | ((value: string) => boolean)
+
 /** A credential; false for a wrong one that no other header makes up for. */
 type Verified = Row | null | false
 
@@ -19,7 +22,7 @@ type Verified = Row | null | false
  */
 export function findCredential(
   request: PluginRequest,
-  isHidden: boolean,
+  isHidden: Hiding,
   verify: (value: string) => Verified | Promise<Verified>,
   at = 0,
 ): Row | null | undefined | Promise<Row | null> {
@@ -27,7 +30,7 @@ export function findCredential(
   if (name === undefined) return undefined
   const values = valuesOf(request, name)
   if (values.length === 0) return findCredential(request, isHidden, verify, at + 1)
-  if (isHidden) request.headers.remove(name)
+  if (typeof isHidden === 'function' ? values.some(isHidden) : isHidden) request.headers.remove(name)
   const found = values.length === 1 ? verify(values[0] as string) : null
   return andThen(found, (credential) => {
     if (credential === false) return null

@@ -1,5 +1,5 @@
-// Decodes credentials of requests: UTF-8, or else Latin-1, which many clients send (RFC 7617, B.3).
-import { isUtf8 } from 'node:buffer'
+// Decodes the user names and passwords of requests.
+import { decodeBytes } from '../../../base/http/header-text.ts'
 
 /** Both are non-empty. */
 export interface Pair {
@@ -23,11 +23,11 @@ export function splitPair(encoded: string): readonly [username: string, password
   return colon < 0 ? [text, ''] : [text.slice(0, colon), text.slice(colon + 1)]
 }
 
-/** Decodes a header value, or a part of one, in which each character is a byte. */
-export function decodeHeader(value: string): string {
-  return /[\x80-\xff]/.test(value) ? decodeBytes(Buffer.from(value, 'latin1')) : value
-}
-
-function decodeBytes(bytes: Buffer): string {
-  return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1')
+/**
+ * `echo name:password | base64` encodes a line feed too. The patterns of kong/plugins/basic-auth/access.lua
+ * and ldap-auth/access.lua end before it.
+ */
+export function withoutLineFeed(password: string): string {
+  // A lone line feed stays, since a directory takes an empty password for an anonymous login.
+  return password.length > 1 && password.endsWith('\n') ? password.slice(0, -1) : password
 }

@@ -3,7 +3,7 @@ import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { andThen } from '../../api/plugin.ts'
-import { decodePair, type Pair } from '../../kit/auth/credentials.ts'
+import { decodePair, type Pair, withoutLineFeed } from '../../kit/auth/credentials.ts'
 import type { PasswordVerifier } from './password-verifier.ts'
 
 /** The credential, null for an unknown user, false for a wrong password. */
@@ -12,14 +12,22 @@ export type Login = Row | null | false
 export function findLogin(value: string, catalog: View, passwords: PasswordVerifier): Login | Promise<Login> {
   const pair = parsePair(value)
   if (!pair) return null
-  const { username, password } = pair
   const { entity } = passwords
-  return andThen(catalog.one(entity, lookupBy(entity, 'username'), username), (credential) =>
+  return andThen(catalog.one(entity, lookupBy(entity, 'username'), pair.username), (credential) =>
     // An unknown user takes as long as a wrong password.
-    andThen(passwords.isRight(credential, username, password), (isRight) => {
+    andThen(verify(credential, pair, passwords), (isRight) => {
       if (!credential) return null
       return isRight ? credential : false
     }),
+  )
+}
+
+/** The stored password can end in a line feed too, if it came from a file. */
+function verify(credential: Row | null, { username, password }: Pair, passwords: PasswordVerifier) {
+  const line = withoutLineFeed(password)
+  return andThen(
+    passwords.isRight(credential, username, line),
+    (isRight) => isRight || (line !== password && passwords.isRight(credential, username, password)),
   )
 }
 

@@ -9,7 +9,7 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { Authenticator, authenticationFields, unauthorized } from '../../kit/auth/authenticator.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { hmacauthCredentials } from './hmacauth-credentials.ts'
-import { algorithmNames } from './signature.ts'
+import { algorithmNames, isSignature } from './signature.ts'
 import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
 
 const usualSkewSeconds = 300
@@ -84,7 +84,8 @@ const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
   const algorithms: readonly string[] = config.algorithms ?? algorithmNames
   return {
     skewSeconds: clock_skew ?? usualSkewSeconds,
-    isHidden,
+    // A header of another scheme may be for the service, which anonymous callers reach.
+    isHidden: isHidden && isSignature,
     accepts: ({ algorithm = '', headers }) =>
       algorithms.includes(algorithm) && (enforced ?? []).every((name) => headers.includes(name)),
   }

@@ -6,7 +6,7 @@ import type { Lookup } from '../../../catalog/catalog.ts'
 import { lookupBy, type Table } from '../../../model/tables/define.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { findCredential } from '../../kit/auth/authorization.ts'
+import { findCredential, type Hiding } from '../../kit/auth/authorization.ts'
 import { withSharedSecret } from '../../kit/auth/shared-secret.ts'
 import { parseHttpDate } from './http-date.ts'
 import { isSignedWith, parseSignature, type Signed } from './signature.ts'
@@ -14,7 +14,7 @@ import { isSignedWith, parseSignature, type Signed } from './signature.ts'
 export interface SignatureRules {
   /** Largest difference between the date of a request and the clock of the node. */
   readonly skewSeconds: number
-  readonly isHidden: boolean
+  readonly isHidden: Hiding
   readonly accepts?: (signed: Signed) => boolean
 }
 

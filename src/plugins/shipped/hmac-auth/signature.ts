@@ -1,7 +1,7 @@
 // Parses and verifies request signatures.
 
+import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { decodeHeader } from '../../kit/auth/credentials.ts'
 import { verifyHmac } from '../../kit/auth/mac.ts'
 
 export interface Signed {
@@ -22,6 +22,11 @@ const digests = {
 } as const
 
 export const algorithmNames = Object.keys(digests) as (keyof typeof digests)[]
+
+/** True also for a malformed value with the scheme `hmac`. */
+export function isSignature(value: string): boolean {
+  return /^hmac\s/i.test(value) || form.test(value)
+}
 
 /**
  * Parses `hmac username="…", algorithm="…", headers="…", signature="…"`, in this order, after any prefix. All

@@ -1,7 +1,7 @@
 // Finds API keys in requests, and hides them.
 
+import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { decodeHeader } from '../../kit/auth/credentials.ts'
 import { queryValues, withoutParameter } from '../../kit/query.ts'
 
 export interface KeyPlace {

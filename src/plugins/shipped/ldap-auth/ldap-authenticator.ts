@@ -8,7 +8,7 @@ import { formatAddress } from '../../../base/net/address.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { abortSignalOf, type NodeHost } from '../../api/shipped.ts'
-import { decodePair, type Pair } from '../../kit/auth/credentials.ts'
+import { decodePair, type Pair, withoutLineFeed } from '../../kit/auth/credentials.ts'
 import { KeyedDigest } from '../../kit/auth/keyed-digest.ts'
 import { ClientLeft, SharedCall } from '../../kit/client-wait.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
@@ -140,7 +140,8 @@ export class LdapAuthenticator {
 function parsePair(value: string, config: JsonObject): Pair | undefined {
   const [, scheme, encoded = ''] = /^\s*([^\s]+)\s+([A-Za-z0-9+/]+=*)\s*$/.exec(value) ?? []
   if (scheme?.toLowerCase() !== String(config.header_type ?? 'ldap').toLowerCase()) return undefined
-  return decodePair(encoded)
+  const pair = decodePair(encoded)
+  return pair && { ...pair, password: withoutLineFeed(pair.password) }
 }
 
 /** LDAPS, and the global catalog of Active Directory over TLS. */

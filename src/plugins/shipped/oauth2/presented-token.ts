@@ -1,8 +1,8 @@
 // Finds the access token in the query string, a header or the body (RFC 6750, 2).
 
+import { decodeHeader } from '../../../base/http/header-text.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { decodeHeader } from '../../kit/auth/credentials.ts'
 import { bodyReader } from '../../kit/editing/named-values.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { queryValues, withoutParameter } from '../../kit/query.ts'

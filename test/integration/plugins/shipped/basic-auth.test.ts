@@ -148,6 +148,18 @@ describe('basic-auth', () => {
         expect(told(await send({ authorization: encode(pair) })), pair).deep.equal(refused)
     })
 
+    it('accepts the line feed of `echo | base64`, but no CR LF, as a running Kong 3.9.3 did', async () => {
+      expect((await send({ authorization: encode('bobs:sesame\n') })).status).equal(200)
+      for (const pair of ['bobs:sesame\r\n', 'bobs:wrong\n', 'bobs:\n'])
+        expect(told(await send({ authorization: encode(pair) })), pair).deep.equal(refused)
+    })
+
+    it('accepts a password that was stored with a line feed', async () => {
+      setup.put(rows, { ...row, password: cheapHash('sesame\n') })
+      expect((await send({ authorization: encode('bobs:sesame\n') })).status).equal(200)
+      expect(told(await send({ authorization: good }))).deep.equal(refused)
+    })
+
     it('refuses a repeated header, as the upstream might read the other value', async () => {
       const headers = ['Host', 'test', 'Authorization', good, 'Authorization', good]
       expect(told(await ask(gateway.port, '/', { headers }))).deep.equal(refused)

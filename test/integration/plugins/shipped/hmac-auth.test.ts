@@ -385,6 +385,18 @@ describe('hmac-auth for a route', () => {
     expect(await outcome({})).equal('Unauthorized')
   })
 
+  it('hides only signatures from the service of an anonymous caller', async () => {
+    await setup.add('hmac-auth', { hide_credentials: true, anonymous: String(setup.addConsumer('guest').id) })
+    const passed = async (value: string) => {
+      const { body } = await ask(gateway.port, '/', { headers: ['Host', 'test', 'Authorization', value] })
+      return (JSON.parse(body) as Seen).headers.authorization
+    }
+    expect(await passed('Bearer mine')).equal('Bearer mine')
+    const signed = sign('sha256', 'date', 'other text')
+    for (const value of [signed, `prefix ${signed}`, 'HMAC signature="alone"'])
+      expect(await passed(value), value).equal(undefined)
+  })
+
   it('verifies the method and the target', async () => {
     await setup.add('hmac-auth')
     const text = `date: ${date}\n@request-target: get /a?b=%2F`
