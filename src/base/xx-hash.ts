@@ -7,7 +7,7 @@ const prime3 = 0xc2b2ae3d
 const prime4 = 0x27d4eb2f
 const prime5 = 0x165667b1
 
-/** Hashes the text in UTF-8. Returns a signed 32-bit number. */
+/** Hashes the text in UTF-8. Returns an unsigned 32-bit number. */
 export function xxHash(text: string): number {
   // A character for each byte. Reading a buffer would take ten times as long as reading a text.
   const bytes = /^\p{ASCII}*$/u.test(text) ? text : Buffer.from(text).toString('latin1')
@@ -34,7 +34,7 @@ export function xxHash(text: string): number {
     hash = Math.imul(rotate(hash + Math.imul(bytes.charCodeAt(at), prime5), 11), prime1)
   hash = Math.imul(hash ^ (hash >>> 15), prime2)
   hash = Math.imul(hash ^ (hash >>> 13), prime3)
-  return hash ^ (hash >>> 16)
+  return (hash ^ (hash >>> 16)) >>> 0
 }
 
 function wordOf(bytes: string, at: number): number {

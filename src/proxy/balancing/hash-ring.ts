@@ -1,6 +1,6 @@
 // Consistent hashing: gives each value an address, and moves few values when addresses come or go. The ring
 // is equal on all nodes, and in Kong (kong/runloop/balancer/consistent_hashing.lua), so clients keep their
-// servers when one replaces the other.
+// servers when one replaces the other. hash-ring.test.ts has Kong's answers.
 import { xxHash } from '../../base/xx-hash.ts'
 
 export interface RingEntry {
@@ -31,7 +31,7 @@ export class HashRing<Entry extends RingEntry> {
   constructor(entries: readonly Entry[], targets: number, slots: number) {
     this.#entries = entries.toSorted(compare)
     this.#owners = new Uint16Array(Math.max(slots, slotsMin))
-    const isPoint = this.#placePoints(targets * pointsEach)
+    const isPoint = this.#placePoints(targets)
     const { length } = this.#owners
     let owner = 0
     // The first turn finds the point below slot 0, which is the last one.
@@ -57,17 +57,18 @@ export class HashRing<Entry extends RingEntry> {
     return undefined
   }
 
-  #placePoints(wanted: number): Uint8Array {
+  #placePoints(targets: number): Uint8Array {
     const owners = this.#owners
     const isPoint = new Uint8Array(owners.length)
     const pointsMax = owners.length * pointsShareMax
-    const points = wanted <= pointsMax ? wanted : owners.length * pointsShareUsual
+    const each = targets * pointsEach <= pointsMax ? pointsEach : (owners.length * pointsShareUsual) / targets
     const total = this.#entries.reduce((sum, { weight }) => sum + weight, 0)
     let placed = 0
     for (const [owner, { address, port, weight }] of this.#entries.entries()) {
-      let left = Math.max(1, Math.floor((weight / total) * points))
+      // Another order of the factors would round differently from Kong.
+      let left = Math.max(1, Math.floor((weight / total) * targets * each))
       for (let i = 1; left > 0 && placed < pointsMax; i++) {
-        const slot = this.#slotOf(`${address}::${port} ${i}`)
+        const slot = this.#slotOf(`${bracketed(address)}::${port} ${i}`)
         if (isPoint[slot]) continue
         isPoint[slot] = 1
         owners[slot] = owner
@@ -79,12 +80,16 @@ export class HashRing<Entry extends RingEntry> {
   }
 
   #slotOf(text: string): number {
-    const { length } = this.#owners
-    return ((xxHash(text) % length) + length) % length
+    return xxHash(text) % this.#owners.length
   }
 }
 
+/** Kong compares `address:port` as texts, so 10.0.0.10 comes before 10.0.0.1. */
 function compare(a: RingEntry, b: RingEntry): number {
-  if (a.host !== b.host) return a.host < b.host ? -1 : 1
-  return a.port - b.port || (a.address < b.address ? -1 : 1)
+  if (a.host !== b.host) return bracketed(a.host) < bracketed(b.host) ? -1 : 1
+  return a.port - b.port || (`${a.address}:` < `${b.address}:` ? -1 : 1)
+}
+
+function bracketed(host: string): string {
+  return host.includes(':') ? `[${host}]` : host
 }

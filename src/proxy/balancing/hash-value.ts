@@ -2,6 +2,7 @@
 
 import { callerIdOf, type Identified } from '../../base/caller.ts'
 import { cookieOf } from '../../base/http/cookie.ts'
+import { decodeHeader } from '../../base/http/header-text.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
 
 /** A request as its client sent it, with what plugins found out about it. */
@@ -44,11 +45,11 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
     case 'ip':
       return clientAddress
     case 'header':
-      return (
-        headerOf(headers, name) ?? (identityHeader.test(name) ? undefined : headerOf(incoming.headers, name))
+      return textOf(
+        headerOf(headers, name) ?? (identityHeader.test(name) ? undefined : headerOf(incoming.headers, name)),
       )
     case 'cookie':
-      return cookieOf(headers.all('cookie'), name) ?? cookieOf(incoming.headers.all('cookie'), name)
+      return textOf(cookieOf(headers.all('cookie'), name) ?? cookieOf(incoming.headers.all('cookie'), name))
     case 'path':
       return decoded(incoming.target.split('?', 1)[0] ?? '')
     case 'query_arg':
@@ -56,6 +57,11 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
     case 'uri_capture':
       return captures?.[name]
   }
+}
+
+/** The ring hashes a text in UTF-8, which gives it the bytes of the header again. */
+function textOf(bytes: string | undefined): string | undefined {
+  return bytes && decodeHeader(bytes)
 }
 
 function joined(values: readonly string[], separator: string): string | undefined {
@@ -73,8 +79,8 @@ function queryOf(target: string): string | undefined {
 }
 
 /**
- * As in Kong: several values are sorted, an argument without `=` counts as `true`, and an empty one as
- * absent.
+ * As in Kong (kong/runloop/balancer/init.lua), several values are sorted, and an argument without `=` counts
+ * as `true`. An empty one counts as absent, while Kong hashes it.
  */
 function argumentOf(query: string | undefined, name: string): string | undefined {
   const pairs = query?.split('&') ?? []

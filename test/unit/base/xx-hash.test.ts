@@ -10,6 +10,6 @@ describe('xxHash', () => {
       ['0123456789abcdef', 0xc2c45b69],
       ['Nobody inspects the spammish repetition', 0xe2293b2f],
     ] as const)
-      expect(xxHash(text) >>> 0, text).to.equal(hash)
+      expect(xxHash(text), text).to.equal(hash)
   })
 })

@@ -69,8 +69,7 @@ function choiceByShare(
     percentage === null ? (clock.now() / 1000 - (start ?? plugin.created_at)) / duration : percentage / 100
   const buckets = Math.floor(Math.min(1, Math.max(0, share)) * steps + roundingError)
   const [source, caller] = hash === 'none' ? ['chance'] : hashedValue(request, config)
-  const fraction =
-    caller === undefined ? once('chance', () => random.fraction()) : (xxHash(caller) >>> 0) / 2 ** 32
+  const fraction = caller === undefined ? once('chance', () => random.fraction()) : xxHash(caller) / 2 ** 32
   const bucket = Math.floor(fraction * steps) + 1
   return {
     isCanary: bucket <= buckets,

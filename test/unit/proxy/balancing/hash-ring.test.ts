@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import { HashRing, type RingEntry } from '../../../../src/proxy/balancing/hash-ring.ts'
 
@@ -10,39 +11,49 @@ const entry = (address: string, port: number, weight = 100, host = address): Rin
 const ringOf = (entries: readonly RingEntry[], targets = entries.length, slots = 10_000) =>
   new HashRing(entries, targets, slots)
 
-/** The last number of the address, and the port, for the values 0, 1, 2 … */
-function placesIn(ring: HashRing<RingEntry>): string {
-  const places = Array.from({ length: 20 }, (_, i) => ring.find(`value ${i}`, () => true))
-  return places.map((one) => `${one?.address.split('.').at(-1)}:${one?.port}`).join(' ')
+/** Returns the numbers of the entries, from 1, that get the values `u0`, `u1` … */
+function ownersOf(values: number, entries: readonly RingEntry[], targets?: number, slots?: number): number[] {
+  const ring = ringOf(entries, targets, slots)
+  return Array.from(
+    { length: values },
+    (_, i) => entries.indexOf(ring.find(`u${i}`, () => true) as RingEntry) + 1,
+  )
 }
 
 describe('HashRing', () => {
-  // Computed by LuaJIT with the library that Kong uses.
-  it('gives each value the address that Kong 3.9 gives it', () => {
-    const same = [21921, 21922, 21923].map((port) => entry('127.0.0.1', port))
-    expect(placesIn(ringOf(same))).to.equal(
-      '1:21922 1:21921 1:21923 1:21921 1:21922 1:21921 1:21923 1:21921 1:21923 1:21922 ' +
-        '1:21923 1:21923 1:21921 1:21921 1:21923 1:21922 1:21923 1:21923 1:21922 1:21923',
-    )
-    const weighted = [entry('10.0.0.9', 80), entry('10.0.0.10', 80, 50), entry('10.0.0.10', 8080, 200)]
-    expect(placesIn(ringOf(weighted, 4))).to.equal(
-      '10:8080 10:8080 10:8080 10:8080 10:8080 10:8080 10:8080 10:80 10:8080 10:8080 ' +
-        '9:80 10:8080 10:8080 9:80 9:80 10:8080 10:8080 9:80 10:8080 10:8080',
-    )
-    const named = [
+  it('gives each value the target that a running Kong 3.9.3 gave it', () => {
+    const entries = [1, 2, 3].map((n) => entry(`127.0.1.${n}`, 9000, n * 50))
+    expect(ownersOf(50, entries).join('')).to.equal('33321332322131122311122223212232133233232333323221')
+  })
+
+  // The digests come from kong/runloop/balancer/consistent_hashing.lua of 3.9.3, run unchanged by LuaJIT with
+  // luaxxhash 1.0.0. Older copies of that library return signed numbers.
+  const digestOf = (entries: readonly RingEntry[], targets?: number, slots?: number) =>
+    hash('sha256', ownersOf(2000, entries, targets, slots).join()).slice(0, 12)
+
+  it('agrees with Kong on several ports, beside a target without weight', () => {
+    const entries = [entry('10.0.0.9', 80), entry('10.0.0.10', 80, 50), entry('10.0.0.10', 8080, 200)]
+    expect(digestOf(entries, 4)).to.equal('30ce71acb43f')
+  })
+
+  it('agrees with Kong on the order of the addresses of a name', () => {
+    const entries = [
       entry('10.0.0.1', 80, 100, 'b.test'),
-      entry('10.0.0.2', 80, 100, 'b.test'),
+      entry('10.0.0.10', 80, 100, 'b.test'),
       entry('10.0.0.3', 80, 1, 'a.test'),
       entry('10.0.0.200', 80),
     ]
-    expect(placesIn(ringOf(named, 3, 10))).to.equal(
-      '1:80 1:80 1:80 1:80 1:80 200:80 200:80 2:80 2:80 200:80 200:80 200:80 1:80 2:80 1:80 200:80 200:80 1:80 2:80 1:80',
-    )
-    const many = Array.from({ length: 40 }, (_, i) => entry(`10.1.0.${i + 1}`, 8000))
-    expect(placesIn(ringOf(many))).to.equal(
-      '40:8000 13:8000 4:8000 21:8000 12:8000 36:8000 28:8000 3:8000 20:8000 5:8000 ' +
-        '6:8000 6:8000 8:8000 1:8000 1:8000 3:8000 17:8000 19:8000 16:8000 33:8000',
-    )
+    expect(digestOf(entries, 3, 10)).to.equal('3db6cff193f4')
+  })
+
+  it('agrees with Kong on targets that are IPv6 addresses', () => {
+    const entries = [1, 2].map((n) => entry(`fd00:0000:0000:0000:0000:0000:0000:000${n}`, 80))
+    expect(digestOf([...entries, entry('10.0.0.3', 80, 100, 'a.test')])).to.equal('7ce359b73a77')
+  })
+
+  it('agrees with Kong on 49 targets, whose points are rounded down to 159', () => {
+    const entries = Array.from({ length: 49 }, (_, i) => entry(`10.1.0.${i + 1}`, 8000))
+    expect(digestOf(entries)).to.equal('9fae9bfe8803')
   })
 
   it('serves more targets than Kong can with the same slots', () => {

@@ -31,6 +31,12 @@ describe('the hashed value of a request', () => {
   const hashedBy = (row: Record<string, string>, changes: Partial<HashedRequest> = {}) =>
     hashValue({ ...request, ...changes }, upstreamSettings(upstreamRow('u', row), null).balancer)
 
+  it('has the bytes of a header or cookie in UTF-8, which Kong hashes', () => {
+    const headers = Headers.from(['User', 'Zo\xc3\xab', 'Cookie', 'user=Zo\xc3\xab'])
+    expect(hashedBy({ hash_on: 'header', hash_on_header: 'user' }, { headers })).to.equal('Zoë')
+    expect(hashedBy({ hash_on: 'cookie', hash_on_cookie: 'user' }, { headers })).to.equal('Zoë')
+  })
+
   const cases: readonly (readonly [string, string | undefined, Record<string, string>])[] = [
     ['client address', '10.1.1.1', { hash_on: 'ip' }],
     ['header with a hyphen and several lines', 'a, b', { hash_on: 'header', hash_on_header: 'X-Session' }],
