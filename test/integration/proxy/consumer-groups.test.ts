@@ -73,6 +73,21 @@ describe('consumer groups', () => {
     expect(await messageFor('bob')).to.equal('route service')
   })
 
+  it('keep the cached responses of former groups from a consumer, also those of acl', async () => {
+    upstream.answer = (_, response) => response.writeHead(200, { 'Content-Type': 'text/plain' }).end('plan')
+    await configure('proxy-cache', { strategy: 'memory' })
+    await configure('acl', { deny: ['banned'] })
+    const status = async () => (await call()).headers['x-cache-status']
+    const { consumer } = ids
+    const [gold = '', free = ''] = ['gold', 'free'].map((name) => add('consumer_groups', { name }))
+    const id = add('consumer_group_consumers', { consumer, consumer_group: gold })
+    expect([await status(), await status()]).to.deep.equal(['Miss', 'Hit'])
+    add('consumer_group_consumers', { id, consumer, consumer_group: free })
+    expect([await status(), await status()]).to.deep.equal(['Miss', 'Hit'])
+    add('acls', { consumer, group: 'staff' })
+    expect([await status(), await status()]).to.deep.equal(['Miss', 'Hit'])
+  })
+
   it('let the first name win between equal scopes, also after a renaming', async () => {
     const silver = join('silver')
     await answer('silver', { consumer_group: silver })

@@ -2,6 +2,7 @@
 // client sent it and as it goes upstream, because routes and plugins move parts of it to other places, where
 // the service still reads them.
 import { cookiePairs } from '../../../base/http/cookie.ts'
+import type { Row } from '../../../base/json.ts'
 import { type CacheKey, SharedCache } from '../../../base/threads/shared-cache.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
@@ -15,12 +16,29 @@ export interface KeyConfig {
   readonly ignore_uri_case: boolean | null
 }
 
-/** @param body  of the request */
-export function cacheKeyOf(request: TypedRequest, config: KeyConfig, plugin: string, body: Buffer): CacheKey {
+/**
+ * @param body    of the request
+ * @param groups  of the consumer, whose plugins may change the request in any way
+ */
+export function cacheKeyOf(
+  request: TypedRequest,
+  config: KeyConfig,
+  plugin: string,
+  body: Buffer,
+  groups: readonly Row[],
+): CacheKey {
   const { incoming, route, service, consumer, credential, callerToken } = request
   const sent = incoming.headers.toObject()
   const parts = [
-    [plugin, route?.id, service?.id, consumer?.id, credential?.id, callerToken],
+    [
+      plugin,
+      route?.id,
+      service?.id,
+      consumer?.id,
+      credential?.id,
+      callerToken,
+      ...groups.map(({ id }) => String(id)),
+    ],
     [incoming.method, incoming.encrypted, urlParts(clientUrlOf(request), config)],
     [request.method, urlParts(request, config), body.toString('latin1')],
     // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between
@@ -94,7 +112,7 @@ function namesCaller(name: string): boolean {
 }
 
 const callerWords =
-  /auth|cookie|key|token|secret|passw|session|jwt|credential|signature|cert|user|account|tenant|client.?id/i
+  /auth|cookie|key|token|secret|passw|session|jwt|credential|signature|cert|user|account|tenant|client.?id|consumer-groups/i
 
 /** These have such a word, but differ between the requests of one caller, or between programs. */
 const notOfCaller = /user-agent$|^(?:sec-fetch-user|postman-token|idempotency-key|session-.*timeout)$/i

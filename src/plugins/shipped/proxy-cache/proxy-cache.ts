@@ -12,14 +12,14 @@ import {
   withoutEffect,
 } from '../../../model/fields.ts'
 import { smallBodyBytes } from '../../api/body-hold.ts'
-import { andThen, Refusal } from '../../api/plugin.ts'
+import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest, ResponseObserver } from '../../api/request.ts'
-import { defineShippedPlugin, holdBodyOf, type NotedAnswer } from '../../api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf, type NotedAnswer, type TypedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
-import { cacheKeyOf, headerText, resourceOf } from './cache-key.ts'
+import { cacheKeyOf, headerText, type KeyConfig, resourceOf } from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { notModified } from './not-modified.ts'
 import { answers } from './purges.ts'
@@ -114,16 +114,15 @@ export const proxyCache = defineShippedPlugin({
   adminRoutes,
   answers,
   open: ({ clock, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
-    access(request, config, { plugin }) {
+    access(request, config, tools) {
       const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
       if (isWrite(request, config.request_method)) request.observeResponse(outdating(request, cache))
       if (!isCacheable(request, config.request_method, directives)) return undefined
       const { purges } = cache
-      const id = plugin.id
-      return andThen(bodyOf(request), (body): NotedAnswer | undefined => {
-        const key = cacheKeyOf(request, config, id, body)
+      const id = tools.plugin.id
+      return andThen(keyOf(request, config, tools), (key): NotedAnswer | undefined => {
         outcome.key = key
         const version = cache.versionOf(resourceOf(request))
         const found = readResponse(cache, key)
@@ -226,6 +225,13 @@ function outdating(request: PluginRequest, cache: SharedCache): ResponseObserver
     onData() {},
     onEnd() {},
   }
+}
+
+function keyOf(request: TypedRequest, config: KeyConfig, { plugin, catalog, groups }: AccessTools) {
+  const { consumer } = request
+  return andThen(consumer && groups ? groups.of(catalog, consumer) : [], (rows) =>
+    andThen(bodyOf(request), (body) => cacheKeyOf(request, config, String(plugin.id), body, rows)),
+  )
 }
 
 /** The body can be the client's, or one that a plugin has set. */
