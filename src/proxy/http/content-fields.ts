@@ -1,5 +1,5 @@
 // Header fields that are wrong once the body is changed or compressed.
-import { codedTag } from './coded-tags.ts'
+import { changedTag, codedTag } from './coded-tags.ts'
 import { Headers } from './headers.ts'
 
 const digests = ['content-md5', 'digest', 'content-digest', 'repr-digest']
@@ -21,6 +21,13 @@ export function removeContentFields(headers: Headers, original = readContentFiel
   for (const [i, name] of ofOriginal.entries()) {
     if (headers.get(name) === original[i]) headers.remove(name)
   }
+}
+
+/** As `removeContentFields`, but leaves the client a tag for `If-Match`. */
+export function describeChanged(headers: Headers, original?: readonly (string | undefined)[]): void {
+  const tag = changedTag(headers.get('etag') ?? '')
+  removeContentFields(headers, original)
+  if (tag && !headers.has('etag')) headers.set('ETag', tag)
 }
 
 export function describeCompressed(headers: Headers, coding: string): void {

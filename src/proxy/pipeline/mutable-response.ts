@@ -4,7 +4,7 @@ import type { BodyPipe } from '../../plugins/api/request.ts'
 import type { BodyChange, PluginResponse } from '../../plugins/api/response.ts'
 import type { CompressionRule, NodeResponse } from '../../plugins/api/shipped.ts'
 import { decodeWhole, hasMagicOf, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
-import { readContentFields, removeContentFields } from '../http/content-fields.ts'
+import { describeChanged, readContentFields, removeContentFields } from '../http/content-fields.ts'
 import type { HeaderField } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import { concatChunks, PipedResponse, type PipeSink, pipeThrough, singleChunk } from './piped-body.ts'
@@ -151,7 +151,7 @@ export class MutableResponse implements NodeResponse {
       else changed = await concatChunks(pipeThrough(singleChunk(before), [transform.pipe]))
     }
     if (changed === plain && (plain === body || !this.#keepsCoding)) return body
-    removeContentFields(this.headers, this.#originalFields)
+    describeChanged(this.headers, this.#originalFields)
     this.#removeOriginalCoding(changed)
     return changed
   }
@@ -170,7 +170,7 @@ export class MutableResponse implements NodeResponse {
 
   /** Removes headers that the change will invalidate, for a body of unknown length. */
   removeContentFields(): void {
-    removeContentFields(this.headers, this.#originalFields)
+    describeChanged(this.headers, this.#originalFields)
     this.headers.remove('content-length')
   }
 

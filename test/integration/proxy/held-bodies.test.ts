@@ -316,10 +316,10 @@ forEachProtocol('buffered bodies', (way) => {
     }
     const told = ({ status, body, headers }: RawResponse) => [status, body, headers['content-length']]
 
-    it('keeps an ETag that a plugin sets for the changed body, and drops that of the upstream', async () => {
+    it('keeps an ETag that a plugin sets for the changed body, and marks that of the upstream', async () => {
       answers({ ETag: '"upstream"' }, 'hello')
       first = changes((body) => `${body}!`)
-      expect((await get()).headers).not.have.property('etag')
+      expect((await get()).headers.etag).equal('"upstream~changed"')
       first = {
         headers(response) {
           response.changeBody((body) => {

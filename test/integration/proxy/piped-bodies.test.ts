@@ -83,7 +83,8 @@ forRoutesAndApis('a body that a plugin changes as it passes', (model) => {
       const { body, headers } = await get()
       expect(body).to.equal('<HELLO>')
       expect(headers).to.include({ 'transfer-encoding': 'chunked' })
-      expect(headers).not.to.have.any.keys('content-length', 'content-md5', 'etag')
+      expect(headers).not.to.have.any.keys('content-length', 'content-md5')
+      expect(headers.etag).to.equal('"1~changed"')
     })
 
     it('sends the first part of a transformed response before the upstream has finished', async () => {

@@ -179,6 +179,21 @@ describe('response-transformer', () => {
     expect(asked).include({ 'accept-encoding': '*', range: 'bytes=0-3' })
   })
 
+  it("gives a changed body a tag that is the service's in If-Match, and in no other condition", async () => {
+    for (const ETag of ['"v1"', 'W/"v1"']) {
+      configure({ remove: { json: ['secret'] } })
+      answers({ ...json, ETag }, '{"a":1,"secret":2}')
+      const tag = String((await get()).headers.etag)
+      configure({})
+      for (const sent of [tag, tag.replace(/"$/, '~gzip"')]) {
+        await ask(gateway.port, '/', { method: 'DELETE', headers: ['Host', 'test', 'If-Match', sent] })
+        expect(asked['if-match']).equal(ETag)
+      }
+      await get('If-None-Match', tag, 'If-Match', tag, 'Range', 'bytes=1-')
+      expect([asked['if-none-match'], asked['if-match']]).deep.equal([tag, tag]).not.include(ETag)
+    }
+  })
+
   it('sends the transformed body although the client has a version of the original', async () => {
     configure({ remove: { json: ['secret'] } })
     const original = {
@@ -187,16 +202,19 @@ describe('response-transformer', () => {
       'Accept-Ranges': 'bytes',
     }
     const known = ['If-None-Match', '"v1"', 'If-Modified-Since', original['Last-Modified']]
-    const names = ['etag', 'last-modified', 'accept-ranges']
+    const names = ['last-modified', 'accept-ranges']
     answers({ ...json, ...original }, '{"secret":1}')
     const changed = await get(...known)
     expect(changed.body).equal('{}')
     expect(changed.headers).not.have.any.keys(names)
     const head = await ask(gateway.port, '/', { method: 'HEAD', headers: ['Host', 'test'] })
     expect(head.headers).not.have.any.keys(names)
+    expect(head.headers.etag).equal(changed.headers.etag).not.equal(original.ETag)
     expect(asked).not.have.any.keys('if-none-match', 'if-modified-since')
     answers({ 'Content-Type': 'image/png', ...original }, 'png')
-    expect((await get()).headers).include.all.keys(names)
+    expect((await get()).headers)
+      .include({ etag: original.ETag })
+      .include.all.keys(names)
     // A condition of a write protects what is there.
     await ask(gateway.port, '/', {
       method: 'PUT',
