@@ -1,5 +1,6 @@
 // Reads and checks all entities of a snapshot. An import and its dry run differ only in who takes the rows.
 import type { Row } from '../../base/json.ts'
+import { workspace } from '../../model/logged-row.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { Forecast } from './forecast.ts'
@@ -24,6 +25,8 @@ export interface Inventory {
 export interface ReaderOptions {
   readonly model: GatewayModel
   readonly forecast: Forecast
+  /** The names of the plugins in Lua. */
+  readonly luaPlugins: ReadonlySet<unknown>
   readonly onFinding: (finding: Finding) => void
   /** Called for each batch, with no rows after the first error. */
   readonly take?: (entity: Entity, rows: readonly Row[]) => Promise<void>
@@ -32,11 +35,16 @@ export interface ReaderOptions {
 /** Kong Enterprise keeps the login of each administrator as a consumer of this type. */
 const administratorType = 2
 
+/** The shipped plugins that send the workspace's id, or run Lua that can read it. */
+const workspaceReaders = /^(?:statsd|syslog|loggly|(?:file|http|tcp|udp)-log|(?:pre|post)-function)$/
+
 export class KongReader {
   readonly #snapshot: KongSnapshot
   readonly #options: ReaderOptions
   readonly #administrators = new Set<unknown>()
   readonly #imported = new ImportedRows()
+  /** The id of Kong's workspace, until a warning has named it. */
+  #formerWorkspace: string | undefined
   #errors = 0
   #warnings = 0
 
@@ -59,6 +67,7 @@ export class KongReader {
         if (batch.length === 0) continue
         counts.set(entity.name, (counts.get(entity.name) ?? 0) + batch.length)
         const rows = await this.#convert(entity, batch)
+        if (entity.name === 'plugins') this.#checkWorkspaceId(rows)
         await take?.(entity, this.#errors === 0 ? rows : [])
       }
     }
@@ -72,6 +81,16 @@ export class KongReader {
     const table = tables.find(({ name }) => name === 'workspaces')
     const count = table ? await this.#snapshot.count(table) : 0
     if (count > 1) this.#report('error', `workspaces: Kong has ${count}, and Troop cannot keep them apart`)
+    if (count === 1) this.#formerWorkspace = await this.#snapshot.idOf('workspaces', 'name', workspace.name)
+  }
+
+  #checkWorkspaceId(plugins: readonly Row[]): void {
+    const readsId = ({ name, enabled }: Row) =>
+      enabled && (workspaceReaders.test(String(name)) || this.#options.luaPlugins.has(name))
+    if (!this.#formerWorkspace || !plugins.some(readsId)) return
+    const change = `from ${this.#formerWorkspace} to ${workspace.id}`
+    this.#report('warn', `workspaces: the id changes ${change} in log records, statsd's metrics and Lua`)
+    this.#formerWorkspace = undefined
   }
 
   async #checkOtherTables({ left, unknown }: TablePlan): Promise<void> {
@@ -95,7 +114,8 @@ export class KongReader {
   async #convert(entity: Entity, batch: readonly Row[]): Promise<Row[]> {
     const rows: Row[] = []
     for (const row of batch) {
-      const result = await convertRow(this.#options.model, entity, row, this.#snapshot)
+      const isLuaPlugin = entity.name === 'plugins' && this.#options.luaPlugins.has(row.name)
+      const result = await convertRow(this.#options.model, entity, row, this.#snapshot, isLuaPlugin)
       if ('fault' in result) this.#report('error', `${labelOf(entity, row)}: ${result.fault}`)
       else {
         const warnings = [...result.warnings, ...this.#options.forecast.add(entity, result.stored)]

@@ -9,6 +9,7 @@ import type { References } from '../../model/references.ts'
 import type { Entity, Field, Shape } from '../../model/schema.ts'
 import { admits } from '../../model/secrets/placeholder-secrets.ts'
 import { toStored } from '../../model/stored.ts'
+import { withoutFormerFields } from './former-fields.ts'
 
 export type Conversion =
   | { readonly stored: Row; readonly warnings: readonly string[] }
@@ -19,6 +20,7 @@ export async function convertRow(
   entity: Entity,
   kongRow: Row,
   references: References,
+  isLuaPlugin: boolean,
 ): Promise<Conversion> {
   const fields = withoutUnset(entity, fieldsOf(entity, kongRow))
   const encrypted = findEncrypted(fields, [])
@@ -27,7 +29,8 @@ export async function convertRow(
     return { fault: encrypted.map(describeWarning).join('; ') }
   const shape = chooseShape(entity, fields, undefined)
   if (shape instanceof RecordFaults) return { fault: describeFaults(shape) }
-  const reduced = withoutEditionDefaults(entity, shape, withoutUnset(shape, fields))
+  const given = withoutEditionDefaults(entity, shape, withoutUnset(shape, fields))
+  const reduced = isLuaPlugin ? withoutFormerFields(shape, given) : given
   // The references only serve warnings. A write would refuse a plugin if its route has since changed its
   // protocols.
   const prepared = await model.prepare(entity, { input: reduced.input, isImported: true })

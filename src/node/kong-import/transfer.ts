@@ -114,9 +114,10 @@ async function withKong<T>(
   const files =
     config.vault_fs_prefix === undefined ? undefined : await readVaultFolder(config.vault_fs_prefix)
   const forecast = new Forecast({ plugins, config, clock: services.clock }, files)
+  const luaPlugins = new Set(plugins.filter(({ isLua }) => isLua).map(({ name }) => name))
   return withKongSnapshot(source, (snapshot) => {
     report(`Reading Kong's tables in the schema ${snapshot.schema}`)
-    return use(snapshot, { model, forecast, onFinding })
+    return use(snapshot, { model, forecast, luaPlugins, onFinding })
   })
 }
 

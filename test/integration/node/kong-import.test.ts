@@ -63,6 +63,21 @@ describe("the import of Kong's tables @slow", () => {
     return { test, database, findings, transfer, rowOf, run: () => transferKong(database, transfer) }
   }
 
+  /** Returns the shipped plugins, and one in Lua with the name `own`. */
+  async function withLuaPlugin(fields: string, access = '') {
+    const folder = join(releases.use(await mkdtempDisposable(join(tmpdir(), 'troop-'))).path, 'own')
+    await mkdir(folder)
+    await writeFile(
+      join(folder, 'schema.lua'),
+      `return { name = "own", fields = { { config = { type = "record", fields = { ${fields} } } } } }`,
+    )
+    await writeFile(
+      join(folder, 'handler.lua'),
+      `return { PRIORITY = 1, VERSION = "1", access = function() ${access} end }`,
+    )
+    return loadPlugins([folder], undefined)
+  }
+
   for (const version of ['3.4', '3.9'] as const) {
     it(`takes each entity and plugin of ${version} with its id, times and hashes, and no expired row`, async () => {
       const { run, rowOf, findings } = await gatewayFor(await filledKong(version))
@@ -138,17 +153,7 @@ describe("the import of Kong's tables @slow", () => {
 
   it('warns in a dry run of the problems that requests would meet, and shows no secret', async () => {
     const kong = await filledKong()
-    const folder = join(releases.use(await mkdtempDisposable(join(tmpdir(), 'troop-'))).path, 'own')
-    await mkdir(folder)
-    await writeFile(
-      join(folder, 'schema.lua'),
-      'return { name = "own", fields = { { config = { type = "record", fields = {} } } } }',
-    )
-    await writeFile(
-      join(folder, 'handler.lua'),
-      'return { PRIORITY = 1, VERSION = "1", access = function() require("resty.openidc").authenticate() end }',
-    )
-    const plugins = await loadPlugins([folder], undefined)
+    const plugins = await withLuaPlugin('', 'require("resty.openidc").authenticate()')
     const { transfer, findings } = await gatewayFor(kong)
     await readKong({ ...transfer, plugins })
     const usual = findings.splice(0)
@@ -170,6 +175,32 @@ describe("the import of Kong's tables @slow", () => {
     await kong.query(`update plugins set enabled = false where name = 'own'`)
     await readKong({ ...transfer, plugins, config: { ...config, 'proxy.upstream_verify': false } })
     expect(findings.join()).not.to.match(/tls_verify|openidc/)
+  })
+
+  it('drops the fields that the schema of a Lua plugin no longer has, and names them', async () => {
+    const kong = await filledKong()
+    const plugins = await withLuaPlugin(`{ rules = { type = "array",
+      elements = { type = "record", fields = { { path = { type = "string" } } } } } }`)
+    const config = { old: 'HIDDEN', rules: [{ path: '/a', verb: 'GET' }] }
+    await insertKongRows(kong, 'plugins', { id: kongId('own'), name: 'own', config })
+    const { database, transfer, findings, rowOf } = await gatewayFor(kong)
+    await transferKong(database, { ...transfer, plugins })
+    expect((await rowOf('plugins', 'own')).config).to.deep.equal({ rules: [{ path: '/a' }] })
+    expect(findings.join('\n'))
+      .to.include('(own): config.old: not imported')
+      .and.match(/config.rules.*verb: not imported/)
+      .and.not.include('HIDDEN')
+  })
+
+  it("names the workspace's former id if a plugin sends it", async () => {
+    const kong = await filledKong()
+    const [former] = await kong.query('select id from workspaces')
+    const { transfer, findings } = await gatewayFor(kong)
+    await readKong(transfer)
+    expect(findings.splice(0).join()).to.include(`warn workspaces: the id changes from ${former?.id}`)
+    await kong.query(`update plugins set enabled = false where name <> 'cors'`)
+    await readKong(transfer)
+    expect(findings.join()).not.to.include('workspaces')
   })
 
   it('reads a time without a zone as UTC', async () => {
