@@ -6,7 +6,8 @@ import type { Filter, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
 import { invalidOption, schemaViolation } from '../../model/errors.ts'
 import { Fault, RecordFaults } from '../../model/fault.ts'
-import type { ModelContext, Write } from '../../model/model.ts'
+import type { GatewayModel, ModelContext, Write } from '../../model/model.ts'
+import type { References } from '../../model/references.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { Hashes } from '../../model/secrets/secret-hasher.ts'
 import { toStored } from '../../model/stored.ts'
@@ -115,7 +116,10 @@ export class EntityWriter extends EntityReader {
         : stored
     }
     const written = await explained(entity, this.#rows.update(this.table(entity), where, revise))
-    return written && this.#finish(entity, written, isPatch ? given.input.snis : row.snis)
+    return (
+      written &&
+      this.#finish(entity, written, isPatch && given.input.snis === undefined ? undefined : row.snis)
+    )
   }
 
   /** Unlike POST and PUT, a PATCH takes its row from the parent in the path if its body says so. */
@@ -151,11 +155,14 @@ export class EntityWriter extends EntityReader {
     { input, isForm }: Input,
     before: Pick<Write, 'old' | 'replaced'> = {},
   ): Promise<Row> {
-    const [fields, ttl] = takeTtl(entity, parent ? { ...input, [parent.field]: { id: parent.id } } : input)
-    const write = { input: fields, isForm, ...before }
-    const { row, warnings } = requireValid(await this.context.model.prepare(entity, write, this), entity)
+    const write = {
+      input: parent ? { ...input, [parent.field]: { id: parent.id } } : input,
+      isForm,
+      ...before,
+    }
+    const { row, warnings } = await prepareWrite(this.context.model, entity, write, this)
     this.warnings.push(...warnings)
-    return ttl === undefined ? row : { ...row, ttl: parseTtl(isForm ? Number(ttl) : ttl) }
+    return row
   }
 
   async #hide(entity: Entity, row: Row, old: Row | undefined, { hashes = new Map() }: Input): Promise<Row> {
@@ -195,6 +202,22 @@ export class EntityWriter extends EntityReader {
       await this.insert({ entity: snis }, { input, isForm: false })
     }
   }
+}
+
+/**
+ * Checks and completes the body of a write or of a validation, with its `ttl`.
+ * @throws {AdminError} 400
+ */
+export async function prepareWrite(
+  model: GatewayModel,
+  entity: Entity,
+  write: Write,
+  references?: References,
+) {
+  const [input, ttl] = takeTtl(entity, write.input)
+  const { row, warnings } = requireValid(await model.prepare(entity, { ...write, input }, references), entity)
+  if (ttl === undefined) return { row, warnings }
+  return { row: { ...row, ttl: parseTtl(write.isForm ? Number(ttl) : ttl) }, warnings }
 }
 
 /** @throws {AdminError} in place of a violated constraint */

@@ -71,6 +71,10 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'validate plugins {"name":"nothing"}',
     'validate vaults {"name":"hcv","prefix":"my"}',
   ],
+  'A validation converts a form as a write does': [
+    'body: form for validation, number',
+    'body: form for validation, list',
+  ],
   'Troop names its limit of levels': ['body: deep'],
   'Troop accepts what editors and tools write': ['body: byte order mark', 'body: type upper case'],
   'Kong sends an HTML page of its web server, and Troop a message in JSON': [

@@ -73,6 +73,31 @@ describe("Kong 3's Admin API", () => {
     return { status: response.status, headers: response.headers, body: json }
   }
 
+  it('validates a form and a ttl as a write does @slow', async () => {
+    for (const [entity, form, status] of [
+      ['routes', 'paths[]=/a', 200],
+      ['services', 'host=a.test&port=81', 200],
+      ['services', 'host=a.test&port=x', 400],
+      ['services', 'host=a.test&ttl=5', 400],
+      ['plugins', 'name=session&config.idling_timeout=5', 200],
+      ['keyauth_credentials', `consumer.id=${uuid(1)}&ttl=5`, 200],
+      ['keyauth_credentials', `consumer.id=${uuid(1)}&ttl=-1`, 400],
+    ] as const)
+      expect(await ask(`POST /schemas/${entity}/validate`, new URLSearchParams(form)), form).to.include({
+        status,
+      })
+  })
+
+  it('sets and clears the names of a certificate by a form @slow', async () => {
+    const { id } = (await ask('POST /certificates', { cert: certificate, key: certificateKey })).body
+    const namesAfter = async (form: string) =>
+      (await ask(`PATCH /certificates/${id}`, new URLSearchParams(form))).body.snis
+    expect(await namesAfter('snis=form.test')).to.deep.equal(['form.test'])
+    expect(await namesAfter('tags=a')).to.deep.equal(['form.test'])
+    expect(await namesAfter('snis=')).to.deep.equal([])
+    await ask(`DELETE /certificates/${id}`)
+  })
+
   it('moves a row by a nested PATCH whose body names another parent, or no parent @slow', async () => {
     const add = async (path: string, body: JsonObject) => (await ask(`POST ${path}`, body)).body.id
     const from = await add('/services', { name: 'from', host: 'a.test' })

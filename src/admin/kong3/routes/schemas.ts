@@ -11,9 +11,10 @@ import { type AdminOperation, jsonResponse, pathParameter } from '../../server/a
 import { send } from '../../server/reply.ts'
 import { hasRight, requireRight } from '../../server/rights.ts'
 import { isCredential, rightToWrite } from '../consumer-rows.ts'
+import { prepareWrite } from '../entity-writer.ts'
 import { formHintsOf } from '../form-hints.ts'
 import { readInput } from '../input.ts'
-import { refuse, requireValid } from '../refusal.ts'
+import { refuse } from '../refusal.ts'
 
 export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]): readonly AdminOperation[] {
   // Fixed words come first: /schemas/plugins/validate is no plugin called validate.
@@ -34,8 +35,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
         const name = ctx.params.entity as string
         const entity = model.entities.get(name) ?? unknown('entity', name)
         requireRight(ctx, rightToWrite(entity))
-        const { input } = await readInput(ctx)
-        requireValid(await model.prepare(entity, { input }), entity)
+        await prepareWrite(model, entity, await readInput(ctx))
         send(ctx, 200, { message: 'schema validation successful' })
       },
     },
