@@ -6,7 +6,7 @@ import { systemRandom } from '../base/random.ts'
 import { makeSelfSigned } from '../node/host/self-signed.ts'
 import { FileNotWritten, WouldOverwrite } from './errors.ts'
 
-/** Kong's default is three years too. */
+/** Kong's default is three years too (kong/cmd/hybrid.lua). */
 export const defaultDays = 1095
 
 const dayMs = 24 * 60 * 60 * 1000

@@ -1,5 +1,5 @@
-// The texts and error bodies of Kong 3.9's Admin API. Clients search them for words, so they are told as Kong
-// tells them.
+// The texts and error bodies of Kong 3.9's Admin API (compared in admin-recordings.test.ts). Clients search
+// them for words, so they are told as Kong tells them.
 
 import type { Json, JsonObject } from '../base/json.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'

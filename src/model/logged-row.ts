@@ -14,7 +14,7 @@ export function loggedRow(row: Row): JsonObject {
   return logged
 }
 
-/** Also names the workspace, as Kong does for routes and services. */
+/** Also names the workspace, as Kong does for routes and services (kong/pdk/log.lua). */
 export function loggedSubject(row: Row): JsonObject {
   return { ...loggedRow(row), ws_id: workspace.id }
 }

@@ -43,7 +43,9 @@ export interface ConfigurationService {
   export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
   exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>
-  /** Arranges the errors of a file in the structure of that file, as Kong reports them. */
+  /**
+   * Arranges the errors of a file in the structure of that file, as Kong reports them (kong/db/errors.lua).
+   */
   errorFields(text: string, errors: readonly ReportedError[], isFlat: boolean): Promise<JsonObject>
 }
 

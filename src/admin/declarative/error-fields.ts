@@ -1,5 +1,5 @@
-// Arranges the errors of a file as Kong reports them: grouped by entity, or nested like the file, with null
-// for each list element that has no error.
+// Arranges the errors of a file as Kong reports them (kong/db/errors.lua): grouped by entity, or nested like
+// the file, with null for each list element that has no error.
 
 import { isObject, type Json, type JsonObject, setMember } from '../../base/json.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'

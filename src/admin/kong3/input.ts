@@ -1,4 +1,5 @@
-// Reads the body of a request as Kong 3 does: JSON as it is, forms by the names of their fields.
+// Reads the body of a request as Kong 3 does (kong/api/arguments.lua): JSON as it is, forms by the names of
+// their fields.
 import type { Context } from 'koa'
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { decodeText, isStorable } from '../../base/text.ts'
@@ -8,7 +9,7 @@ import { type Parameter, parseForm } from '../server/form.ts'
 import type { Input } from './entity-writer.ts'
 import { nestFields } from './form-fields.ts'
 
-/** Kong has the same limit. */
+/** Kong has the same limit (kong/api/arguments.lua). */
 const fieldsMax = 1000
 
 /** More than any entity needs. Without a limit, one request could exhaust the stack. */

@@ -17,7 +17,7 @@ export interface Person {
   readonly roles: readonly Role[]
 }
 
-/** As in Kong, whose only workspace here is `default`. */
+/** Groups of the form `<workspace>:<role>`, for users of Kong Enterprise. The only workspace is `default`. */
 const kongGroups = roleNames.map((role) => [`default:${role}`, role] as const)
 
 /**

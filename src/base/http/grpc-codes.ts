@@ -66,8 +66,9 @@ const grpcNames: Readonly<Record<number, string>> = {
 export const unknownCode = 2
 
 /**
- * Follows google/rpc/code.proto, except that UNIMPLEMENTED gives 500, as in Kong. The codes that give 500 or
- * more are the faults of a server in OpenTelemetry's conventions for gRPC.
+ * Follows google/rpc/code.proto, except that UNIMPLEMENTED gives 500, as in Kong
+ * (kong/plugins/grpc-gateway/handler.lua). The codes that give 500 or more are the faults of a server in
+ * OpenTelemetry's conventions for gRPC.
  */
 export function httpStatusOfGrpc(code: number): number {
   return httpStatuses.get(code) ?? 500

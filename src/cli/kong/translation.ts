@@ -90,7 +90,10 @@ export async function translate(
   return (commands[name] as Translate)({ files: words.slice(2), flags }, surroundings)
 }
 
-/** The variables that make the loader of the settings read the same sources as Kong. */
+/**
+ * The variables that make the loader of the settings read the same sources as Kong
+ * (kong/conf_loader/init.lua).
+ */
 export function variablesOf({ words, flags }: Invocation): Record<string, string> {
   const conf = (words[0] === 'check' && words[1]) || flags.conf
   return {

@@ -1,4 +1,5 @@
-// bot-detection as in Kong 0.9: ordinary client libraries may pass.
+// bot-detection for APIs, with the fields of Kong 0.9 (kong/plugins/bot-detection): ordinary client libraries
+// may pass.
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'

@@ -1,4 +1,4 @@
-// cors as in Kong 0.8: with one origin, and every OPTIONS request is a preflight.
+// cors as in Kong 0.8 (kong/plugins/cors): with one origin, and every OPTIONS request is a preflight.
 
 import { parseOrigin } from '../../base/http/url.ts'
 import type { Json, JsonObject } from '../../base/json.ts'

@@ -1,4 +1,4 @@
-// datadog as in Kong 0.8, with tags besides.
+// datadog as in Kong 0.8 (kong/plugins/datadog), with tags besides.
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'

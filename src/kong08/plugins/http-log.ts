@@ -1,4 +1,5 @@
-// http-log as in Kong 0.8: one record per request, which is not repeated if the receiver refuses it.
+// http-log as in Kong 0.8 (kong/plugins/http-log): one record per request, which is not repeated if the
+// receiver refuses it.
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { mask } from '../../model/tables/masks.ts'

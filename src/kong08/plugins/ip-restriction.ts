@@ -1,4 +1,4 @@
-// ip-restriction as in Kong 0.8: with one list, and its own refusal.
+// ip-restriction as in Kong 0.8 (kong/plugins/ip-restriction): with one list, and its own refusal.
 
 import type { Json, JsonObject } from '../../base/json.ts'
 import { validateRange } from '../../base/net/address-list.ts'

@@ -1,4 +1,4 @@
-// loggly as in Kong 0.8.
+// loggly as in Kong 0.8 (kong/plugins/loggly).
 import type { Json } from '../../base/json.ts'
 import type { FieldVerdict } from '../../model/tables/define.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'

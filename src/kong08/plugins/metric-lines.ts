@@ -1,5 +1,5 @@
-// The metrics of statsd and datadog as in Kong 0.8: lines `name:value|type`, with sizes and latencies as
-// gauges.
+// The metrics of statsd and datadog as in Kong 0.8 (kong/plugins/statsd/handler.lua): lines
+// `name:value|type`, with sizes and latencies as gauges.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import type { TableFields } from '../../model/tables/define.ts'
 import type { Packing } from '../../plugins/kit/logging/udp-sender.ts'

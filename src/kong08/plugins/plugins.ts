@@ -1,4 +1,4 @@
-// The plugins that APIs can have, as Kong 0.8 has them.
+// The plugins that APIs can have. They follow kong/plugins of Kong 0.8.3.
 
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { acl } from './acl.ts'

@@ -1,4 +1,5 @@
-// request-size-limiting as in Kong 0.8: the limit is in MiB alone.
+// request-size-limiting for APIs: the limit is in MiB alone. Kong 0.8 counts 100,000 bytes for each
+// (kong/plugins/request-size-limiting/handler.lua).
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { limitBody, sizeRefusal } from '../../plugins/shipped/request-size-limiting/request-size-limiting.ts'
 

@@ -1,4 +1,5 @@
-// request-transformer as in Kong 0.8: without templates, names and methods stay.
+// request-transformer as in Kong 0.8 (kong/plugins/request-transformer): without templates, names and methods
+// stay.
 import { andThen } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { editBody, editHeaders, editQuery } from '../../plugins/shipped/request-transformer/request-edits.ts'

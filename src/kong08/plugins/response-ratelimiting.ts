@@ -1,5 +1,5 @@
-// response-ratelimiting as in Kong 0.8: counts for all nodes unless configured, and refuses if it cannot
-// count.
+// response-ratelimiting as in Kong 0.8 (kong/plugins/response-ratelimiting): counts for all nodes unless
+// configured, and refuses if it cannot count.
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { isFieldName } from '../../plugins/kit/header-field.ts'

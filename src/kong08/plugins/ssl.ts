@@ -61,7 +61,10 @@ const pairOf = memoize(
   ({ cert, key }: JsonObject): KeyPair => ({ certificate: String(cert), key: String(key) }),
 )
 
-/** Byte for byte as in Kong 0.8. `TLS/1.0` is the protocol name of RFC 2817, not a version of TLS. */
+/**
+ * Byte for byte as in Kong 0.8 (kong/plugins/ssl/handler.lua). `TLS/1.0` is the protocol name of RFC 2817,
+ * not a version of TLS.
+ */
 const useHttps: PluginAnswer = {
   status: 426,
   body: { message: 'Please use HTTPS protocol' },

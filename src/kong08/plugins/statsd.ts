@@ -1,4 +1,4 @@
-// statsd as in Kong 0.8.
+// statsd as in Kong 0.8 (kong/plugins/statsd).
 
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'

@@ -1,4 +1,4 @@
-// tcp-log as in Kong 0.8: lines end in CRLF.
+// tcp-log as in Kong 0.8 (kong/plugins/tcp-log): lines end in CRLF.
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { connectionTimes, sendRecords } from '../../plugins/kit/logging/record-queues.ts'
 import { TcpSender } from '../../plugins/kit/logging/tcp-sender.ts'

@@ -1,4 +1,4 @@
-// udp-log as in Kong 0.8.
+// udp-log as in Kong 0.8 (kong/plugins/udp-log).
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { sendRecords } from '../../plugins/kit/logging/record-queues.ts'
 import { UdpSender, udpOptions } from '../../plugins/kit/logging/udp-sender.ts'

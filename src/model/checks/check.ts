@@ -75,7 +75,7 @@ function checkReference(value: Json): Faults | undefined {
   return RecordFaults.of({ id: new Fault(id === undefined || id === null ? 'missing-primary-key' : 'uuid') })
 }
 
-/** The fault of an entry stands for the whole map, as Kong tells it. */
+/** The fault of an entry stands for the whole map, as Kong tells it (kong/db/schema/init.lua). */
 function checkMap(field: Field, value: Row, options: CheckOptions): Faults | undefined {
   for (const [key, entry] of Object.entries(value)) {
     const fault =

@@ -11,7 +11,10 @@ const cert = text({ mayHoldKey: true, referenceable: true, format: certificate, 
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 const optional = { required: false } as const
 
-/** Marks the certificates and server names that the plugin acme has made, as in Kong. */
+/**
+ * Marks the certificates and server names that the plugin acme has made, as in Kong
+ * (kong/plugins/acme/client.lua).
+ */
 export const acmeTag = 'managed-by-acme'
 
 /** The fields that have a certificate and its key. */

@@ -269,8 +269,8 @@ function group(
 }
 
 /**
- * A route needs something to match by. The messages follow Kong's default router, so they do not name
- * `expression`.
+ * A route needs something to match by. The messages follow Kong's default router
+ * (kong/db/schema/entities/routes_subschemas.lua), so they do not name `expression`.
  * @param secure  the protocol of routes that can match by server name too
  */
 function matcher(

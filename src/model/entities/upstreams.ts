@@ -176,7 +176,8 @@ export const upstreams = {
           "The percentage of the targets' weight that must be healthy. Below it, requests get 503.",
         ),
       },
-      // As in Kong's document, without the threshold: clients compare it.
+      // As in Kong's document (kong/db/schema/entities/upstreams.lua), without the threshold: clients compare
+      // it.
       { default: defaultsOf({ active: activeChecks, passive: passiveChecks }) },
     ),
     host_header: described(

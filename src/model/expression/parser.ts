@@ -1,5 +1,5 @@
-// Parses the `expression` of a route, and checks its types. The grammar is Kong's, in which `||` binds
-// tighter than `&&`:
+// Parses the `expression` of a route, and checks its types. The grammar is Kong's (src/parser.rs of
+// atc-router), in which `||` binds tighter than `&&`:
 //
 //   expression  = choice { "&&" choice }
 //   choice      = term { "||" term }

@@ -32,7 +32,7 @@ const plainSubjects: ReadonlyMap<string, Subject> = new Map(
 
 /** @throws {SyntaxError} */
 export function parseSubject(written: string): Subject {
-  // Kong accepts the former name too.
+  // Kong accepts the former name too (kong/router/transform.lua).
   const plain = plainSubjects.get(written === 'net.port' ? 'net.dst.port' : written)
   if (plain) return plain
   const [, name, key = ''] = /^(http\.(?:headers|queries|path\.segments))\.([^.]+)$/.exec(written) ?? []

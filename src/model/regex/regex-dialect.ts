@@ -64,8 +64,8 @@ const unicodeClasses: Readonly<Record<string, string>> = {
 }
 
 /**
- * Widens `\d`, `\w` and `\s` from ASCII to Unicode, as in Kong. `\b`, and `\W` and `\S` between brackets,
- * remain those of ASCII.
+ * Widens `\d`, `\w` and `\s` from ASCII to Unicode, as in Kong (`Regex::new` in src/parser.rs of atc-router).
+ * `\b`, and `\W` and `\S` between brackets, remain those of ASCII.
  */
 export function withUnicodeClasses(regex: string): string {
   return tokensOf(regex)

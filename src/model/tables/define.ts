@@ -232,7 +232,7 @@ export const commonFields = {
   created_at: { type: 'timestamp', readOnly: true, help: 'milliseconds since 1970, whole seconds' },
 } as const satisfies TableFields
 
-/** For core entities: PUT must contain `created_at`, as in Kong 0.8. */
+/** For core entities: PUT must contain `created_at`, as in Kong 0.8 (kong/dao/schemas/apis.lua). */
 export const coreFields = {
   ...commonFields,
   created_at: { ...commonFields.created_at, required: true },

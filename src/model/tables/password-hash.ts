@@ -1,6 +1,6 @@
 // Hashes of passwords: argon2id in the PHC string format (`$argon2id$v=19$m=…,t=…,p=…$salt$tag`), or the hex
-// SHA-1 of password and consumer ID that Kong stores. `$argon2id-sha1$…` is the argon2id of such a SHA-1:
-// files that contain the SHA-1 can still be compared with it.
+// SHA-1 of password and consumer ID that Kong stores (kong/plugins/basic-auth/crypto.lua). `$argon2id-sha1$…`
+// is the argon2id of such a SHA-1: files that contain the SHA-1 can still be compared with it.
 import { argon2, createHash, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Random } from '../../base/random.ts'

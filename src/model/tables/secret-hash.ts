@@ -1,5 +1,5 @@
-// Hashes of client secrets, as Kong stores them: PBKDF2 in the PHC string format,
-// `$pbkdf2-sha512$i=<iterations>,l=<bytes>$salt$hash`.
+// Hashes of client secrets, as Kong stores them (kong/plugins/oauth2/secret.lua): PBKDF2 in the PHC string
+// format, `$pbkdf2-sha512$i=<iterations>,l=<bytes>$salt$hash`.
 import { pbkdf2, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Random } from '../../base/random.ts'

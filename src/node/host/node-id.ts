@@ -12,7 +12,10 @@ export function nodeIdOf(name: string): string {
   ].join('-')
 }
 
-/** Returns Kong's hash of a data plane's configuration, from the digest of its position. Zeros mean none. */
+/**
+ * Returns what stands for the hash of a data plane's configuration in Kong's API, from the digest of its
+ * position. Zeros mean none.
+ */
 export function configHashOf(digest: string | null): string {
   return digest?.slice(0, 32) ?? '0'.repeat(32)
 }

@@ -25,7 +25,7 @@ const [serverAuth, clientAuth] = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2']
 
 const profiles = {
   listener: {
-    // The subject is that of Kong 0.8, in its order.
+    // The subject is that of Kong 0.8 (kong/cli/utils/ssl.lua), in its order, but for the organization.
     subject: [
       ['2.5.4.6', 'US'],
       ['2.5.4.8', 'California'],

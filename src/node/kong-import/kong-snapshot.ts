@@ -64,7 +64,8 @@ export class KongSnapshot implements References {
 
   async requireKong3(): Promise<void> {
     const hasRecords = (await this.tables()).some(({ name }) => name === 'schema_meta')
-    // Kong 3 also serves before `kong migrations finish`, and the paths are rewritten by then.
+    // Kong 3 also serves before `kong migrations finish` (kong/init.lua), and the paths are rewritten by
+    // then.
     const record = sql`select from ${this.#table('schema_meta')} where ${sql.lit(migrationToKong3)} = any(executed || pending)`
     if (hasRecords && (await query(this.#read, record)).length > 0) return
     throw new KongNotFound(

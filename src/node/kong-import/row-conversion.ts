@@ -121,8 +121,8 @@ function withoutLeftovers({ fields, shorthand_fields }: Field, record: JsonObjec
 }
 
 /**
- * Kong's `ttl` is a point in time. Logged tables store it in milliseconds, and others as Kong does
- * (datastore/rows/expiry.ts).
+ * Kong's `ttl` (kong/db/strategies/postgres/init.lua) is a point in time. Logged tables store it in
+ * milliseconds, and others as Kong does (datastore/rows/expiry.ts).
  */
 function expiryOf({ expires, isLogged }: Entity, { ttl }: Row): Row {
   if (!expires || typeof ttl !== 'string') return {}

@@ -97,7 +97,10 @@ const subjectEntities = { api, route, service }
 const replacementDelay = { initialMs: 100, maxMs: 5000 }
 /** A worker that ran this long is replaced without delay. */
 const stableMs = 10_000
-/** Stored responses, as in Kong's usual memory. It is taken from the system as they fill it. */
+/**
+ * Stored responses, as in Kong's usual memory (`mem_cache_size` in kong/templates/kong_defaults.lua). It is
+ * taken from the system as they fill it.
+ */
 const responseBytesMax = 128 * 2 ** 20
 /** Longer than the grace period of open requests. */
 const closeLimitMs = 3000

@@ -35,7 +35,7 @@ export interface ShippedPlugin extends Plugin {
   readonly addsToRecord?: boolean
   /**
    * True if Troop has made the plugin of a folder with Lua. Its name may then have capitals and `_`, as in
-   * Kong.
+   * Kong (kong/db/dao/plugins.lua).
    */
   readonly isLua?: boolean
   /** The folder of such a plugin. */

@@ -22,7 +22,7 @@ function finalStatus(status: Json): Fault | undefined {
   return Number(status) < 200 ? new Fault('plugin', 'a response needs a status_code from 200') : undefined
 }
 
-/** Kong takes other texts as well, and then fails each request. */
+/** Kong takes other texts as well (kong/plugins/correlation-id/schema.lua), and then fails each request. */
 export const fieldName: Format = (value) =>
   isFieldName(value) ? undefined : new Fault('plugin', `not a valid header name: '${value}'`)
 

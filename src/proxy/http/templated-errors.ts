@@ -19,7 +19,7 @@ export function templatedBody(
   // Even if this client gets the usual body, another one may get a template.
   addVary(headers, 'Accept')
   const usualType = headers.get('content-type')
-  // As in Kong, the type of the request comes before the default type.
+  // As in Kong (kong/error_handlers.lua), the type of the request comes before the default type.
   const sentType = usualType?.startsWith('application/json')
     ? undefined
     : incoming.headers.get('content-type')

@@ -222,7 +222,7 @@ export class BalancedRequest {
     return this.#service.targetPort === undefined ? this.#target : undefined
   }
 
-  /** Passive checks read the head alone, as in Kong. */
+  /** Passive checks read the head alone, as in Kong (kong/runloop/handler.lua). */
   onStatus(status: number): void {
     const target = this.#judgedTarget
     if (!target) return

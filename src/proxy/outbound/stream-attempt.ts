@@ -95,7 +95,7 @@ export class StreamAttempt implements UpstreamAttempt {
 
   /**
    * The target counts the connection as open until it closes. For health checks, it counts as a status of
-   * 200, as in Kong.
+   * 200, as in Kong (kong/runloop/handler.lua).
    */
   #handOver(socket: Socket): void {
     const { counters } = this.#context

@@ -126,8 +126,8 @@ export class ProxyRequest implements NodeRequest {
   }
 
   /**
-   * Moves a request that plugins have seen without a route to the route of `routed`. As in Kong, the route
-   * decides on path and host, unless a plugin has named a target.
+   * Moves a request that plugins have seen without a route to the route of `routed`. As in Kong
+   * (kong/runloop/handler.lua), the route decides on path and host, unless a plugin has named a target.
    */
   takeRouteOf(routed: ProxyRequest): this {
     this.api = routed.api

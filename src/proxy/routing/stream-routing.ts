@@ -45,7 +45,7 @@ export class StreamRouting {
     return match
   }
 
-  /** As in Kong, `port_maps` applies to plain connections only. */
+  /** As in Kong (kong/router/fields.lua), `port_maps` applies to plain connections only. */
   #findRoute({ source, destination, serverName }: IncomingStream): RouteRow | null {
     const { tables, publicPorts } = this.#options
     const port = publicPorts.get(destination.port) ?? destination.port

@@ -62,7 +62,8 @@ export function kongVariables(env: Environment): KongVariable[] {
 }
 
 /**
- * Returns each setting at most once. Names that Kong does not know are skipped, as Kong skips them.
+ * Returns each setting at most once. Names that Kong does not know are skipped (kong/conf_loader/init.lua),
+ * as Kong skips them.
  * @param variables  each name at most once
  */
 export function translateVariables(variables: readonly KongVariable[], around: Surroundings): Translation {

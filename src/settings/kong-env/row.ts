@@ -111,7 +111,7 @@ export function oneOf(...values: string[]): Harmless {
 
 export const switchedOff = oneOf('off', 'false')
 
-/** Kong takes every other text for off, also `ON` and `yes`. */
+/** Kong takes every other text for off (kong/conf_loader/parse.lua), also `ON` and `yes`. */
 export function isOn(text: string | undefined): boolean {
   return text === 'on' || text === 'true'
 }

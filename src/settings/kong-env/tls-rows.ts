@@ -87,8 +87,8 @@ const notAPath: Refusal = {
 }
 
 /**
- * Kong also takes the content of a file, plain or in base64. A private key must not be quoted as a missing
- * path.
+ * Kong also takes the content of a file (kong/conf_loader/parse.lua), plain or in base64. A private key must
+ * not be quoted as a missing path.
  */
 function isContent(text: string): boolean {
   return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)

@@ -1,4 +1,5 @@
-// Lists the entities of an applied file by kind and id, as Kong does in its response to `POST /config`.
+// Lists the entities of an applied file by kind and id, as Kong does in its response to `POST /config`
+// (kong/api/routes/config.lua).
 import type { JsonObject, Row } from '../../../base/json.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { fromStored } from '../../../model/stored.ts'

@@ -1,5 +1,6 @@
-// Derives ids for entities that have a name but no id in the file. As in Kong, they are version 5 UUIDs (RFC
-// 9562), so the same file gives the same ids on every gateway.
+// Derives ids for entities that have a name but no id in the file. As in Kong
+// (kong/db/schema/others/declarative_config.lua), they are version 5 UUIDs (RFC 9562), so the same file gives
+// the same ids on every gateway.
 import { hash } from 'node:crypto'
 
 /**

@@ -54,7 +54,10 @@ const words: ReadonlyMap<string, Json> = new Map<string, Json>([
   ...['false', 'no', 'off'].map((word) => [word, false] as const),
 ])
 
-/** Reads an unquoted scalar as Kong does, except that numbers such as `010` and `12:30` remain strings. */
+/**
+ * Reads an unquoted scalar as Kong does (lyaml/implicit.lua), except that numbers such as `010` and `12:30`
+ * remain strings, and that words such as `true` count in any mix of cases.
+ */
 export function parsePlain(text: string): Json {
   const word = text.length > 5 ? undefined : words.get(text.toLowerCase())
   if (word !== undefined) return word

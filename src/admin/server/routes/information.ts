@@ -30,7 +30,10 @@ export interface Information {
   /** Effective configuration with masked secrets. */
   readonly configuration: JsonObject
   readonly status: () => ServerCounters
-  /** Given only if the node presents itself as a Kong without a database. Returns 32 hexadecimal digits. */
+  /**
+   * Given only if the node presents itself as a Kong without a database (kong/api/routes/health.lua). Returns
+   * 32 hexadecimal digits.
+   */
   readonly configurationHash?: (() => string) | undefined
   /** Counts the registered nodes that have not left. */
   readonly countNodes: () => Promise<number>
@@ -63,7 +66,7 @@ export interface Health {
   readonly degraded?: true
 }
 
-/** The second one is Kong's. */
+/** The second one is Kong's (kong/status/ready.lua). */
 export const readyPaths = ['/ready', '/status/ready']
 
 /** /health: the process responds. /ready: load balancers may send traffic. */

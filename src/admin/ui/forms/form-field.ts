@@ -64,7 +64,7 @@ export function formFieldsOf(
   return [...all.filter(({ path }) => path !== 'tags'), ...all.filter(({ path }) => path === 'tags')]
 }
 
-/** The documents are those of Kong, which have no mark for code. */
+/** The documents are those of Kong (kong/plugins/pre-function/_schema.lua), which have no mark for code. */
 function hasCode({ path }: FormField, plugin = ''): boolean {
   const hasSnippets = ['pre-function', 'post-function'].includes(plugin) && path.startsWith('config.')
   return hasSnippets || path === 'config.custom_fields_by_lua'

@@ -1,4 +1,4 @@
-// The lists of both transformers, as Kong's schema documents have them.
+// The lists of both transformers, as Kong's schema documents have them (compared in documents.test.ts).
 
 import { Fault } from '../../../model/fault.ts'
 import { list, required, text } from '../../../model/fields.ts'

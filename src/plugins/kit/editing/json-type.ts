@@ -1,8 +1,9 @@
 // Tells by `Content-Type` whether a body is one JSON text.
 
 /**
- * The suffix `+json` is that of RFC 6839, 3.1. As in Kong, `application/json` also counts among the
- * parameters.
+ * The suffix `+json` is that of RFC 6839, 3.1. As in Kong's request-transformer
+ * (kong/plugins/request-transformer/access.lua), but not in its response-transformer, `application/json` also
+ * counts among the parameters.
  */
 const json = /(?:^|[;,])\s*application\/json|^[^;]*\+json\s*(?:[;,]|$)/i
 

@@ -64,7 +64,8 @@ export async function readMethods(path: string): Promise<JsonMethods> {
 const fromJson = { ignoreUnknownFields: true }
 
 /**
- * As Kong's clients know it: fields have the names of the file, and are there with their default value, too.
+ * As Kong's clients know it (lua-protobuf with the options of kong/globalpatches.lua): fields have the names
+ * of the file, and are there with their default value, too.
  */
 const asJson: IConversionOptions = { defaults: true, enums: String, bytes: String, longs: BigInt, json: true }
 

@@ -1,4 +1,5 @@
-// Counts batches in Redis, in the keys that Kong uses: nodes of both can share a limit during a migration.
+// Counts batches in Redis, in the keys that Kong uses (kong/plugins/rate-limiting/policies/init.lua): nodes
+// of both can share a limit during a migration.
 import { type Period, periods, perPeriod, windowEndsAt, windowStartsAt } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
@@ -54,7 +55,10 @@ interface Counted {
   readonly counts: readonly number[]
 }
 
-/** Only limited periods have a key. The clock of this node decides which window it is, as with Kong. */
+/**
+ * Only limited periods have a key. The clock of this node decides which window it is, as with Kong
+ * (kong/tools/timestamp.lua).
+ */
 export function countInRedis(connection: RedisConnection, keyOf: RedisKey, clock: Clock): CountBatch {
   let isSharded = false
   return (requests) => Promise.all(requests.map(countRequest))

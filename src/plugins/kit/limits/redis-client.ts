@@ -63,7 +63,10 @@ export async function replyInTime<T>(
   }
 }
 
-/** As in Kong, 0 stands for a default. ioredis would wait for 0 ms. */
+/**
+ * As in Kong (kong/plugins/rate-limiting/policies/init.lua passes it to nginx), 0 stands for a default.
+ * ioredis would wait for 0 ms.
+ */
 export function timeoutOf({ timeout }: RedisSettings): number {
   return timeout || usualTimeoutMs
 }

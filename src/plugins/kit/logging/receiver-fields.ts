@@ -15,7 +15,7 @@ export function host<const Given extends KnownAttributes<Given>>(attributes: Giv
   return text<Given>({ format: hostAlone, ...attributes })
 }
 
-/** Kong takes 0 as well, and then sends nothing. */
+/** Kong takes 0 as well (kong/db/schema/typedefs.lua), and then sends nothing. */
 export function port<const Given extends KnownAttributes<Given>>(attributes: Given) {
   return integer<Given>(0, 65_535, { check: positive, ...attributes })
 }

@@ -50,7 +50,10 @@ const setByKong =
 /** Kong reads these members after a plugin has assigned them. Troop does not. */
 const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(?:route|service)\b)/
 
-/** Code for older versions of Kong has these names, and fails in Kong 3 as well. */
+/**
+ * Code for older versions of Kong has these names (kong/plugins and kong/pdk/log.lua lack them), and fails in
+ * Kong 3 as well.
+ */
 const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
 const declared = once(() => {

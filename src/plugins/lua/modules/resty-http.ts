@@ -234,8 +234,9 @@ async function send(call: HttpCall, context: ModuleContext): Promise<HostResult>
 }
 
 /**
- * Never rejects: Lua gets the response, or nil and the reason of the failure. As in Kong, the call outlasts
- * its client, since the code after it may have to release a lock or fill a cache for other requests.
+ * Never rejects: Lua gets the response, or nil and the reason of the failure. As in Kong
+ * (kong/templates/nginx_kong.lua leaves `lua_check_client_abort` off), the call outlasts its client, since
+ * the code after it may have to release a lock or fill a cache for other requests.
  */
 async function exchange(call: HttpCall, host: ModuleHost): Promise<HostResult> {
   const { port, method, target: path, headers, keepsAlive } = call

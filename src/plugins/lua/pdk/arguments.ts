@@ -13,7 +13,9 @@ export function integer(value: LuaValue, name: string, least: number, most: numb
   throw new LuaFault(`${name} must be an integer between ${least} and ${most}: given ${value}`)
 }
 
-/** Kong takes a status below 200 as well, after which the client would go on waiting. */
+/**
+ * Kong takes a status below 200 as well (kong/pdk/response.lua), after which the client would go on waiting.
+ */
 export function statusCode(value: LuaValue, least = 200): number {
   if (typeof value !== 'number') throw new LuaFault('code must be a number')
   if (value >= least && value <= 599) return Math.floor(value)

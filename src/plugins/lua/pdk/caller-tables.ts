@@ -82,7 +82,7 @@ export class CallerTables {
     Object.assign(kept, { value: row, content })
   }
 
-  /** As Kong's acl, it prefers the table in `kong.ctx.shared`. */
+  /** As Kong's acl (kong/plugins/acl/groups.lua), it prefers the table in `kong.ctx.shared`. */
   #settleGroups(): void {
     const places = [this.#current('sharedGroups'), this.#current('groups')].filter(
       (kept) => kept !== undefined,
@@ -112,7 +112,10 @@ export class CallerTables {
   }
 }
 
-/** As Kong's entities, the table lacks empty fields, and has a table with an `id` for each reference. */
+/**
+ * As Kong's entities (kong/db/schema/init.lua), the table lacks empty fields, and has a table with an `id`
+ * for each reference.
+ */
 export function tableOfRow(row: Row | null): HostValue {
   if (!row) return undefined
   const { consumer } = row

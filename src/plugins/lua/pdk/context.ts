@@ -99,7 +99,7 @@ export class PdkContext implements ModuleContext {
     if (!this.mayWait) throw new LuaFault(`API disabled in the context of ${this.phase}_by_lua*`)
   }
 
-  /** @throws {LuaFault} in other phases, as in Kong */
+  /** @throws {LuaFault} in other phases, as in Kong (kong/pdk/private/phases.lua) */
   stateIn(phases: readonly LuaPhase[]): RequestState {
     if (this.state && phases.includes(this.phase)) return this.state
     throw new LuaFault(`function cannot be called in ${this.phase} phase (only in: ${phases.join(', ')})`)

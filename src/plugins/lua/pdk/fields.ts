@@ -64,8 +64,8 @@ export function nameArgument(name: LuaValue): string {
 }
 
 /**
- * Checks a field as Kong's PDK does. Like nginx, it escapes control characters, so that no value starts
- * another field.
+ * Checks a field as Kong's PDK does (kong/pdk/private/checks.lua). Like nginx, it escapes control characters,
+ * so that no value starts another field.
  */
 export function fieldArgument(name: LuaValue, value: LuaValue): [name: string, values: string[]] {
   if (typeof name !== 'string' || !isFieldName(name))

@@ -8,8 +8,8 @@ import type { PdkContext } from './context.ts'
 const generationSize = 5000
 
 /**
- * As in Kong, snippets have keys of their own, and only their entries expire by default. The times are in
- * seconds.
+ * As in Kong (kong/plugins/pre-function/_handler.lua), snippets have keys of their own, and only their
+ * entries expire by default. The times are in seconds.
  */
 const snippetCache = { name: 'snippets', ttl: 30, nilTtl: 5 }
 const pluginCache = { name: 'plugins', ttl: 0, nilTtl: 0 }

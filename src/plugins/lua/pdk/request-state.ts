@@ -43,8 +43,8 @@ export class RequestState {
   /** The request's body, once Lua has read or replaced it. */
   body: Buffer | undefined
   /**
-   * Set by `ngx.req.set_uri`. As in Kong, it changes `ngx.var.uri`, but neither the route nor the upstream's
-   * path.
+   * Set by `ngx.req.set_uri`. As in Kong (kong/runloop/handler.lua), it changes `ngx.var.uri`, but neither
+   * the route nor the upstream's path.
    */
   uri: string | undefined
   /** True if `get_body` has left a body unread that is too large to hold. */

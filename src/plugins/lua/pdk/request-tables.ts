@@ -59,8 +59,8 @@ export function tableOfSubject(row: Row | null): HostValue {
 }
 
 /**
- * Lua that defines the local function `with_sets(subject)`. As in Kong, code can then ask a set by value:
- * `route.protocols.https`.
+ * Lua that defines the local function `with_sets(subject)`. As in Kong (kong/db/schema/init.lua), code can
+ * then ask a set by value: `route.protocols.https`.
  */
 export const subjectSource = `
 local by_value = {

@@ -67,7 +67,7 @@ export function groupArguments(pairs: Iterable<readonly [string, Argument]>): Ar
   return grouped
 }
 
-/** Sorts by name, as Kong's PDK does. */
+/** Sorts the encoded pairs, as Kong's PDK does (kong/pdk/service/request.lua). */
 export function encodeArguments(table: LuaValue): string {
   if (!(table instanceof LuaTable)) throw new LuaFault('args must be a table')
   const encoded = [...table].map(([name, value]) => {

@@ -51,7 +51,8 @@ const constants: LuaLibrary<unknown> = {
 }
 
 /**
- * Copies of Kong's rate-limiting call this. Troop sends no reports, like a Kong with `anonymous_reports` off.
+ * Copies of Kong's rate-limiting call this. Troop sends no reports, like a Kong with `anonymous_reports` off
+ * (kong/reports.lua).
  */
 const reports: LuaLibrary<unknown> = {
   name: 'kong.reports',

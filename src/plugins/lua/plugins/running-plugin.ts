@@ -5,7 +5,9 @@ import type { LuaPhase, PdkContext } from '../pdk/context.ts'
 import { fromData, type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'
 import { type Handler, loadHandler } from './handler.ts'
 
-/** As in Kong, a set can be asked by value, and an empty list stays a list in JSON. */
+/**
+ * As in Kong (kong/db/schema/init.lua), a set can be asked by value, and an empty list stays a list in JSON.
+ */
 const marking = `
 local list, is_set = ...
 local members = {}

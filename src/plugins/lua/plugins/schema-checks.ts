@@ -83,8 +83,8 @@ function exclusiveSets(check: Declared): EntityCheck {
 }
 
 /**
- * As in Kong, the function sees only its sources, and is not called if one of them is still to be read from a
- * vault.
+ * As in Kong (kong/db/schema/init.lua), the function sees only its sources, and is not called if one of them
+ * is still to be read from a vault.
  */
 function customCheck(check: Declared): EntityCheck {
   const sources = check.at('field_sources').texts()

@@ -155,7 +155,7 @@ export class Issuer {
   async #readDirectory(): Promise<Directory> {
     if (this.#directory) return this.#directory
     const url = new URL(String(this.#deps.config.api_uri))
-    // Kong takes the issuer's origin, too.
+    // Kong takes the issuer's origin, too (kong/plugins/acme/client.lua).
     if (url.pathname === '/') url.pathname = '/directory'
     const found = jsonOf(await this.#send(url.href))
     if (![found.newNonce, found.newAccount, found.newOrder].every((one) => typeof one === 'string'))

@@ -105,7 +105,7 @@ export const datadog = defineShippedPlugin({
     sendRecords(
       opened,
       (config) => ({
-        // Variables that Kong reads, too.
+        // Variables that Kong reads, too (kong/plugins/datadog/statsd_logger.lua).
         ...udpOptions({
           host: config.host ?? process.env.KONG_DATADOG_AGENT_HOST ?? 'localhost',
           port: config.port ?? process.env.KONG_DATADOG_AGENT_PORT ?? 8125,

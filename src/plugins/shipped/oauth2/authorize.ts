@@ -23,7 +23,7 @@ export async function authorize(ask: EndpointRequest): Promise<PluginAnswer> {
   // Clients that only use other grants have no URI.
   if (uri === undefined) return answer(400, { ...faults.redirectUri, state })
   const scopes = scopesOf(ask)
-  // Reports the last error of several, as Kong 0.8 does.
+  // Reports the last error of several, as Kong 0.8 does (kong/plugins/oauth2/access.lua).
   const fault =
     (isAllowed ? undefined : faults.redirectUri) ??
     (isFault(scopes) ? scopes : undefined) ??

@@ -30,7 +30,7 @@ export async function issueToken(ask: EndpointRequest): Promise<PluginAnswer> {
     return answer(status, { ...faults.client, state }, headers)
   }
   const grant = grantTypes.get(ask.parameters.values.grant_type)
-  // Reports the last error of several, as Kong 0.8 does.
+  // Reports the last error of several, as Kong 0.8 does (kong/plugins/oauth2/access.lua).
   const result = validateRedirect(ask, client) ?? (await grant?.(ask, client)) ?? faults.grantType
   return answer(isFault(result) ? 400 : 200, { ...(isFault(result) ? result : tokenReply(result)), state })
 }

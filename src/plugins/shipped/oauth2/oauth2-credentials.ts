@@ -47,7 +47,10 @@ export const oauth2Credentials: Entity = {
   checkOthers: async (given, references) => checkSecret(given, references !== undefined),
 }
 
-/** The Admin API hashes a generated secret, as Kong does. A file hashes only a secret that it gives. */
+/**
+ * The Admin API hashes a generated secret, as Kong does (kong/plugins/oauth2/daos.lua). A file hashes only a
+ * secret that it gives.
+ */
 function checkSecret(
   { hash_secret, client_secret: secret, client_type }: JsonObject,
   isAdminApi: boolean,

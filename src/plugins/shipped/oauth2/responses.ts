@@ -1,4 +1,4 @@
-// Responses to clients, byte for byte as in Kong.
+// Responses to clients, with the texts of kong/plugins/oauth2/access.lua. The manual lists the differences.
 
 import type { PluginAnswer } from '../../api/request.ts'
 

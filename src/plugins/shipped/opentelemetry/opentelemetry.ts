@@ -137,7 +137,7 @@ function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config, Typ
   )
 }
 
-/** The name is Kong's, since existing dashboards select by it. */
+/** The name is Kong's (kong/observability/otlp/init.lua), since existing dashboards select by it. */
 function resourceOf({ nodeId }: PluginHost) {
   return { 'service.name': 'kong', 'service.version': packageVersion(), 'service.instance.id': nodeId?.() }
 }

@@ -81,7 +81,8 @@ function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_para
   const parameters = new Parameters(query)
   if (names?.length) parameters.keep((name) => names.includes(name) || namesCaller(name))
   parameters.sort()
-  // As in Kong, a URL without a query differs from one whose parameters are all ignored.
+  // As in Kong (kong/plugins/proxy-cache/handler.lua), a URL without a query differs from one whose
+  // parameters are all ignored.
   return [host, ignore_uri_case ? path.toLowerCase() : path, query && (parameters.text ?? '')]
 }
 

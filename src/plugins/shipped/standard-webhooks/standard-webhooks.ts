@@ -69,7 +69,10 @@ function checkSecret(secret: string): Fault | undefined {
   return withoutPartialReference(secret)
 }
 
-/** Kong signs with the text of the secret, the standard with the bytes that it has in base64. */
+/**
+ * Kong signs with the text of the secret (kong/plugins/standard-webhooks/internal.lua), the standard with the
+ * bytes that it has in base64.
+ */
 const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | null }) => {
   if (secret === null) throw new Error('no vault has the secret')
   const keys = [Buffer.from(secret), Buffer.from(base64In(secret), 'base64')]

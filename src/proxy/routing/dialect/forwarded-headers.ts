@@ -24,7 +24,7 @@ export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): He
     const { flags } = field
     if ((flags & replaced) === 0) fields.push(field)
     else if ((flags & headerFlags.forwardedFor) !== 0) forwardedFor += `${field.value}, `
-    // As in Kong, only the first line stays.
+    // As in Kong (`get_header` in kong/tools/http.lua), only the first line stays.
     else if ((flags & headerFlags.via) !== 0) via ||= `${field.value}, `
     else if ((flags & headerFlags.te) !== 0) takesTrailers ||= listsTrailers(field.value)
     // Of several values, some may come from the client.

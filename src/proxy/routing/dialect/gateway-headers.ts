@@ -21,7 +21,9 @@ interface ResponseHeaders {
   readonly requestId: boolean
 }
 
-/** The values have Kong's syntax, in lower case. The defaults are Kong's. */
+/**
+ * The values have Kong's syntax (kong/templates/kong_defaults.lua), in lower case. The defaults are Kong's.
+ */
 export interface HeaderOptions {
   readonly headers?: readonly string[]
   readonly upstreamHeaders?: readonly string[]
@@ -54,7 +56,7 @@ export function responseHeaders(list: readonly string[]): ResponseHeaders {
   }
 }
 
-/** As in Kong, `off` counts only in the first place. */
+/** As in Kong (kong/conf_loader/init.lua), `off` counts only in the first place. */
 function lists(list: readonly string[], ...names: string[]): boolean {
   return list[0] !== 'off' && names.some((name) => list.includes(name))
 }

@@ -1,8 +1,8 @@
 import type { Random } from '../../../base/random.ts'
 
 /**
- * Makes ids of requests, 32 hex digits as in Kong: random ones of a thread, then a number. Randomness for
- * each would cost more.
+ * Makes ids of requests, 32 hex digits as in Kong (`$kong_request_id` in kong/templates/nginx_kong.lua):
+ * random ones of a thread, then a number. Randomness for each would cost more.
  */
 export class RequestIds {
   readonly #thread: string

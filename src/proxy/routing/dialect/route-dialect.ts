@@ -1,4 +1,5 @@
-// How requests to services are forwarded, answered and logged, as in Kong 3.9.
+// How requests to services are forwarded, answered and logged, as in Kong 3.9 (compared in
+// proxy-recordings.test.ts).
 
 import { withCharset } from '../../../base/http/charset.ts'
 import { plainMessage } from '../../../base/http/error-formats.ts'
@@ -119,7 +120,7 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       const status = statusOf(error)
       const message = failureTexts[status] as string
       if (isGrpcRequest(incoming)) {
-        // As in Kong: without a type, some clients go by the HTTP status.
+        // As in Kong (kong/error_handlers.lua): without a type, some clients go by the HTTP status.
         const { 'Content-Type': _, ...headers } = grpcStatus(status, message)
         return { status, headers }
       }

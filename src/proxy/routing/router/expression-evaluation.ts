@@ -21,8 +21,8 @@ export function isExpressionMet(expression: Expression, request: RequestAttribut
 }
 
 /**
- * As in Kong, the last comparison of `http.path` that passes gives the path, and all regular expressions give
- * captures.
+ * As in Kong (src/interpreter.rs of atc-router), the last comparison of `http.path` that passes gives the
+ * path, and all regular expressions give captures.
  * @param request  meets the expression
  */
 export function expressionMatch(expression: Expression, request: RequestAttributes): ExpressionMatch {
