@@ -162,10 +162,12 @@ export function createProxy(options: ProxyOptions): Gateway {
   const { pluginActivity } = options
   const product = `troop/${options.version}`
   const headers = gatewayHeaders(product, options.headers)
-  const host = { ...options.host, publicPorts: headers.publicPorts }
+  const peerTrust = peerTrustRule(trustedIps)
+  const trusts = (remoteAddress: string) => peerTrust?.({ remoteAddress }) ?? false
+  const readVault = (reference: string) => options.routes.vaults.read(reference)
+  const host = { ...options.host, publicPorts: headers.publicPorts, trusts, readVault }
   const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
-  const peerTrust = peerTrustRule(trustedIps)
   const connect = (
     routeChains: PluginChains,
     chains: PluginChains,
@@ -267,7 +269,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       const page = host.errorTemplates ? templatedRefusal(host.errorTemplates, usual, accept) : usual
       return routing.hasGlobalPlugins ? { ...page, isForPlugins: true } : page
     },
-    trusts: (remoteAddress) => peerTrust?.({ remoteAddress }) ?? false,
+    trusts,
     contextFor: (serverName) => certificates.contextFor(serverName),
     clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
     needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,

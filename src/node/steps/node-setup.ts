@@ -8,6 +8,7 @@ import { readTemplateFiles } from '../../settings/template-files.ts'
 import { adminListeners } from '../admin/admin-apis.ts'
 import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
 import type { SystemServices } from '../host/datastore.ts'
+import { kongConfigurationOf } from '../host/kong-configuration.ts'
 import { type LoadedPlugins, pluginDirOf, pluginVersions } from '../host/plugins.ts'
 import type { WorkingDir } from '../host/working-dir.ts'
 import type { ProxySetup } from '../workers/worker-protocol.ts'
@@ -50,6 +51,7 @@ export async function readListenerSetup(config: Config, context: SetupContext): 
 async function readProxySetup(config: Config, { options, dir, services }: SetupContext): Promise<ProxySetup> {
   return {
     config: withoutSecrets(config),
+    kongConfiguration: kongConfigurationOf(config),
     expectsRoutes: config.kong_env || appliedNames(config).length > 0,
     pair: await loadPair('ssl', config, dir, services),
     upstreamTls: {

@@ -7,6 +7,7 @@ import type { VaultFiles } from '../../base/vault-files.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
 import type { PermitReply } from '../../limits/concurrency/permit-client.ts'
 import type { OutgoingProxyOptions } from '../../plugins/api/host.ts'
+import type { KongConfiguration } from '../../plugins/api/kong-configuration.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
 import type { BalancingEnd } from '../../proxy/balancing/balancing.ts'
@@ -26,6 +27,7 @@ import type { SeriesGrowth } from './series-table.ts'
 /** How a worker handles requests; `reload` replaces it. */
 export interface ProxySetup {
   readonly config: PublicConfig
+  readonly kongConfiguration: KongConfiguration
   /** True if the settings show that the gateway is meant for routes, not for the APIs of Kong 0.8. */
   readonly expectsRoutes: boolean
   /** For the TLS listeners. */

@@ -365,6 +365,7 @@ class ProxyWorker implements WorkerMethods {
           this.#variantCounts ??= forEachVariant(() => new BusiestCounts())
           this.#variantCounts[variant].count(route, status, ms)
         },
+        kongConfiguration: setup.kongConfiguration,
         lua: {
           isEnabled: config['lua.enabled'],
           modules: config['lua.modules'],

@@ -10,12 +10,14 @@ import type { WindowCount, WindowLimit } from '../../base/window-count.ts'
 import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../model/entity-rows.ts'
 import type { RecordFaults } from '../../model/fault.ts'
 import type { Entity, Shape } from '../../model/schema.ts'
+import type { VaultValue } from '../../model/secrets/vault-values.ts'
 import type { Table, TableFields } from '../../model/tables/define.ts'
 import type { AdminHost } from './admin.ts'
 import type { BodyHold } from './body-hold.ts'
 import type { CallBudget } from './call-budget.ts'
 import type { ConfigOf } from './config-type.ts'
 import type { LuaOptions, PluginHost } from './host.ts'
+import type { KongConfiguration } from './kong-configuration.ts'
 import {
   type AccessTools,
   type ConfigOfSchema,
@@ -122,6 +124,12 @@ export interface NodeHost extends PluginHost {
   readonly countDiverted?: (route: string) => void
   /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
   readonly publicPorts?: ReadonlyMap<number, number>
+  /** True for an address in the setting `trusted_ips`. */
+  readonly trusts?: (address: string) => boolean
+  /** Returns what a vault reference stands for on this node. */
+  readonly readVault?: (reference: string) => VaultValue
+  /** Undefined outside of a node. */
+  readonly kongConfiguration?: KongConfiguration
   /**
    * The same object for all plugins of a thread, until the next reload. Default: the defaults of the
    * settings.

@@ -111,6 +111,15 @@ describe('traffic through a cluster', () => {
     expect(await cluster.two.call('/snippet?kind=tea')).to.include({ status: 418, text: 'brewed tea' })
   })
 
+  it("shows Lua the node's settings under Kong's names, without secrets", async () => {
+    await cluster.addRoute('settings')
+    const access = [
+      'local c = kong.configuration; kong.response.exit(200, { c.role, c.database, type(c.pg_password) })',
+    ]
+    await cluster.write('POST', '/routes/settings/plugins', { name: 'pre-function', config: { access } })
+    expect((await cluster.two.call('/settings')).body).to.deep.equal(['traditional', 'postgres', 'nil'])
+  })
+
   it('runs custom plugins in JavaScript and in Lua', async () => {
     await cluster.addRoute('custom')
     for (const name of ['stamp', 'lua-stamp'])

@@ -1,6 +1,7 @@
 // Compares the names that Lua uses with the ones that Troop has.
 import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
+import { absentMembers } from '../pdk/absent-members.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
@@ -56,6 +57,12 @@ const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(
  */
 const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
+/** Only installed plugins have these names, with which they read the node's secrets. */
+const forPlugins = new Map([
+  ['os.getenv', 'the environment'],
+  ['kong.vault', 'vaults'],
+])
+
 const declared = once(() => {
   const names = NameTree.of([...standardLibraries, ...luaLibraries])
   for (const name of variableNames) names.globals.add(['ngx', 'var', name])
@@ -102,8 +109,9 @@ function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundin
   if (module !== undefined && !tree) {
     return !isBuiltIn(module) && hasModule?.(module) ? undefined : `the module ${module}`
   }
-  // Only plugins have modules of their own, and only plugins can read the environment.
-  if (!hasModule && pathOf(module, names) === 'os.getenv') return 'os.getenv'
+  // Only plugins have modules of their own.
+  const start = pathOf(module, names.slice(0, 2))
+  if (!hasModule && forPlugins.has(start)) return start
   const missing = tree?.findMissing(names)
   if (!missing) return undefined
   const isNilInKong = module === undefined && missing.length === 1 && !globalsOfKong.has(names[0] as string)
@@ -122,8 +130,10 @@ function pathOf(module: string | undefined, names: readonly string[]): string {
 }
 
 function describeLack(name: string): string {
-  if (name === 'os.getenv')
-    return 'Troop lacks os.getenv here: only installed plugins can read the environment'
+  if (forPlugins.has(name))
+    return `Troop lacks ${name} here: only installed plugins can read ${forPlugins.get(name)}`
+  const [reason] = Object.entries(absentMembers).find(([, names]) => names.includes(name)) ?? []
+  if (reason) return `Troop lacks ${name}: ${reason}`
   const module = name.replace('the module ', '')
   if (goneFromKong.has(module)) return `Troop lacks ${name}, and so does Kong 3`
   return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`

@@ -1,9 +1,10 @@
-// The small functions of Kong's `kong.tools.*` that plugins use. `kong.tools.utils` has all of them.
+// The small functions of Kong's `kong.tools.*` that plugins use. `kong.tools.utils` has most of them.
 
+import { periods, windowStartsAt } from '../../../base/calendar.ts'
 import { headerName } from '../../../model/checks/formats.ts'
 import { faultText } from '../../../model/errors.ts'
 import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
-import { stringArgument } from '../runtime/values.ts'
+import { numberArgument, stringArgument } from '../runtime/values.ts'
 import { gzip } from './gzip.ts'
 import type { ModuleContext } from './module-context.ts'
 import { randomBytesOf } from './resty-digests.ts'
@@ -171,7 +172,25 @@ end
 `,
 }
 
-export const kongTools = [...parts, all]
+/** kong/tools/timestamp.lua takes a greater number for milliseconds. */
+const secondsMax = Date.UTC(20_000, 0) / 1000
+
+const timestamp: LuaLibrary<ModuleContext> = {
+  name: 'kong.tools.timestamp',
+  kind: 'module',
+  constants: { timestamp_table_fields: periods },
+  functions: {
+    get_utc: ({ host }) => windowStartsAt('second', host.clock.now()),
+    get_utc_ms: ({ host }) => host.clock.now(),
+    get_timestamps({ host }, given) {
+      const time = numberArgument(given ?? host.clock.now(), 1, 'get_timestamps')
+      const ms = time > secondsMax ? time : time * 1000
+      return new Map(periods.map((period) => [period, windowStartsAt(period, ms)]))
+    },
+  },
+}
+
+export const kongTools = [...parts, all, timestamp]
 
 /**
  * Penlight's `stringx.split`. Without a separator, runs of white space separate. The last part takes the

@@ -3,6 +3,7 @@ import {
   constants,
   createPrivateKey,
   createPublicKey,
+  hash,
   type KeyObject,
   sign,
   verify,
@@ -15,7 +16,7 @@ import { bytesOf, orFailure } from './crypto-calls.ts'
 const pkey: LuaLibrary<unknown> = {
   name: 'resty.openssl.pkey',
   kind: 'module',
-  names: ['new', ':is_private', ':sign', ':to_PEM', ':verify'],
+  names: ['new', ':is_private', ':sign', ':to_PEM', ':tostring', ':verify'],
   constants: {
     PADDINGS: {
       RSA_PKCS1_PADDING: constants.RSA_PKCS1_PADDING,
@@ -30,6 +31,7 @@ const pkey: LuaLibrary<unknown> = {
       if (key.type === 'public') return exportPublic(key)
       return results(exportPublic(createPublicKey(key)), key.export({ type: 'pkcs8', format: 'pem' }))
     }),
+    export: orFailure(exportKey),
     sign: orFailure((pem, data, digest, padding, options) =>
       sign(digestOf(digest), bytesOf(data, 'the data'), signingKey(pem, padding, options, 'sign')),
     ),
@@ -57,6 +59,15 @@ function M:to_PEM(part)
   if part ~= "private" and part ~= "PrivateKey" then return self.public end
   if not self.private then return nil, "the key is not private" end
   return self.private
+end
+
+local parts = { public = true, PublicKey = true, private = true, PrivateKey = true }
+
+function M:tostring(part, format, is_pkcs1)
+  if part and not parts[part] then return nil, "pkey:tostring: can only export private or public key, not " .. part end
+  local pem, err = self:to_PEM(part)
+  if not pem then return nil, err end
+  return host.export(pem, format or "PEM", is_pkcs1)
 end
 
 -- The message is a string, or an object of resty.openssl.digest that has received it.
@@ -134,6 +145,16 @@ function readKey(key: Buffer, passphrase: LuaValue): KeyObject {
   } catch {
     return createPrivateKey({ key, format: 'der', type: 'pkcs8' })
   }
+}
+
+function exportKey(pem: LuaValue, format: LuaValue, isPkcs1: LuaValue): string | Buffer {
+  const key = readKey(bytesOf(pem, 'the key'), undefined)
+  const usualType = key.type === 'public' ? 'spki' : 'pkcs8'
+  if (format === 'PEM') return key.export({ type: isPkcs1 ? 'pkcs1' : usualType, format: 'pem' })
+  const der = key.export({ type: usualType, format: 'der' })
+  if (format === 'DER') return der
+  if (format !== 'JWK') throw new TypeError(`expected the format PEM, DER or JWK, got ${format}`)
+  return JSON.stringify({ ...key.export({ format: 'jwk' }), kid: hash('sha256', der, 'base64url') })
 }
 
 function digestOf(name: LuaValue): string | null {

@@ -24,11 +24,17 @@ local M, host = ...
 local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;', ["'"] = '&#39;', ['/'] = '&#47;' }
 entities['{'], entities['}'] = '&#123;', '&#125;'
 
--- A template usually stands in a configuration, so it must not get a plugin's rights through require, load or os.getenv.
+-- A template usually stands in a configuration, so it must not get a plugin's rights through require, load, os.getenv
+-- or kong.vault.
 local globals = { template = M, os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
-for name in ([[assert error ipairs kong math next ngx pairs pcall select string table tonumber tostring type unpack]]):gmatch('%w+') do
+for name in ([[assert error ipairs math next ngx pairs pcall select string table tonumber tostring type unpack]]):gmatch('%w+') do
   globals[name] = _G[name]
 end
+globals.kong = setmetatable({}, {
+  __index = function(_, name)
+    if name ~= 'vault' then return kong[name] end
+  end,
+})
 for _, name in ipairs({ 'require', 'load', 'loadstring' }) do
   globals[name] = function() error('a template cannot call ' .. name .. ' in Troop') end
 end

@@ -29,7 +29,9 @@ export interface LuaOwner {
 }
 
 export interface ThreadServices {
-  readonly host: ModuleHost & Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates'>
+  readonly host: ModuleHost &
+    Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates'> &
+    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>
@@ -51,6 +53,8 @@ export class PdkContext implements ModuleContext {
   /** The whole call stays with this runtime, also if the thread replaces it while the call waits. */
   readonly runtime: LuaRuntime<PdkContext>
   sleptMs = 0
+  /** The id of the row whose configuration runs. */
+  pluginId: string | undefined
 
   constructor(
     thread: ThreadServices,

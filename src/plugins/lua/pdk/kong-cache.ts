@@ -60,20 +60,61 @@ end
 
 local function store(key, value, options, ttl, marks)
   if type(ttl) ~= 'number' then ttl = options and options[value == nil and 'neg_ttl' or 'ttl'] or host.default_ttl(value == nil) end
-  if ttl < 0 then return end
+  if ttl < 0 then return ttl end
   keep(key, { value = value, marks = marks, expires = ttl == 0 and math.huge or host.seconds() + ttl })
+  return ttl
 end
 
-function M.get(_, key, options, load, ...)
-  key = own_key(key)
+local function run(load, ...)
+  local ok, value, err, ttl = pcall(load, ...)
+  if not ok then return nil, 'callback threw an error: ' .. tostring(value) end
+  return value, err and tostring(err), ttl
+end
+
+local function get(key, options, load, ...)
   local entry, marks = find(key)
   if entry then return entry.value, nil, 1 end
   if load == nil then return nil, nil, -1 end
-  local ok, value, err, ttl = pcall(load, ...)
-  if not ok then return nil, 'failed to get from node cache: callback threw an error: ' .. tostring(value) end
-  if err then return nil, 'failed to get from node cache: ' .. tostring(err) end
+  local value, err, ttl = run(load, ...)
+  if err then return nil, err end
   store(key, value, options, ttl, marks)
   return value, nil, 3
+end
+
+function M.get(_, key, ...)
+  local value, err, level = get(own_key(key), ...)
+  if err then return nil, 'failed to get from node cache: ' .. err end
+  return value, nil, level
+end
+
+-- Each lookup has four places in the bulk, and three in the result.
+function M.get_bulk(_, bulk)
+  if type(bulk) ~= 'table' then error('bulk must be a table') end
+  if not bulk.n then error('bulk must have n field') end
+  local found = { n = bulk.n * 3 }
+  for i = 1, bulk.n do
+    local key, options, load, argument = unpack(bulk, i * 4 - 3, i * 4)
+    found[i * 3 - 2], found[i * 3 - 1], found[i * 3] = get(own_key(key), options, load, argument)
+  end
+  return found
+end
+
+function M.renew(_, key, options, load, ...)
+  key = own_key(key)
+  if type(load) ~= 'function' then error('callback must be a function') end
+  local marks = host.marks(key)
+  local value, err, ttl = run(load, ...)
+  if err then return nil, 'failed to renew key in node cache: ' .. err end
+  if type(ttl) == 'number' and ttl < 0 then return value, nil, ttl end
+  -- An invalidation during the load must also hold for the new value.
+  local is_current = marks == host.marks(key)
+  host.invalidate(key)
+  return value, nil, store(key, value, options, ttl, is_current and host.marks(key))
+end
+
+function M.safe_set(_, key, value)
+  M:renew(key, nil, function() return value end)
+  return true
 end
 
 function M.probe(_, key)
@@ -88,5 +129,5 @@ end
 M.invalidate_local = M.invalidate
 
 function M.purge() host.purge() end`,
-  names: ['get', 'probe', 'invalidate', 'invalidate_local', 'purge'],
+  names: ['get', 'get_bulk', 'renew', 'safe_set', 'probe', 'invalidate', 'invalidate_local', 'purge'],
 }

@@ -75,8 +75,26 @@ local function join(separator, ...)
   return table.concat(parts, separator)
 end
 
-for level in ('${Object.keys(levelsOfKong).join(' ')}'):gmatch('%a+') do
-  M[level] = function(...) host[level](join('', ...)) end
+local function deprecation_of(...)
+  local parts, notes = { ... }, {}
+  local versions = type(parts[#parts]) == 'table' and table.remove(parts) or {}
+  if versions.after then notes[1] = 'deprecated after ' .. versions.after end
+  if versions.removal then notes[#notes + 1] = 'scheduled for removal in ' .. versions.removal end
+  return join('', unpack(parts)) .. (notes[1] and ' (' .. table.concat(notes, ', ') .. ')' or '')
+end
+
+local function with_levels(log, prefix, inherited)
+  for level in ('${Object.keys(levelsOfKong).join(' ')}'):gmatch('%a+') do
+    log[level] = function(...) host[level](join('', prefix, ...)) end
+  end
+  function log.deprecation(...) log.warn(deprecation_of(...)) end
+  return setmetatable(log, { __index = inherited, __call = function(_, ...) return log.notice(...) end })
+end
+
+function M.new(namespace)
+  if type(namespace) ~= 'string' then error('namespace must be a string') end
+  if namespace == '' then error('namespace cannot be an empty string') end
+  return with_levels({}, '[' .. namespace .. '] ', M)
 end
 
 local inspects = true
@@ -85,15 +103,15 @@ M.inspect = setmetatable({ on = function() inspects = true end, off = function()
     if inspects then host.notice(join(' ', ...)) end
   end,
 })
-setmetatable(M, { __call = function(_, ...) return M.notice(...) end })`,
-  names: [...Object.keys(levelsOfKong), 'inspect', 'inspect.on', 'inspect.off'],
+with_levels(M, '')`,
+  names: [...Object.keys(levelsOfKong), 'deprecation', 'new', 'inspect', 'inspect.on', 'inspect.off'],
 }
 
-function setSerializeValue(
+export function setSerializeValue(
   { request, record }: RequestState,
   key: LuaValue,
   value: LuaValue,
-  options: LuaValue,
+  options?: LuaValue,
 ): void {
   const mode = (options instanceof LuaTable && options.get('mode')) || 'set'
   if (mode !== 'set' && mode !== 'add' && mode !== 'replace')

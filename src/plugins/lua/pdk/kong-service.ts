@@ -24,6 +24,8 @@ import type { RequestState } from './request-state.ts'
 import { encodeArguments, escapeTarget, percentEncode } from './uri-coding.ts'
 
 const timeoutMsMax = 2_147_483_646
+/** OpenSSL's own bound. A worker keeps a TLS context for each depth. */
+const verifyDepthMax = 100
 
 export const kongService: LuaLibrary<PdkContext> = {
   name: 'kong.service',
@@ -46,6 +48,16 @@ export const kongService: LuaLibrary<PdkContext> = {
     set_retries: during(['access'], (state, retries) =>
       changeService(state.request, { retries: integer(retries, 'retries', 0, 32_767) }),
     ),
+    set_tls_verify: during(beforeUpstream, ({ request }, isOn) => {
+      if (typeof isOn !== 'boolean') throw new LuaFault('argument must be a boolean')
+      changeService(request, { tls_verify: isOn })
+      return true
+    }),
+    set_tls_verify_depth: during(beforeUpstream, ({ request }, depth) => {
+      if (typeof depth !== 'number') throw new LuaFault('argument must be a number')
+      changeService(request, { tls_verify_depth: integer(depth, 'depth', 0, verifyDepthMax) })
+      return true
+    }),
     set_timeouts: during(['access'], (state, connect, write, read) =>
       changeService(state.request, {
         connect_timeout: integer(connect, 'connect_timeout', 1, timeoutMsMax),

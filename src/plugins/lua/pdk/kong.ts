@@ -1,6 +1,8 @@
 // The table `kong` itself, and its small members.
 import { hostname } from 'node:os'
+import { kongSettingNames } from '../../api/kong-configuration.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
+import { fromData } from '../runtime/values.ts'
 import type { PdkContext } from './context.ts'
 import { requestTableInternals, requestTableSource } from './request-tables.ts'
 
@@ -8,7 +10,7 @@ export const kong: LuaLibrary<PdkContext> = {
   name: 'kong',
   kind: 'global',
   constants: { version: '3.9.3', version_num: 3_009_003 },
-  internals: requestTableInternals,
+  internals: { ...requestTableInternals, is_installed: ({ modules }) => modules !== undefined },
   source: `local M, host = ...
 ${requestTableSource}
 M.ctx = setmetatable({}, {
@@ -22,8 +24,11 @@ M.ctx = setmetatable({}, {
     for name, value in pairs(own and members or {}) do own[name] = value end
   end,
 })
+local vault = M.vault
+M.vault = nil
 setmetatable(M, {
   __index = function(_, name)
+    if name == 'vault' and host.is_installed() then return vault end
     if name == 'db' then error('kong.db does not exist in Troop: Lua cannot reach the datastore', 2) end
   end,
 })`,
@@ -37,6 +42,40 @@ export const kongNode: LuaLibrary<PdkContext> = {
     get_id: ({ host }) => host.nodeId?.(),
     get_hostname: () => hostname(),
   },
+}
+
+export const kongPlugin: LuaLibrary<PdkContext> = {
+  name: 'kong.plugin',
+  kind: 'global',
+  functions: { get_id: ({ pluginId }) => pluginId },
+}
+
+export const kongIp: LuaLibrary<PdkContext> = {
+  name: 'kong.ip',
+  kind: 'global',
+  functions: { is_trusted: ({ host }, address) => typeof address === 'string' && !!host.trusts?.(address) },
+}
+
+export const kongNginx: LuaLibrary<PdkContext> = {
+  name: 'kong.nginx',
+  kind: 'global',
+  functions: { get_subsystem: () => 'http' },
+}
+
+export const kongConfiguration: LuaLibrary<PdkContext> = {
+  name: 'kong.configuration',
+  kind: 'global',
+  functions: { remove_sensitive: ({ host }) => fromData(host.kongConfiguration ?? {}, undefined) },
+  source: `local M = ...
+local settings
+setmetatable(M, {
+  __index = function(_, name)
+    settings = settings or M.remove_sensitive()
+    return settings[name]
+  end,
+  __newindex = function() error('cannot write to configuration') end,
+})`,
+  names: kongSettingNames,
 }
 
 export const kongTable: LuaLibrary<PdkContext> = {

@@ -2,13 +2,15 @@
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 import { environment } from './environment.ts'
-import { kong, kongNode, kongTable } from './kong.ts'
+import { kong, kongConfiguration, kongIp, kongNginx, kongNode, kongPlugin, kongTable } from './kong.ts'
 import { kongCache } from './kong-cache.ts'
 import { kongClient, kongRouter } from './kong-client.ts'
+import { kongClientTls } from './kong-client-tls.ts'
 import { kongLog } from './kong-log.ts'
 import { kongRequest } from './kong-request.ts'
 import { kongResponse } from './kong-response.ts'
 import { kongService, kongServiceRequest, kongServiceResponse } from './kong-service.ts'
+import { kongVault } from './kong-vault.ts'
 import { ngx, printing } from './ngx.ts'
 import { ngxBase64, ngxCoding } from './ngx-coding.ts'
 import { ngxRe, ngxReModule } from './ngx-re.ts'
@@ -25,10 +27,16 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   kongServiceRequest,
   kongServiceResponse,
   kongClient,
+  kongClientTls,
   kongRouter,
   kongLog,
   kongCache,
   kongNode,
+  kongPlugin,
+  kongIp,
+  kongNginx,
+  kongConfiguration,
+  kongVault,
   kongTable,
   kong,
   ngxReq,

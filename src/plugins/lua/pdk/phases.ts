@@ -64,6 +64,7 @@ class PhaseRunner<Config> {
   run(phase: RequestPhase, request: PluginRequest, config: Config): unknown {
     if (!this.has(phase, config)) return undefined
     const context = this.#thread.context(this.#owner, phase, request)
+    context.pluginId = (config as { __plugin_id?: string | null }).__plugin_id ?? undefined
     const done = this.#program.call(context.runtime, phase, config, context)
     return beforeHead.includes(phase) ? andThen(done, () => context.state?.settleCaller()) : done
   }

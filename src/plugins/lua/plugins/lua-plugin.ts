@@ -7,6 +7,7 @@ import type { NodeHost, ShippedPlugin } from '../../api/shipped.ts'
 import { PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
+import { configsOf } from '../row-config.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { namesSentBody } from '../sent-body.ts'
 import { requestPhases } from './handler.ts'
@@ -51,20 +52,6 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     open: (host: NodeHost) => open(host, description, sources),
   })
 }
-
-/** Kong adds these members, by which plugins tell their configurations apart. */
-const configsOf = memoize((row: Row) =>
-  memoize(
-    (config: JsonObject): JsonObject => ({
-      ...config,
-      route_id: row.route ?? null,
-      service_id: row.service ?? null,
-      consumer_id: row.consumer ?? null,
-      plugin_instance_name: row.instance_name ?? null,
-      __plugin_id: row.id ?? null,
-    }),
-  ),
-)
 
 function open(host: NodeHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
   const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }

@@ -17,6 +17,7 @@ import { defineShippedPlugin, type NodeHost } from '../../api/shipped.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { loadSnippets, loadSourceCheck } from '../parts.ts'
 import type { LuaPhases } from '../pdk/phases.ts'
+import { configsOf } from '../row-config.ts'
 import { namesSentBody } from '../sent-body.ts'
 import type { SnippetConfig } from './snippets.ts'
 
@@ -43,6 +44,7 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
     readsSentBody: memoize(({ header_filter, body_filter, log }: JsonObject) =>
       [header_filter, body_filter, log].flat().some(namesSentBody),
     ),
+    configOfRow: (config, row) => (namesOwnRow(config) ? configsOf(row)(config) : config),
     example: { access: ['kong.service.request.set_header("X-Example", "1")'] },
     schema: {
       fields: {
@@ -71,6 +73,9 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
     open: (host) => lazyPhases(host, name),
   })
 }
+
+/** Equal configurations share their compiled code, unless the code asks for the id of its row. */
+const namesOwnRow = memoize((config: JsonObject) => /kong\.plugin\b/.test(JSON.stringify(config)))
 
 function warn(source: string): string | undefined {
   return loadSourceCheck().warnOfLua(source)

@@ -36,6 +36,6 @@ describe('the check of a snippet', () => {
   it('is not hidden by a vault reference in the code', () => {
     const fields = { code: text({ warn: (source: string) => warnOfLua(source) }) }
     const [warning] = findWarnings(fields, { code: 'kong.vault.get("{vault://env/a}")' }, 0)
-    expect(warning?.message).to.equal('Troop lacks kong.vault')
+    expect(warning?.message).to.equal('Troop lacks kong.vault here: only installed plugins can read vaults')
   })
 })

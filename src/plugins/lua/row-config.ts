@@ -1,0 +1,16 @@
+import type { JsonObject, Row } from '../../base/json.ts'
+import { memoize } from '../../base/memoize.ts'
+
+/** Kong adds these members, by which plugins tell their configurations apart. */
+export const configsOf = memoize((row: Row) =>
+  memoize(
+    (config: JsonObject): JsonObject => ({
+      ...config,
+      route_id: row.route ?? null,
+      service_id: row.service ?? null,
+      consumer_id: row.consumer ?? null,
+      plugin_instance_name: row.instance_name ?? null,
+      __plugin_id: row.id ?? null,
+    }),
+  ),
+)
