@@ -208,8 +208,11 @@ export class EntityApi {
       if (ctx.method === 'PUT' && isTaken(error)) return run()
       throw error
     })
-    const [, ofEntity] = await Promise.all([deliver(ctx, written, this.#options), this.#warnOf(written)])
-    sendWarnings(ctx, [...warnings.map(describeWarning), ...ofEntity], this.#options.logger)
+    const [, lines] = await Promise.all([
+      deliver(ctx, written, this.#options),
+      this.#warnOf(written, warnings),
+    ])
+    sendWarnings(ctx, lines, this.#options.logger)
     if (shown === null) {
       ctx.status = status
       return
@@ -218,13 +221,14 @@ export class EntityApi {
     send(ctx, status, shown)
   }
 
-  async #warnOf({ rows }: WriteResult): Promise<readonly string[]> {
+  /** The header may be cut short, so the nodes that cannot run the row come first. */
+  async #warnOf({ rows }: WriteResult, ofValues: readonly Warning[]): Promise<readonly string[]> {
     const { store, model, abilities } = this.#options
     const [unmet, ofEntity] = await Promise.all([
       checkCommitted(abilities.findUnmet(needsOf(rows)), this.#options),
       checkCommitted(findWriteWarnings(rows, store, model), this.#options),
     ])
-    return [...unmet.map(describeUnmet), ...ofEntity.map(describeWarning)]
+    return [...unmet.map(describeUnmet), ...ofValues.map(describeWarning), ...ofEntity.map(describeWarning)]
   }
 }
 

@@ -5,6 +5,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { list, record, text } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
+import { type NodeAbilities, uncheckedAbilities } from '../../../src/model/row-needs.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
 
 const word = text({ warn: (value: string) => (value.includes('!') ? `${value} is loud` : undefined) })
@@ -13,10 +14,16 @@ const plugins = [
   { name: 'mute', fields: { config: record({}) } },
 ]
 
+const abilities: NodeAbilities = {
+  ...uncheckedAbilities,
+  findUnmet: async ({ references }) =>
+    references.map(() => ({ code: 'reference-unresolved', message: 'gw2 lacks it', hint: 'add it' })),
+}
+
 describe('a doubtful value', () => {
   let admin: GatewayAdmin
   before(async () => {
-    admin = await startGatewayAdminOnPostgres({ plugins })
+    admin = await startGatewayAdminOnPostgres({ plugins, abilities })
   })
   after(() => admin.stop())
 
@@ -62,6 +69,11 @@ describe('a doubtful value', () => {
     expect(await post('/plugins', 'name=mute&protocols=tcp'))
       .to.include('runs on HTTP requests too')
       .and.match(/so (each of the routes|route) .*db.* closes them/)
+  })
+
+  it('does not push the nodes that cannot run the row out of the header', async () => {
+    const { headers } = await put([...Array(10).fill('hey!'), '{vault://env/word}'])
+    expect(headers.get('x-troop-warning')).to.include('gw2 lacks it')
   })
 
   it('is escaped and bounded in the header', async () => {
