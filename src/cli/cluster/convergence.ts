@@ -1,5 +1,6 @@
 // Whether all nodes serve the newest configuration, in one sentence.
 
+import { hostOf } from '../../base/node-name.ts'
 import { escapeControls } from '../../base/text.ts'
 import { findNodes, type ListedNode, withoutLeft } from '../../reports/node-lookup.ts'
 import { findUnable, type MemberPosition, type UnableNode } from '../../reports/node-reports.ts'
@@ -84,7 +85,7 @@ function stateOf({ status, lag, silentMs }: MemberPosition, isBeyondLog: boolean
 /** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
 export function shortNames(members: readonly Pick<MemberPosition, 'name'>[]): ReadonlyMap<string, string> {
   const names = members.map(({ name }) => name)
-  const ways = [(name: string) => name.split('_')[0] as string, shortNodeName].map((cut) => ({
+  const ways = [hostOf, shortNodeName].map((cut) => ({
     cut,
     groups: Map.groupBy(names, cut),
   }))
@@ -95,7 +96,7 @@ export function shortNames(members: readonly Pick<MemberPosition, 'name'>[]): Re
 
 /** Leaves out the id. A data plane has no address in its name, so the start of its id stays. */
 export function shortNodeName(name: string): string {
-  return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.split('_').slice(0, 2).join('_')
+  return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.replace(/(_[^_]*)_[^_]*$/, '$1')
 }
 
 /** Like `findNodes`. A person may also type only the beginning of a host. */

@@ -3,6 +3,7 @@ import { type Rise, requestsMin, type Share, totalOf } from '../../admin/history
 import type { ResponseCounts, Variants } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
 import type { UndoReport } from '../../reports/undo.ts'
+import { shortNodeName } from '../cluster/convergence.ts'
 import type { Severity } from '../printer.ts'
 
 /** 1 is missing, since it says that nothing was changed. Without a code, that of the apply holds. */
@@ -51,7 +52,7 @@ export function watchingLine(routes: readonly TouchedRoute[], durationMs: number
 }
 
 export function watchLines(report: WatchReport, commands: UndoCommands): WatchLine[] {
-  const missing = report.unanswered.map((name) => name.split('_').slice(0, 2).join('_'))
+  const missing = report.unanswered.map(shortNodeName)
   const gaps: WatchLine[] =
     missing.length > 0 ? [['warn', `The figures lack ${missing.join(', ')}, which did not answer.`]] : []
   return [...gaps, ...outcomeLines(report, commands)]

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { findNames } from '../../../../src/cli/cluster/convergence.ts'
+import { findNames, shortNames } from '../../../../src/cli/cluster/convergence.ts'
 import { findNodes } from '../../../../src/reports/node-lookup.ts'
 
 const node = (host: string, address: string, id: string, status = 'alive') => ({
@@ -35,6 +35,14 @@ describe('the lookup of nodes', () => {
     it(`finds ${claim}`, () => {
       expect(findNodes(all, text)).to.deep.equal(expected)
     })
+
+  it('takes each short name that a list shows, also if the host has an underscore', () => {
+    const twins = [node('our_gw', '10.0.0.2:1', '2a'), node('our_gw', '10.0.0.2:2', '2b')]
+    const listed = [node('my_gw', '10.0.0.1:7946', '1a'), ...twins]
+    const names = [...shortNames(listed).values()]
+    expect(names).to.deep.equal(['my_gw', 'our_gw_10.0.0.2:1', 'our_gw_10.0.0.2:2'])
+    expect(names.flatMap((name) => findNodes(listed, name))).to.deep.equal(listed)
+  })
 
   it('finds an IPv6 address in any spelling, and takes no part of it for a port', () => {
     const meshed = node('gw6', '[fd00::1]:7946', '6a')
