@@ -1,6 +1,9 @@
 // Checks that a node's ports are free. Workers share ports with SO_REUSEPORT, so a second node could silently
 // take half of the connections. An exclusive bind detects that.
 
+import { execFile } from 'node:child_process'
+import type { ListenOptions } from 'node:net'
+import { promisify } from 'node:util'
 import { codeOf } from '../../base/errors.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
@@ -41,17 +44,30 @@ export async function requireFreePorts(listeners: ListenersBySetting): Promise<v
   if (taken.length > 0) throw new PortTaken(taken)
 }
 
-/** @throws {PortTaken} with the ports that this process has no right to open, whether in use or not */
+/** @throws {PortTaken} with the ports that a new process has no right to open, whether in use or not */
 export async function requirePermittedPorts(listeners: ListenersBySetting): Promise<void> {
-  const forbidden = (await findTaken(listeners)).filter(({ code }) => code === 'EACCES')
+  const forbidden = await findTaken(listeners, requirePermitted)
   if (forbidden.length > 0) throw new PortTaken(forbidden)
 }
 
-async function findTaken(listeners: ListenersBySetting): Promise<TakenPort[]> {
+/** A right from `setcap` is lost with a change of the user, but each new process of Node has it again. */
+async function requirePermitted(options: ListenOptions): Promise<void> {
+  const error = await tryPort(options).catch((thrown) => thrown)
+  if (codeOf(error) !== 'EACCES') return
+  const script = `net.createServer().on('error', (error) => console.log(error.code))
+    .listen(${JSON.stringify(options)}, () => process.exit())`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--eval', script])
+  if (stdout.trim() === 'EACCES') throw error
+}
+
+async function findTaken(
+  listeners: ListenersBySetting,
+  attempt: (options: ListenOptions) => Promise<unknown> = tryPort,
+): Promise<TakenPort[]> {
   const taken: TakenPort[] = []
   for (const [setting, value] of Object.entries(listeners)) {
     for (const address of [value].flat()) {
-      await tryPort({ ...bindOptions(address), exclusive: true }).catch((error) => {
+      await attempt({ ...bindOptions(address), exclusive: true }).catch((error) => {
         taken.push({ setting, address: formatAddress(address), code: codeOf(error) ?? 'unknown' })
       })
     }

@@ -16,6 +16,7 @@ describe("root beside another user's node", () => {
   const resources = new AsyncDisposableStack()
   let node: NodeProcess
   let workingDir: string
+  let runtime: string
   let troop: (command: string) => Promise<string>
 
   before(async function () {
@@ -27,7 +28,7 @@ describe("root beside another user's node", () => {
     )
     await chmod(dir, 0o755)
     const [program = ''] = Object.values(await bundleProgram(dir))
-    const runtime = join(dir, 'node')
+    runtime = join(dir, 'node')
     await copyFile(process.execPath, runtime)
     const database = resources.adopt(await testDatabase(), (made) => made.drop())
     const through = [setpriv, `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups']
@@ -81,6 +82,15 @@ describe("root beside another user's node", () => {
     expect(output)
       .to.match(/Not restarted: .*ports below 1024/)
       .and.not.include('Stopped')
+  })
+
+  it('restarts a node whose program has the right to open low ports', async function () {
+    await promisify(execFile)(requireProgram(this, 'setcap'), ['cap_net_bind_service=+ep', runtime])
+    // The address is this process's own, since the system hands out no free port below 1024.
+    await node.configure({ proxy_listen: `127.80.${(process.pid >> 8) % 256}.${process.pid % 256}:981` })
+    const output = await troop('restart').catch(({ stdout, stderr }) => stdout + stderr)
+    await node.configure({})
+    expect(output).to.include('[OK] Started')
   })
 
   it("warns before it starts a node of its own in that user's directory", async () => {
