@@ -18,6 +18,8 @@ export interface SignInConf {
   /** The path of the claim, such as `realm_access`, `roles`. */
   readonly groupsClaim: readonly string[]
   readonly roles: readonly (readonly [groupOrAddress: string, role: Role])[]
+  /** Set if Kong's groups, such as `default:admin`, give no role. */
+  readonly onlyMappedRoles?: true
 }
 
 const members = [
@@ -29,6 +31,7 @@ const members = [
   'admin_claim',
   'authenticated_groups_claim',
   'roles',
+  'only_mapped_roles',
 ] as const
 
 type Member = (typeof members)[number]
@@ -50,6 +53,7 @@ export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason:
     adminClaim: reader.text('admin_claim', 'email'),
     groupsClaim: reader.texts('authenticated_groups_claim', ['groups']),
     roles: reader.roles(),
+    ...(reader.flag('only_mapped_roles') && { onlyMappedRoles: true }),
   }
   const reasons = [...unknownMembers(given), ...reader.faults.values()]
   return reasons.length > 0 ? { reason: reasons.join('; '), remedy } : { value }
@@ -100,6 +104,12 @@ class MemberReader {
     const [text = '', ...others] = this.texts(name, usual === undefined ? undefined : [usual])
     if (others.length > 0) this.#fail(name, 'takes one value')
     return text
+  }
+
+  flag(name: Member): boolean {
+    const text = name in this.#given ? String(this.#given[name]) : 'false'
+    if (!['true', 'false'].includes(text)) this.#fail(name, 'must be true or false')
+    return text === 'true'
   }
 
   url(name: Member): string {

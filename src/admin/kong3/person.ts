@@ -8,6 +8,8 @@ export interface ClaimRules {
   /** The path of the claim with the groups. */
   readonly groupsClaim: readonly string[]
   readonly roles: readonly (readonly [groupOrAddress: string, role: Role])[]
+  /** True if Kong's groups give no role. */
+  readonly onlyMappedRoles?: boolean | undefined
 }
 
 export interface Person {
@@ -50,7 +52,7 @@ export function groupsOf(claims: JsonObject, { groupsClaim }: ClaimRules): strin
 /** A name with `@` is an address and never a group, unless it begins with a slash. */
 function rolesOf(claims: JsonObject, rules: ClaimRules): Role[] {
   const [groups, address] = [groupsOf(claims, rules), verifiedAddressOf(claims)]
-  const held = [...kongGroups, ...rules.roles].filter(([name]) =>
+  const held = [...(rules.onlyMappedRoles ? [] : kongGroups), ...rules.roles].filter(([name]) =>
     /^(?!\/).*@/.test(name) ? inLowerCase(name) === address : groups.includes(withoutRoot(name)),
   )
   return roleNames.filter((role) => held.some(([, given]) => given === role))
@@ -89,6 +91,9 @@ function missingName({ email, email_verified: flag }: JsonObject, claim: string)
 
 /** Other programs write a path with dots. Here a dot is a part of a name, as in the URLs that Auth0 wants. */
 function missingGroups(claims: JsonObject, { groupsClaim }: ClaimRules): string {
+  // OpenID Connect Core, 5.6.2.
+  if (claimAt(claims, ['_claim_names', ...groupsClaim.slice(0, 1)]) !== undefined)
+    return 'the issuer has sent only a reference to the groups, as Entra ID does above 200. Have it send only the groups that are assigned to the application'
   const steps = groupsClaim.flatMap((step) => step.split('.'))
   return steps.length > groupsClaim.length && claimAt(claims, steps) !== undefined
     ? `write authenticated_groups_claim as the list ${JSON.stringify(steps)}, without dots`

@@ -83,7 +83,9 @@ function accessOf(config: Config): Record<string, unknown> {
 
 function membersOf(conf: SignInConf): unknown[] {
   const { issuer, clientId, clientSecret, scopes, adminClaim, groupsClaim, roles } = conf
-  return [issuer, clientId, clientSecret, asSet(scopes), adminClaim, groupsClaim, asSet(roles.map(String))]
+  // Without the flag, the result must equal that of 0.5.0.
+  const rules = [...roles.map(String), ...(conf.onlyMappedRoles ? ['only mapped'] : [])]
+  return [issuer, clientId, clientSecret, asSet(scopes), adminClaim, groupsClaim, asSet(rules)]
 }
 
 function asSet(texts: readonly string[]): string[] {

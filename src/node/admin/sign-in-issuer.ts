@@ -29,9 +29,9 @@ export class SignInIssuer {
   }
 
   optionsOf(conf: SignInConf): SignInOptions {
-    const { redirectUri, adminClaim, groupsClaim, roles } = conf
+    const { redirectUri, adminClaim, groupsClaim, roles, onlyMappedRoles } = conf
     return {
-      rules: { adminClaim, groupsClaim, roles },
+      rules: { adminClaim, groupsClaim, roles, onlyMappedRoles },
       begin: (attempt) => this.#ask(conf, (client) => client.signInUrl(attempt, redirectUri)),
       redeem: (attempt, search) =>
         this.#ask(conf, async (client, issuers) =>

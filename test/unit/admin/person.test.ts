@@ -40,6 +40,17 @@ describe('the person behind the claims of a sign-in', () => {
     })
   })
 
+  it("gets no role from Kong's groups if only the mapping counts", () => {
+    const groups = ['default:super-admin', 'platform']
+    expect(rolesOf({ groups }, { onlyMappedRoles: true })).to.deep.equal(['admin'])
+  })
+
+  it('is told if the issuer has put a reference in place of the groups', () => {
+    expect(decide({ _claim_names: { groups: 'src1' } }))
+      .to.have.property('refusal')
+      .that.includes('only a reference')
+  })
+
   it('takes a text for one group, whatever it contains', () => {
     expect(rolesOf({ groups: 'platform' })).to.deep.equal(['admin'])
     expect(rolesOf({ groups: 'friends of platform' })).to.deep.equal([])

@@ -41,6 +41,17 @@ describe('the settings of the sign-in to the Admin UI', () => {
           .join('\n'),
     )
 
+  it('let only the mapping count on request, and refuse a doubtful request', async () => {
+    const members = Object.entries(conf).map(([name, value]) => `  ${name}: ${value}\n`)
+    const file = `admin_gui_auth_conf:\n${members.join('')}  only_mapped_roles: true`
+    for (const { config } of [
+      await load(switchedOn, file),
+      await load(withConf({ only_mapped_roles: true })),
+    ])
+      expect(signInOf(config)).to.include({ onlyMappedRoles: true })
+    expect(await faultsOf(withConf({ only_mapped_roles: 'ture' }))).to.include('must be true or false')
+  })
+
   it('take a mapping with numbers as they were typed, fill in the defaults, and show no secret', async () => {
     const file = `admin_gui_auth_conf:
       issuer: ${conf.issuer}
