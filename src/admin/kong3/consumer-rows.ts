@@ -10,6 +10,7 @@ import type { Table } from '../../model/tables/define.ts'
 import { isMeantAsReference } from '../../model/tables/reference-text.ts'
 import type { Right } from '../../reports/users.ts'
 import { forbidden } from '../server/errors.ts'
+import { StandIns } from './stand-ins.ts'
 
 /** Tokens belong to consumers too, but plugins make them. */
 export function isCredential({ fields: { consumer }, isIssued }: Entity): boolean {
@@ -31,6 +32,11 @@ export function onlyConsumerRows(rows: StoreTransaction, model: GatewayModel): S
   const refuse = async (): Promise<never> => {
     throw forbidden('This write needs the role admin')
   }
+  const standIns = new StandIns(rows)
+  const checked = async (table: Table, row: Row): Promise<Row> => {
+    await standIns.refuse(table, row)
+    return withoutReferences(row)
+  }
   return {
     read: (table, where) => rows.read(table, where),
     list: (table, where, page) => rows.list(table, where, page),
@@ -38,12 +44,16 @@ export function onlyConsumerRows(rows: StoreTransaction, model: GatewayModel): S
     countUpTo: (table, rowsMax) => rows.countUpTo(table, rowsMax),
     count: (...tables) => rows.count(...tables),
     distinct: (table, column) => rows.distinct(table, column),
-    insert: async (table, row) => rows.insert(allowed(table), withoutReferences(row)),
+    insert: async (table, row) => rows.insert(allowed(table), await checked(table, row)),
     update: async (table, where, revise) =>
-      rows.update(allowed(table), where, async (current) => withoutReferences(await revise(current))),
+      rows.update(allowed(table), where, async (current) => {
+        await standIns.refuse(table, current)
+        return checked(table, await revise(current))
+      }),
     remove: async (table, where, agree) =>
       rows.remove(allowed(table), where, async (current) => {
         if (table === gatewayTables.consumers) await requireNoPlugins(rows, current)
+        await standIns.refuse(table, current)
         await agree?.(current)
       }),
     insertMany: refuse,

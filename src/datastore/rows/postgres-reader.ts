@@ -55,16 +55,20 @@ export class PostgresReader implements RowReader {
 
   listById(
     entity: Table,
-    { where = {}, containing = {}, tags, after, size }: IdPage,
+    { where = {}, containing = {}, withMember = {}, tags, after, size }: IdPage,
   ): Promise<readonly Row[]> {
     const isNext = after === null ? sql`true` : sql`entity.id > ${after}`
+    const members = Object.entries(withMember).map(([column, names]) => {
+      const values = names.map((name) => sql`${sql.ref(`entity.${column}`)} ->> ${sql.lit(name)}`)
+      return sql`coalesce(${sql.join(values)}) is not null`
+    })
     return this.#select(entity, (sealing) => {
       const parts = Object.entries(containing)
         .filter(([column]) => !sealing.isSealed(entity.name, column))
         .map(([column, part]) => sql`${sql.ref(`entity.${column}`)} @> ${JSON.stringify(part)}::jsonb`)
       return sql<Image>`
         select to_jsonb(entity) as image from ${sql.table(entity.name)} entity
-        where ${sql.join([matches(sealing, entity, where), ...parts, hasTags(tags), isNext], sql` and `)}
+        where ${sql.join([matches(sealing, entity, where), ...parts, ...members, hasTags(tags), isNext], sql` and `)}
         order by entity.id limit ${size}`
     })
   }

@@ -29,6 +29,8 @@ export interface IdPage {
   readonly where?: Filter
   /** By JSON column, a part of its value. This only saves reading: a store may return other rows too. */
   readonly containing?: Row
+  /** By JSON column, members of which one must be set. Like `containing`, but it sees sealed columns too. */
+  readonly withMember?: Readonly<Record<string, readonly string[]>>
   /** All or some of the tags that a row must have, in its column `tags`. */
   readonly tags?: { readonly every: readonly string[] } | { readonly some: readonly string[] } | undefined
   /** Last id of the previous page; null for the first. */
