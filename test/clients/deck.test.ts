@@ -233,6 +233,51 @@ describe('decK', () => {
       expect((await root('GET /history?size=1')).body.data[0].actor).equal('user:ci')
     })
 
+    it('dumps and compares several credentials of each kind with a token that can only read', async function () {
+      const debian = requireProgram(this, 'deck')
+      await using releases = new AsyncDisposableStack()
+      const own = releases.adopt(await NodeGroup.make(), (own) => own.remove())
+      const node = await own.start(withUsers)
+      const token = await addUser(node, 'reviews', 'read-only')
+      const [writer, reader] = [deck.at(node.gatewayAdmin, emergencyToken), deck.at(node.gatewayAdmin, token)]
+      const consumers = ['ann', 'bob'].map((username) => {
+        const two = (row: (name: string, secret: string) => JsonObject) =>
+          [1, 2].map((n) => row(username + n, `hush-${username}${n}`))
+        return {
+          username,
+          keyauth_credentials: two((_, key) => ({ key })),
+          basicauth_credentials: two((username, password) => ({ username, password })),
+          hmacauth_credentials: two((username, secret) => ({ username, secret })),
+          jwt_secrets: two((key, secret) => ({ key, secret, algorithm: 'HS256' })),
+          oauth2_credentials: two((name, client_secret) => ({
+            name,
+            client_id: name,
+            client_secret,
+            redirect_uris: ['https://app.example.com/'],
+          })),
+          acls: two((group) => ({ group })),
+        }
+      })
+      await writer.sync(fileOf({ consumers }))
+      for (const subject_name of ['a.test', 'b.test'])
+        expect(
+          (await asking(node, emergencyToken)('POST /consumers/ann/mtls-auth', { subject_name })).status,
+        ).equal(201)
+
+      const dump = await reader.dump()
+      expect(dump).to.include('bob2').and.not.include('hush')
+      expect(await reader.diff(dump)).deep.equal([])
+      expect(JSON.stringify(await reader.diff(fileOf({ consumers })))).to.include('key-auth')
+      const access = ['--kong-addr', node.gatewayAdmin, '--headers', `Kong-Admin-Token:${token}`]
+      const file = join(node.dir, 'dump.yaml')
+      await runProgram(debian, 'dump', '--output-file', file, ...access)
+      await runProgram(debian, 'diff', '--non-zero-exit-code', '--state', file, ...access)
+
+      const [{ key }] = (await asking(node, token)('GET /key-auths')).body.data
+      const refusal = await asking(node, emergencyToken)('POST /consumers/ann/key-auth', { key })
+      expect(refusal.text).to.include('stands for a secret')
+    })
+
     it('syncs consumer groups with their members and plugins, and dumps a file that Troop reads', async () => {
       const plugins = [{ name: 'rate-limiting', config: { hour: 5 } }]
       const plans = (name: string) =>

@@ -4,6 +4,7 @@ import type { Filter, RowReader } from '../../datastore/rows/store.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { isHiddenField, maskRow } from '../../model/secrets/masked-row.ts'
+import { mask } from '../../model/tables/masks.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import { notBySecret } from '../server/rights.ts'
 import { EntityReader, type EntityScope, keyField, scopeOf } from './entity-reader.ts'
@@ -18,7 +19,7 @@ export class MaskingReader extends EntityReader {
 
   /** Masks first, so that the former names of a field repeat the mask. */
   override show(entity: Entity, row: Row): Row {
-    return super.show(entity, this.#isMasked(entity) ? maskRow(entity, row) : row)
+    return super.show(entity, this.#isMasked(entity) ? withOwnMask(entity, maskRow(entity, row)) : row)
   }
 
   /** A secret can be a UUID, so such a key counts as an id alone. */
@@ -30,6 +31,11 @@ export class MaskingReader extends EntityReader {
     if (!isUuid(id)) throw notBySecret(field)
     return { ...scopeOf(place), id }
   }
+}
+
+/** decK indexes API keys by their value, and stops at two equal ones. */
+function withOwnMask({ name }: Entity, masked: Row): Row {
+  return name === 'keyauth_credentials' ? { ...masked, key: `${mask}${masked.id}` } : masked
 }
 
 /** Returns the entity as a reader may search and sort it. */

@@ -8,7 +8,7 @@ import { Fault } from '../fault.ts'
 import { PathRegex } from '../regex/path-regex.ts'
 import { validateLinearRegex } from '../regex/regex.ts'
 import type { Format } from '../schema.ts'
-import { mask } from '../tables/masks.ts'
+import { isMask } from '../tables/masks.ts'
 import { isMeantAsReference } from '../tables/reference-text.ts'
 import { type Host, parseHost } from './host.ts'
 
@@ -122,7 +122,7 @@ export function literalSecret(value: Json): Fault | undefined {
 
 /** A tool may write back a row that it has read with masks. Such a secret is easy to guess. */
 export function unmaskedSecret(value: Json): Fault | undefined {
-  return value === mask ? new Fault('secret-mask') : undefined
+  return isMask(value) ? new Fault('secret-mask') : undefined
 }
 
 /** For a secret that takes references. Formats see only the values that are not one. */

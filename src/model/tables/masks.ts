@@ -5,6 +5,11 @@ import type { TableField, TableFields } from './define.ts'
 /** Independent of the length of the secret. */
 export const mask = '******'
 
+/** Returns true for the mask, also with the id of a row behind it. */
+export function isMask(value: Json | undefined): boolean {
+  return typeof value === 'string' && /^\*{6}(?:[\da-f-]{36})?$/.test(value)
+}
+
 /** Follows the name of a field that holds a secret. */
 export const takesNoMask = `cannot be ${mask}, which stands for a secret that is not shown: give the secret itself`
 

@@ -9,7 +9,7 @@ import type { Random } from '../../base/random.ts'
 import { coerce, toTable } from './coerce.ts'
 import type { Table, TableField, TableFields } from './define.ts'
 import { ValidationError, type ValidationIssues } from './errors.ts'
-import { mask, takesNoMask } from './masks.ts'
+import { isMask, takesNoMask } from './masks.ts'
 import { isMeantAsReference, takesNoReference } from './reference-text.ts'
 import { trimList, trimTexts } from './trimming.ts'
 import { notUuid } from './uuid.ts'
@@ -122,7 +122,7 @@ function reportNotAllowed(name: string, field: TableField, value: Json, scope: S
     report(scope, name, `"${text}" is not allowed. Allowed values are: ${allowed}`)
   }
   if (field.secret && isMeantAsReference(value)) report(scope, name, `${name} ${takesNoReference}`)
-  if (field.secret && value === mask) report(scope, name, `${name} ${takesNoMask}`)
+  if (field.secret && isMask(value)) report(scope, name, `${name} ${takesNoMask}`)
   if (field.whole && !Number.isInteger(value))
     report(scope, name, `${name} must be a whole number, got ${value}`)
   if (field.pattern && !new RegExp(field.pattern).test(String(value))) {
