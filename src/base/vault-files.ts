@@ -12,14 +12,14 @@ export interface VaultFiles {
   readonly texts: ReadonlyMap<string, string>
   /** The pairs that stay in use, by the `pairKey` of a certificate and a key that cannot serve together. */
   readonly formerPairs?: ReadonlyMap<string, PemPair>
-  /** Why paths have no text. A running node leaves this out, since it reports them as problems. */
+  /** Why paths have no text. */
   readonly faults?: ReadonlyMap<string, { readonly reason: string }>
 }
 
 export type PemPair = readonly [certificate: string, key: string]
 
 export type FileValue =
-  | { readonly value: string }
+  | { readonly value: string; readonly file: string }
   /** The cause is a clause, and repeats nothing of a file's text. */
   | { readonly value: undefined; readonly cause: string }
 
@@ -38,12 +38,14 @@ export function findFileValue(files: VaultFiles | undefined, reference: string, 
   if (start === undefined || segments.includes('..')) return lacking('the path leaves its folder')
   const path = [...start.split(sep), ...segments].filter((segment) => segment !== '' && segment !== '.')
   const text = files.texts.get(path.join('/'))
-  if (text !== undefined) return { value: text }
+  if (text !== undefined) return { value: text, file: path.join('/') }
   const [file, member = ''] = [path.slice(0, -1).join('/'), path.at(-1)]
   const json = files.texts.get(file)
   if (json === undefined) return lacking(whyNoFile(files, path.join('/')))
   const value = memberOf(json, member)
-  return value ? { value } : lacking(`${resolve(files.folder, file)} is no JSON with the text ${member}`)
+  return value
+    ? { value, file }
+    : lacking(`${resolve(files.folder, file)} is no JSON with the text ${member}`)
 }
 
 /** Returns the path from the vault's folder to `prefix`, or undefined if `prefix` lies outside. */

@@ -7,15 +7,24 @@ import type { Field, Fields } from '../schema.ts'
 /** Returns null for a reference without a value that the field allows. */
 type ReadReference = (reference: string, field: Field) => string | null
 
+const writtenForms = new WeakMap<object, JsonObject>()
+
 /**
  * Returns `record` with values in place of the references in fields that allow them; `record` itself if it
  * has none. Maps and lists lose references without a value.
  */
 export function withVaultValues(record: JsonObject, fields: Fields, read: ReadReference): JsonObject {
-  return mapValues(record, (value, name) => {
+  const filled = mapValues(record, (value, name) => {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined
     return field ? fill(field, value, read) : value
   })
+  if (filled !== record) writtenForms.set(filled, record)
+  return filled
+}
+
+/** Returns the record from which `withVaultValues` has made `filled`; undefined if it has no reference. */
+export function writtenFormOf(filled: object): JsonObject | undefined {
+  return writtenForms.get(filled)
 }
 
 function fill(field: Field, value: Json, read: ReadReference): Json {
@@ -47,6 +56,8 @@ export interface VaultValue {
   readonly value: string | undefined
   /** True if the reference names a file. */
   readonly isFile?: true
+  /** The path of the file that has the value, below the vault's folder. */
+  readonly file?: string
   /** A clause that says why there is no value, unless a variable or a vault is simply missing. */
   readonly cause?: string
 }

@@ -4,6 +4,7 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
+import { isObject } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { whyTlsRefuses } from '../../base/net/certificate.ts'
 import { type FolderReading, type PathFault, readVaultFolder } from '../../base/os/vault-folder.ts'
@@ -11,6 +12,7 @@ import { type PemPair, pairKey, pathBelow, type VaultFiles } from '../../base/va
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
 import { gatewayTables } from '../../model/stored.ts'
+import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 
@@ -19,6 +21,8 @@ export interface VaultWatcherOptions {
   readonly envPrefix: string | undefined
   readonly keyringKeys: () => readonly string[]
   readonly catalog: Pick<AgentCatalog, 'rows'>
+  /** Returns the plugins for routes. */
+  readonly plugins: () => readonly ShippedPlugin[]
   /** Called when `files` or `problems` have changed after the start. */
   readonly onChange: () => void
   readonly clock: Clock
@@ -51,8 +55,10 @@ export class VaultWatcher {
 
   get problems(): RowProblem[] {
     const { folder, texts } = this.#files
-    return [...(this.#reading?.faults ?? [])].map(([path, fault]) => {
+    return [...(this.#reading?.faults ?? [])].flatMap(([path, fault]) => {
       const isKept = fault.keepsFormer && texts.keys().some((file) => pathBelow(path, file) !== undefined)
+      // Perhaps nothing refers to the file. An entity that does has a problem of its own, with this reason.
+      if (fault.keepsFormer && !isKept && path !== '') return []
       const reason = `${join(folder, path)} ${fault.reason}${isKept ? '; its former content stays in use' : ''}`
       return { entity: 'settings', id: 'vault_fs_prefix', name: null, field: null, closes: false, reason }
     })
@@ -61,8 +67,7 @@ export class VaultWatcher {
   /** Resolves once the files have been read. */
   async start(): Promise<void> {
     this.#reading = await this.#read()
-    const { folder, realFolder, texts } = this.#reading
-    this.#files = { folder, realFolder, texts }
+    this.#files = this.#reading
     void this.#run()
   }
 
@@ -91,17 +96,35 @@ export class VaultWatcher {
     const keys = this.#options.keyringKeys().map((key) => key.replace(/=+$/, ''))
     const withKeys = [...reading.texts].filter(([, text]) => keys.some((key) => text.includes(key)))
     const paths = withKeys.map(([path]) => path)
-    return withFault(reading, paths, { reason: 'holds a key of the keyring', keepsFormer: false })
+    const fault = { reason: 'holds a key of the keyring', keepsFormer: false }
+    return this.#withoutRefused(withFault(reading, paths, fault))
+  }
+
+  /** A file keeps a value that a plugin accepts, rather than take one that the plugin would run without. */
+  #withoutRefused(reading: FolderReading): FolderReading {
+    const { catalog, plugins } = this.#options
+    const { texts } = this.#files
+    if (texts.entries().every(([path, text]) => (reading.texts.get(path) ?? text) === text)) return reading
+    const [before, after] = [this.#vaultsWith(this.#files), this.#vaultsWith(reading)]
+    const fields = new Map(plugins().map(({ name, schema }) => [name, schema?.fields.config?.fields]))
+    let usable = reading
+    for (const { name, config, enabled } of catalog.rows(gatewayTables.plugins)) {
+      if (enabled === false || !isObject(config)) continue
+      const lackingIn = (vaults: Vaults) => vaults.findLacking(config, fields.get(String(name)))
+      const refused = lackingIn(after).filter((reference) => !lackingIn(before).includes(reference))
+      const paths = refused.flatMap((reference) => after.read(reference).file ?? [])
+      const reason = `has a value that the plugin ${name} refuses`
+      if (paths.length > 0) usable = withFault(usable, paths, { reason, keepsFormer: true })
+    }
+    return usable
   }
 
   async #follow(first: FolderReading): Promise<void> {
     const reading = await this.#settle(first)
     if (this.#stopping.signal.aborted || isDeepStrictEqual(reading, this.#reading)) return
-    const { folder, realFolder } = reading
-    const next = { folder, realFolder, texts: withFormerTexts(reading, this.#files.texts) }
+    const next = { ...reading, texts: withFormerTexts(reading, this.#files.texts) }
     const changed = differingPaths(this.#files.texts, next.texts)
-    if (changed.length > 0 || realFolder !== this.#files.realFolder)
-      this.#files = { ...next, formerPairs: this.#findFormerPairs(next) }
+    this.#files = { ...next, formerPairs: this.#findFormerPairs(next) }
     this.#reading = reading
     this.#options.onChange()
     if (changed.length > 0) this.#options.logger.info('files of the vault read again', { files: changed })

@@ -119,7 +119,16 @@ function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Find
   // `troop explain`.
   const canRefuse = plugin.foresees === true || plugin.authenticates !== undefined
   const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults), canRefuse)
-  return fault ? [{ field: 'config', ...fault }] : []
+  const [lacking] = vaults?.findLacking(complete, plugin.schema?.fields.config?.fields) ?? []
+  if (!vaults || !lacking || vaults.findSealed(complete)) return fault ? [{ field: 'config', ...fault }] : []
+  if (!fault) return [{ field: 'config', closes: false, reason: describeLack(lacking, vaults) }]
+  const { cause } = vaults.read(lacking)
+  return [{ field: 'config', ...fault, ...(cause && { reason: `${fault.reason}; ${cause}` }) }]
+}
+
+function describeLack(reference: string, vaults: Vaults): string {
+  const { cause } = vaults.read(reference)
+  return `${reference} has no valid value on this node${cause ? `: ${cause}` : ''}`
 }
 
 const guessable = 'it is a placeholder that was not filled, and everybody who guesses it gets in'
@@ -143,11 +152,7 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
   const filled = vaults.fillCertificate(row)
   const missing = Object.keys(row).filter((field) => row[field] !== null && filled[field] === null)
   return [
-    ...missing.map((field) => {
-      const { cause } = vaults.read(String(row[field]))
-      const reason = `${row[field]} has no valid value on this node${cause ? `: ${cause}` : ''}`
-      return { field, closes: false, reason }
-    }),
+    ...missing.map((field) => ({ field, closes: false, reason: describeLack(String(row[field]), vaults) })),
     ...pairFields.flatMap((fields) =>
       fields.some((field) => missing.includes(field)) ? [] : checkPair(row, fields, vaults),
     ),

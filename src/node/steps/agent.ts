@@ -30,7 +30,7 @@ import { openCopyFolder } from '../host/copy-folder.ts'
 import { identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
-import { entitiesOf } from '../host/plugins.ts'
+import { entitiesOf, routePlugins } from '../host/plugins.ts'
 import { activityAnswers } from '../metrics/node-activity.ts'
 import { NodeWatches, tailMethod } from '../requests/node-watches.ts'
 import type { WithDatastore } from './datastore.ts'
@@ -147,6 +147,7 @@ async function watchVault(
     envPrefix,
     keyringKeys: () => setup.config.keyring_keys,
     catalog,
+    plugins: () => routePlugins(setup.plugins),
     onChange() {
       onChange()
       later.workers?.takeVaultFiles(watcher.files)

@@ -12,6 +12,7 @@ import { sharedSecret } from '../../../src/model/fields.ts'
 import { VaultWatcher } from '../../../src/node/agent/vault-watcher.ts'
 import { rowChecks } from '../../../src/node/problems/row-checks.ts'
 import { workerLogger } from '../../../src/node/workers/worker-logger.ts'
+import { gatewayPlugins } from '../../../src/plugins/shipped/plugins.ts'
 import { Vaults } from '../../../src/proxy/routing/plans/vaults.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 import {
@@ -26,6 +27,14 @@ import { until } from '../../support/wait.ts'
 
 describe('the vault fs', () => {
   const pair = { id: 'c', cert: '{vault://fs/tls.crt}', key: '{vault://fs/tls.key}' }
+  const headers = { Authorization: '{vault://fs/log-token}' }
+  const httpLog = {
+    id: 'p',
+    name: 'http-log',
+    protocols: ['http'],
+    config: { http_endpoint: 'http://logs.test', headers },
+  }
+  const stored: Record<string, Row[]> = { gateway_certificates: [pair], gateway_plugins: [httpLog] }
   const keyringKey = testKey('vault').text
   let dir: string
   let folder: string
@@ -58,7 +67,8 @@ describe('the vault fs', () => {
       folder,
       envPrefix: undefined,
       keyringKeys: () => [keyringKey],
-      catalog: { rows: ({ name }) => (name === 'gateway_certificates' ? [pair] : []) },
+      catalog: { rows: ({ name }) => stored[name] ?? [] },
+      plugins: () => gatewayPlugins,
       onChange: () => undefined,
       clock: Object.assign(Object.create(systemClock), { sleep }),
       logger: workerLogger(() => undefined, 'error'),
@@ -193,6 +203,31 @@ describe('the vault fs', () => {
     await rm(join(folder, 'a.json'))
     await poll()
     expect([read('fs/a.json/a'), problems()]).to.deep.equal([undefined, []])
+  })
+
+  it('keeps the value of a file whose new one a plugin refuses', async () => {
+    await write({ 'log-token': 'first\n' })
+    await start()
+    await write({ 'log-token': 'second\n\n', other: 'new' })
+    await poll()
+    expect([read('fs/log-token'), read('fs/other')]).to.deep.equal(['first', 'new'])
+    expect(problems()).to.deep.equal([
+      'secrets/log-token has a value that the plugin http-log refuses; its former content stays in use',
+    ])
+    await write({ 'log-token': 'second\n' })
+    await poll()
+    expect([read('fs/log-token'), problems()]).to.deep.equal(['second', []])
+  })
+
+  it('names a file that never had a value only with the entities that lack it', async () => {
+    await write({ 'ca.crt': '', 'log-token': '' })
+    await start()
+    const lack = '{vault://fs/log-token} has no valid value on this node'
+    expect(problems()).to.deep.equal([])
+    expect(findings('plugins', httpLog)).to.deep.equal([`${lack}: ${folder}/log-token is empty`])
+    await write({ 'log-token': 'token\n\n' })
+    await poll()
+    expect(findings('plugins', httpLog)).to.deep.equal([lack])
   })
 
   it('waits for a folder that does not exist yet, and forgets a deleted one', async () => {

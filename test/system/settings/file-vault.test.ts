@@ -6,10 +6,12 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
 import { expect } from 'chai'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
 import {
   certificate,
   certificateKey,
@@ -164,6 +166,38 @@ describe('a node with the vault fs', () => {
     await put({ 'tls.crt': rsaCertificate })
     await eventually(async () => expect(await inUse()).to.deep.equal([fingerprintOf(rsaCertificate)]))
     await eventually(async () => expect(await problems()).to.not.include('does not fit'))
+  })
+
+  it("sends a logger's waiting records with the new secret, and not with another logger's", async () => {
+    await using releases = new AsyncDisposableStack()
+    const receiver = releases.adopt(await new Upstream().start(), (started) => started.stop())
+    const received: string[] = []
+    receiver.answer = async (request, response) => {
+      const { authorization } = request.headers
+      received.push(`${authorization} ${JSON.parse(await readText(request)).request.uri}`)
+      response.writeHead(authorization === 'new' ? 200 : 401).end()
+    }
+    await put({ 'log-a': 'old', 'log-b': 'other' })
+    for (const name of ['log-a', 'log-b']) {
+      const headers = { Authorization: `{vault://fs/${name}}` }
+      const config = {
+        http_endpoint: receiver.url,
+        headers,
+        queue: { max_retry_delay: 0.1, max_retry_time: 600 },
+      }
+      await create('/routes', { name, paths: [`/${name}`] })
+      await create(`/routes/${name}/plugins`, { name: 'http-log', config })
+    }
+    const callUntil = (record: string, path: string) =>
+      eventually(async () => {
+        await Promise.all([1, 2, 3].map(() => node.call(path)))
+        expect(received).to.include(record)
+      })
+    await callUntil('old /log-a/early', '/log-a/early')
+    await callUntil('other /log-b', '/log-b')
+    await put({ 'log-a': 'new' })
+    await callUntil('new /log-a/early', '/log-a/late')
+    expect(received).to.not.include('new /log-b')
   })
 
   it('renews the configuration of a plugin, for its requests and for its job', async () => {

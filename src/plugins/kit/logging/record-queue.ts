@@ -111,7 +111,9 @@ export class PartlyRejected extends RejectedForGood {
 }
 
 export class RecordQueue {
-  readonly #sender: RecordSender
+  #sender: RecordSender
+  /** Replaced senders stay open until no send is in progress. */
+  readonly #replaced: RecordSender[] = []
   readonly #host: NodeHost
   readonly #dropped: FailureLog
   readonly #charsKept: number
@@ -136,14 +138,17 @@ export class RecordQueue {
   #closing: PromiseWithResolvers<void> | undefined
 
   constructor(sender: RecordSender, host: NodeHost) {
-    const { receiver, charsKept = charsKeptByDefault, policy } = sender
+    const { charsKept = charsKeptByDefault, policy } = sender
     this.#charsKept = charsKept
     this.#policy = policy
     this.#sender = sender
     this.#host = host
-    this.#dropped = new FailureLog(host, droppedSentence, (dropped) => ({ ...receiver, dropped }))
+    this.#dropped = new FailureLog(host, droppedSentence, (dropped) => ({
+      ...this.#sender.receiver,
+      dropped,
+    }))
     this.#waiting = new Throttle(host.clock, logIntervalMs, () => {
-      const fields = { ...receiver, waiting: this.#queued.length, error: this.#failure }
+      const fields = { ...this.#sender.receiver, waiting: this.#queued.length, error: this.#failure }
       if (this.#queued.length > 0) host.logger.warn('log records queued: receiver failed', fields)
     })
   }
@@ -160,6 +165,16 @@ export class RecordQueue {
     this.#dispatch()
   }
 
+  /** Sends waiting and later records with `sender`, whose policy must be the same. It needs no pause. */
+  replaceSender(sender: RecordSender): void {
+    this.#replaced.push(this.#sender)
+    this.#sender = sender
+    this.#pause?.cancel()
+    this.#pause = undefined
+    this.#endRetries()
+    this.#dispatch()
+  }
+
   /** Flushes the queue for up to `closeWithinMs`, then closes the transport. */
   async close(): Promise<void> {
     const { clock } = this.#host
@@ -168,12 +183,19 @@ export class RecordQueue {
     this.#pause = undefined
     this.#pauses = 0
     this.#retryUntil = clock.monotonic() + retryAtCloseMs
-    const late = clock.after(closeWithinMs, () => this.#sender.close())
+    const late = clock.after(closeWithinMs, () => {
+      this.#closeReplaced()
+      this.#sender.close()
+    })
     this.#dispatch()
     await this.#closing.promise
     late.cancel()
     this.#sender.close()
     this.#dropped.log()
+  }
+
+  #closeReplaced(): void {
+    while (this.#replaced.length > 0) this.#replaced.pop()?.close()
   }
 
   #enqueue(record: string): void {
@@ -198,6 +220,7 @@ export class RecordQueue {
   }
 
   #dispatch(): void {
+    if (this.#sending === 0) this.#closeReplaced()
     const concurrency = this.#isAccepting ? this.#sender.concurrency : 1
     while (!this.#pause && this.#sending < concurrency && this.#isBatchDue()) void this.#send(this.#take())
     if (this.#sending === 0 && this.#queued.length === 0) this.#closing?.resolve()

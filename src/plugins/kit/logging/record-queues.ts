@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { Json, JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { parseHost } from '../../../base/net/address.ts'
+import { writtenFormOf } from '../../../model/secrets/vault-values.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
@@ -42,7 +43,8 @@ const forgottenAfterMs = 60_000
 /**
  * Returns the phases of a plugin that sends the records of requests to a receiver.
  *
- * @param optionsOf  options of the sender; configurations with equal ones share a queue
+ * @param optionsOf  options of the sender; configurations with equal ones share a queue. With vault
+ *   references, equal configurations share one, and it sends with their newest values.
  * @param textsOf    what is sent for a record; default: its JSON
  */
 export function sendRecords<Config extends object, Options extends object>(
@@ -56,27 +58,39 @@ export function sendRecords<Config extends object, Options extends object>(
     times?: RequestTimes,
   ) => string | readonly string[] = (record) => JSON.stringify(record),
 ): Phases<Config, TypedRequest> {
-  const queues = new Map<string, RecordQueue>()
-  const keyOf = memoize((config: Config) => JSON.stringify(optionsOf(config)))
+  const queues = new Map<string, { readonly queue: RecordQueue; options: string }>()
+  const describe = memoize((config: Config) => {
+    const [options, written] = [JSON.stringify(optionsOf(config)), writtenFormOf(config)]
+    return { key: written ? JSON.stringify(written) : options, options }
+  })
+  const senderFor = (config: Config) => open({ ...optionsOf(config), clock: host.clock })
   const openFor = (config: Config) => {
-    for (const [key, queue] of queues) {
+    for (const [key, { queue }] of queues) {
       if (queue.idleMs < forgottenAfterMs) continue
       queues.delete(key)
       void queue.close()
     }
-    const queue = new RecordQueue(open({ ...optionsOf(config), clock: host.clock }), host)
-    queues.set(keyOf(config), queue)
-    return queue
+    const { key, options } = describe(config)
+    const opened = { queue: new RecordQueue(senderFor(config), host), options }
+    queues.set(key, opened)
+    return opened
+  }
+  const queueFor = (config: Config) => {
+    const { key, options } = describe(config)
+    const opened = queues.get(key) ?? openFor(config)
+    if (opened.options !== options) opened.queue.replaceSender(senderFor(config))
+    opened.options = options
+    return opened.queue
   }
   return {
     log(record, config, request, times) {
-      const queue = queues.get(keyOf(config)) ?? openFor(config)
+      const queue = queueFor(config)
       const texts = textsOf(record, config, request, times)
       if (typeof texts === 'string') queue.append(texts)
       else queue.append(...texts)
     },
     async stop() {
-      await Promise.all([...queues.values()].map((queue) => queue.close()))
+      await Promise.all([...queues.values()].map(({ queue }) => queue.close()))
     },
   }
 }

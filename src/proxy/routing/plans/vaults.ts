@@ -95,6 +95,17 @@ export class Vaults extends GroupedRows {
     return this.#current(record) ?? this.#keep(record, this.#withValues(record, fields, owner))
   }
 
+  /** Returns the references in `record` that have no value, or one that their field refuses. */
+  findLacking(record: JsonObject, fields: Fields = {}): string[] {
+    const lacking: string[] = []
+    withVaultValues(record, fields, (reference, field) => {
+      const { value } = this.read(reference)
+      if (value === undefined || checkConstraints(field, value)) lacking.push(reference)
+      return reference
+    })
+    return lacking
+  }
+
   /** Returns what a reference stands for on this node. */
   read(reference: string): VaultValue {
     if (this.findSealed({ reference })) return { variable: undefined, value: undefined }
