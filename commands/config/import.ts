@@ -28,9 +28,15 @@ export class ConfigImport extends TroopCommand {
     )
     const loaded = await this.loadConfiguration(flags.config)
     const { withSchema } = await import('../../src/cli/schema.ts')
+    const { exportedKeyOf } = await import('../../src/node/host/copy-export.ts')
+    const keyId = exportedKeyOf(request.files[0]?.text ?? '')
     const { report } = await withSchema(loaded, async (schema) => {
       this.printer.line('info', `Importing into ${schema.description}`)
-      await schema.migrate((line) => this.printer.step(line))
+      const { keyring, sealing } = schema.database
+      await schema.migrate((line) => this.printer.step(line), keyring.find(keyId)?.id)
+      const active = keyId && (await sealing.read()).activation.key_id
+      if (active !== keyId)
+        this.printer.line('warn', `The copy had the key ${keyId}, but this database has ${active ?? 'none'}`)
       await schema.foundCluster()
       return (await schema.configuration()).import(request, 'troop config import', flags.force)
     })

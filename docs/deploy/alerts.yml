@@ -33,6 +33,8 @@ groups:
   - { alert: NameServersFail, for: 5m, expr: 'rate(troop_dns_lookups_failed_total[2m]) > 0 or rate(troop_dns_stale_answers_total[2m]) > 0' }
   # The node refuses requests because of a stored entity: troop status names it.
   - { alert: RowsClosed, expr: 'troop_closed_rows > 0' }
+  # Secrets are stored in clear: somebody has switched the keyring off, or restored a dump from before it.
+  - { alert: KeyringInactive, expr: 'troop_keyring_inactive == 1' }
   # limit-conn keeps refusing requests: the service is slow, or its limit is too low.
   - { alert: PlacesShort, for: 5m, expr: 'sum without (reason) (rate(troop_limit_conn_refused_total[5m])) > 0' }
   # The node is cut off from another node, and limit-conn allows only its share: troop cluster reachability names the link.

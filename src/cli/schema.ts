@@ -31,8 +31,11 @@ export interface Schema {
    * @throws {DatastoreUnusable} if the datastore is sealed with a key that the settings lack
    */
   requireKey(): Promise<void>
-  /** @param report  called with a line for each step */
-  migrate(report: (line: string) => void): Promise<void>
+  /**
+   * @param report  called with a line for each step
+   * @param importedKeyId  see `prepareKeyring`
+   */
+  migrate(report: (line: string) => void, importedKeyId?: string): Promise<void>
   /** See `importIfDue`. */
   importIfDue(report: (line: string) => void): Promise<unknown>
   /** Says how to bring Kong's configuration over, unless the first start will do that. */
@@ -68,9 +71,9 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
       database,
       list: () => listMigrations(database.primary, migrationModules(plugins)),
       requireKey,
-      migrate: async (report) => {
+      migrate: async (report, importedKeyId) => {
         await requireKey()
-        await migrateDatastore(database, plugins, services, report)
+        await migrateDatastore(database, plugins, services, report, undefined, importedKeyId)
       },
       importIfDue: (report) => importIfDue(database, config, { plugins, services, report }),
       reportKongTables: async (report) => {

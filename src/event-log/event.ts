@@ -55,6 +55,14 @@ export function isReset({ body }: LogEvent): boolean {
   return body.includes('"reset"') && (JSON.parse(body) as RowChange).operation === 'reset'
 }
 
+/**
+ * Returns true for the reset of an activation of the keyring, which changes no opened row. Its images have
+ * the ids of the former and the new `key`. Those of 0.5.0 have no images, and pass for other resets.
+ */
+export function isActivation({ operation, new: image }: RowChange): boolean {
+  return operation === 'reset' && image?.key !== undefined
+}
+
 export function transactionsOf<Event extends Pick<LogEvent, 'first'>>(
   events: readonly Event[],
 ): readonly Event[][] {

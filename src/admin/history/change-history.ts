@@ -1,11 +1,12 @@
 // The history of the configuration: the author, the time and the fields of each change.
 
 import type { Position } from '../../base/stamp.ts'
+import { isActivation, type RowChange } from '../../event-log/event.ts'
 import { users } from '../../model/entities/users.ts'
 import type { Entity } from '../../model/schema.ts'
 import { tableOf } from '../../model/stored.ts'
 import { automaticActors } from '../../reports/cluster-activity.ts'
-import type { Moment } from '../../reports/configuration-change.ts'
+import type { Moment, ReportedChange } from '../../reports/configuration-change.ts'
 import type { HistoryEntry, HistoryPage } from '../../reports/history.ts'
 import { type ChangeSearch, type FoundChange, searchChanges } from './change-search.ts'
 import { PastUnknown } from './errors.ts'
@@ -24,6 +25,8 @@ export interface HistoryRequest extends Pick<ChangeSearch, 'size' | 'slice' | 'a
   readonly until: Moment | undefined
   /** Whether sessions, tokens, sign-ins and other writes of plugins and of the expiry count. */
   readonly showsAll: boolean
+  /** Whether the activations of the keyring count. Default: true. */
+  readonly showsActivations?: boolean
 }
 
 /** @throws {SubjectUnknown} {PastUnknown} {DatastoreAway} {DatastoreError} */
@@ -36,6 +39,7 @@ export async function readHistory(sources: HistorySources, request: HistoryReque
     : known.filter(({ isIssued }) => showsAll || !isIssued)
   const byTable = new Map(entities.map((entity) => [tableOf(entity).name, entity]))
   const { changes, until } = await searchChanges(sources.changeLog, {
+    showsActivations: true,
     ...request,
     ...(await rangeOf(sources, request)),
     tables: [...byTable.keys()],
@@ -69,11 +73,18 @@ async function toEntries(
   changes: readonly FoundChange[],
   byTable: ReadonlyMap<string, Entity>,
 ): Promise<HistoryEntry[]> {
-  const events = changes.flatMap(({ events }) => events)
+  const events = changes.flatMap(({ events }) => events).filter((event) => !isActivation(event))
   const steps = events.map((event) => ({ ...event, entity: byTable.get(event.entity) as Entity }))
   const reports = await reportSteps(sources, steps)
   return changes.map(({ position, first, atMs, actor, message, rows, events }) => {
     const at = new Date(atMs).toISOString()
-    return { position, first, at, actor, message, rows, changes: reports.splice(0, events.length) }
+    const told = events.some(isActivation) ? events.map(reportActivation) : reports.splice(0, events.length)
+    return { position, first, at, actor, message, rows, changes: told }
   })
+}
+
+function reportActivation({ old, new: next }: RowChange): ReportedChange {
+  const key = { old: old?.key ?? null, new: next?.key ?? null }
+  const fields = key.old === key.new ? {} : { key }
+  return { action: 'update', entity: 'keyring', id: 'keyring', name: null, label: 'keyring', fields }
 }

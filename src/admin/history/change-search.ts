@@ -15,6 +15,8 @@ export interface ChangeSearch {
   /** The matching events of each change that are returned. */
   readonly slice: { readonly skipped: number; readonly size: number }
   readonly tables: readonly string[]
+  /** Whether the activations of the keyring match, besides the events of `tables`. */
+  readonly showsActivations?: boolean
   /** An event must be about one of these rows, or about a row that belongs to one. */
   readonly ids: readonly string[] | undefined
   /**
@@ -212,6 +214,7 @@ function isWithin({ after, until }: Window, position = sql`position`): RawBuilde
 
 function conditionOf({
   tables,
+  showsActivations,
   rowId,
   actor,
   actors,
@@ -220,8 +223,10 @@ function conditionOf({
 }: ChangeSearch): RawBuilder<unknown> {
   const hasTags = (image: string) => sql`body::jsonb -> ${image} -> 'tags' @> ${JSON.stringify(tags)}::jsonb`
   const idOf = (image: string) => sql`body::jsonb -> ${image} ->> 'id'`
+  const isActivation = showsActivations ? sql`body::jsonb -> 'new' -> 'key' is not null` : sql`false`
   const conditions = [
-    sql`${member('entity')} = any(${tables}::text[])`,
+    sql`${member('entity')} = any(${[...tables, 'log']}::text[])`,
+    sql`case when ${member('entity')} = 'log' then ${isActivation} else true end`,
     sql`${member('actor')} <> all(${hiddenActors}::text[])`,
     ...(rowId === undefined ? [] : [sql`${rowId} in (${idOf('old')}, ${idOf('new')})`]),
     ...(actor === undefined ? [] : [hasInActor(actor)]),

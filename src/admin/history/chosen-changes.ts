@@ -22,6 +22,7 @@ const everything: HistoryRequest = {
   size: 500,
   slice: { skipped: 0, size: 0 },
   showsAll: false,
+  showsActivations: false,
 }
 
 /** Returns the changes that a request names, or why there are none. */

@@ -28,6 +28,9 @@ const nodeFields: TableFields = {
   life: { type: 'number' },
 }
 
+/** An activation of the keyring has the public ids of its keys. */
+const logFields: TableFields = { key: { type: 'string' } }
+
 /** Rows of an unknown or hidden table show their id and the names of their columns. */
 const unknownFields: TableFields = { id: commonFields.id }
 
@@ -89,6 +92,7 @@ export class Redaction {
 
   /** Returns undefined for an unknown table, or a newer version of a known one. */
   #fieldsOf(name: string, schema: number, row: Row, isReader: boolean): TableFields | undefined {
+    if (name === 'log') return schema > 1 ? undefined : logFields
     if (name === nodesTable) return schema > 1 ? undefined : nodeFields
     const entity = this.#entities.get(name)
     if (!entity || schema > (entity.version ?? 1)) return undefined

@@ -2,14 +2,17 @@
 // all events from the copy's stamp to the reload, the copy applies them and all later ones, and answers
 // lookups. Otherwise it stays as it is, and answers nothing.
 //
-// An activation of the keyring is a reset, at which the copy stops. So no later secret reaches a copy that is
-// clear or has a former key.
+// From an activation of the keyring on, the copy takes no change, so that no later secret reaches a file that
+// is clear or has a former key. It still answers the lookups that no later change concerns.
 import { backoffMs } from '../../base/backoff.ts'
+import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import { findSealed } from '../../base/sealed-row.ts'
-import type { Stamp } from '../../base/stamp.ts'
-import { parseChange, type RowChange } from '../../event-log/event.ts'
+import type { Stamp, Stamped } from '../../base/stamp.ts'
+import { isActivation, parseChange, type RowChange } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
+import { cacheOperations } from '../apply.ts'
+import { cacheKey, keyPrefix, type Query } from '../keys.ts'
 import { findMissingEntity, loggedOf } from './copied-rows.ts'
 import { awayRetry, type ContentDeps, CopyContent } from './copy-content.ts'
 import type { CopyStorage, StoredCopy } from './copy-storage.ts'
@@ -28,6 +31,16 @@ interface Backlog {
   readonly changes: RowChange[]
 }
 
+/** The cache keys, and the whole lookups, that have changed between the copy's stamp and `stamp`. */
+interface Skipped {
+  readonly keys: Set<string>
+  readonly prefixes: Set<string>
+  readonly stamp: Stamp
+}
+
+/** They take some 10 MB. */
+const skippedKeysMax = 100_000
+
 /** Bounds the changes that wait in memory while the log is read. More are read from the log, too. */
 const backlogMax = 20_000
 
@@ -39,6 +52,7 @@ export class FormerCopy {
   #backlog: Backlog | undefined
   #opening: PromiseWithResolvers<void> | undefined = Promise.withResolvers()
   #exists = false
+  #skipped: Skipped | undefined
 
   /** @param prepared  resolves when the storage has no other writer */
   constructor(options: FormerCopyOptions, prepared: Promise<unknown>) {
@@ -59,7 +73,21 @@ export class FormerCopy {
 
   /** Defined while the copy has every change that the node has applied. */
   get current(): CopyContent | undefined {
-    return this.#backlog || this.#closing.signal.aborted ? undefined : this.#content
+    return this.#isFollowing && !this.#skipped ? this.#content : undefined
+  }
+
+  get #isFollowing(): boolean {
+    return !this.#backlog && !this.#closing.signal.aborted
+  }
+
+  /** Answers after an activation. Returns undefined if a change since then concerns the query. */
+  async findUnchanged(query: Query): Promise<Stamped<readonly Row[]> | undefined> {
+    if (!this.#skipped) return undefined
+    const found = await this.#content?.find(query)
+    const { keys, prefixes, stamp } = this.#skipped
+    const key = cacheKey(query.lookup, query.values)
+    const isChanged = keys.has(key) || prefixes.has(keyPrefix(key))
+    return found && this.#isFollowing && !isChanged ? { value: found.value, stamp } : undefined
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
@@ -110,11 +138,12 @@ export class FormerCopy {
   /** Applies one page of the log, or the backlog once the copy has reached it. */
   async #catchUp(content: CopyContent, { base, changes }: Backlog): Promise<void> {
     const { log, source, keyring } = this.#options
-    if (content.stamp.digest === base.digest) {
+    const { stamp } = this.#skipped ?? content
+    if (stamp.digest === base.digest) {
       this.#backlog = undefined
       return this.#follow(changes, source.applied())
     }
-    const page = await log.read(content.stamp)
+    const page = await log.read(stamp)
     const events = page.kind === 'events' ? page.events : []
     const end = events.findIndex(({ digest }) => digest === base.digest)
     const due = end < 0 ? events : events.slice(0, end + 1)
@@ -128,8 +157,24 @@ export class FormerCopy {
 
   #follow(changes: readonly RowChange[], stamp: Stamp): void {
     if (this.#closing.signal.aborted) return
-    if (this.#content?.staysCompleteAfter(changes)) this.#content.apply(changes, stamp)
-    else void this.close()
+    const others = changes.filter((change) => !isActivation(change))
+    if (!this.#content?.staysCompleteAfter(others)) void this.close()
+    else if (this.#skipped || others.length < changes.length) this.#skip(others, stamp)
+    else this.#content.apply(changes, stamp)
+  }
+
+  #skip(changes: readonly RowChange[], stamp: Stamp): void {
+    const { keys, prefixes } = this.#skipped ?? { keys: new Set<string>(), prefixes: new Set<string>() }
+    this.#skipped = { keys, prefixes, stamp }
+    for (const change of changes) {
+      const table = this.#content?.table(change.entity)?.entity
+      for (const operation of table ? cacheOperations(change, stamp.position, table) : []) {
+        if ('key' in operation) keys.add(operation.key)
+        else prefixes.add(keyPrefix(operation.prefix))
+      }
+    }
+    // An image that stays sealed does not tell its keys.
+    if (keys.size > skippedKeysMax || changes.some(({ old }) => old && findSealed(old))) void this.close()
   }
 
   #fail(error: unknown): void {

@@ -276,10 +276,10 @@ export class LocalCopy implements CatalogCopy {
     const { name } = query.entity
     if (!this.#holderOf(name)) await this.#former?.opening
     const holder = this.#holderOf(name)
-    const found = await holder?.find(query)
+    const found = await (holder ? holder.find(query) : this.#former?.findUnchanged(query))
     // The successor may have replaced the former copy during the read, or the reverse. Then the read is
     // repeated.
-    return found || !holder || holder === this.#holderOf(name) ? found : this.#find(query)
+    return found || holder === this.#holderOf(name) ? found : this.#find(query)
   }
 
   async #scanTable(entity: Table, take: TakeRows): Promise<void> {

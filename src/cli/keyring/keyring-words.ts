@@ -52,7 +52,7 @@ export function planLines({ rows }: KeyringReport, id: string | null): string[] 
   return [
     id === null ? `This stores ${subject} in clear.` : `This seals ${subject} with the key ${id}.`,
     'Requests are served meanwhile. Writes, new OAuth tokens and stored sessions wait, or get 503.',
-    'Earlier changes cannot be undone afterwards.',
+    'No undo takes the activation back. Earlier changes can still be undone, revocations too.',
     ...(id === null ? [] : ['A lost key is a lost configuration: keep a copy, apart from your backups.']),
   ]
 }

@@ -1,6 +1,6 @@
 // Switches the keyring on, to another key, or off. All three are one transaction that rewrites the sealed
 // columns, so a crash changes nothing. DESIGN.md has the invariants.
-import { type Kysely, sql } from 'kysely'
+import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Actor } from '../../base/actor.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { type Committed, Database, type DatabaseOptions } from '../postgres/database.ts'
@@ -37,12 +37,20 @@ type Trx = Kysely<Tables>
 /** Bounds each statement, and the wait for open writes, during which new writes wait too. */
 const statementLimitMs = 120_000
 
-/** The log is complete and has no entity, no node runs, and nobody has chosen a key or none. */
-const isNew = sql<boolean>`(exists (select from events where position = 0)
-  and not exists (select from datastore_keyring)
+/** The actor of activations that nobody has asked for. */
+const ownActor = 'keyring'
+
+/** The log is complete and has no entity, and nobody has chosen a key or none. */
+const isUntouched = sql<boolean>`(exists (select from events where position = 0)
+  and not exists (select from datastore_keyring join events on position = id
+    where body::jsonb ->> 'actor' is distinct from ${ownActor})
+  and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
+
+/** Besides, it has never had a key, and no node runs. */
+const isNew = sql<boolean>`(not exists (select from datastore_keyring)
   and not exists (select from nodes
     where status <> 'left' and last_seen >= clock_timestamp() - make_interval(secs => ttl_on_failure))
-  and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
+  and ${isUntouched})`
 
 /**
  * Returns the number of rows that it has looked at. With the active key, it seals the values that are clear.
@@ -57,33 +65,43 @@ export function activateKey(
 ): Promise<Committed<number>> {
   return withoutWriters(options, actor, async (trx, current, database) => {
     const tables = await findTables(trx, keyId === null ? [current.columns] : [current.columns, columns])
-    return rewrite(trx, database, { keyId, tables, rewritten: tables }, onProgress)
+    return rewrite(trx, database, { formerId: current.key_id, keyId, tables, rewritten: tables }, onProgress)
   })
 }
 
 /**
  * Follows the migrations. A new datastore takes the first key, so that no secret is ever stored in clear.
  * With an active key, the columns of a new plugin or version are sealed.
+ * @param importedId  the key that was active for the rows of an import. It takes the place of the first key,
+ *   which may be a retired one, also if a new node has been faster.
  * @throws as `activateKey`
  */
-export async function prepareKeyring(database: Database, columns: SealedColumns): Promise<void> {
-  const [first] = database.keyring.ids
+export async function prepareKeyring(
+  database: Database,
+  columns: SealedColumns,
+  importedId?: string,
+): Promise<void> {
+  const first = importedId ?? database.keyring.ids[0]
   if (first === undefined) return
   const keyToUse = async (db: Trx, { key_id, columns: sealed }: Activation) => {
-    if (key_id !== null) return lackingTables(sealed, columns).length > 0 ? key_id : undefined
-    return (await sql<{ isNew: boolean }>`select ${isNew} as "isNew"`.execute(db)).rows[0]?.isNew
-      ? first
-      : undefined
+    if (key_id === null) return (await holds(db, isNew)) ? first : undefined
+    if (importedId && importedId !== key_id && (await holds(db, isUntouched))) return importedId
+    return lackingTables(sealed, columns).length > 0 ? key_id : undefined
   }
   if ((await keyToUse(database.primary, (await database.sealing.read()).activation)) === undefined) return
-  await withoutWriters(database.options, 'keyring', async (trx, current, own) => {
+  await withoutWriters(database.options, ownActor, async (trx, current, own) => {
     // Another node may have been faster.
     const keyId = await keyToUse(trx, current)
     if (keyId === undefined) return
     const tables = await findTables(trx, [current.columns, columns])
     const lacking = lackingTables(current.columns, columns)
-    await rewrite(trx, own, { keyId, tables, rewritten: tables.filter(({ name }) => lacking.includes(name)) })
+    const rewritten = tables.filter(({ name }) => keyId !== current.key_id || lacking.includes(name))
+    await rewrite(trx, own, { formerId: current.key_id, keyId, tables, rewritten })
   })
+}
+
+async function holds(db: Trx, condition: RawBuilder<boolean>): Promise<boolean> {
+  return (await sql`select where ${condition}`.execute(db)).rows.length > 0
 }
 
 export interface KeyringState {
@@ -139,6 +157,7 @@ async function withoutWriters<T>(
 }
 
 interface Rewrite {
+  readonly formerId: string | null
   readonly keyId: string | null
   /** All tables with sealed columns. */
   readonly tables: readonly SealedTable[]
@@ -148,7 +167,7 @@ interface Rewrite {
 async function rewrite(
   trx: Trx,
   { keyring }: Database,
-  { keyId, tables, rewritten }: Rewrite,
+  { formerId, keyId, tables, rewritten }: Rewrite,
   onProgress: (progress: ActivationProgress) => void = () => {},
 ): Promise<number> {
   const columns = Object.fromEntries(keyId === null ? [] : tables.map(({ name, kinds }) => [name, kinds]))
@@ -163,8 +182,9 @@ async function rewrite(
       onProgress({ done, rows })
     }
   }
-  await sql`insert into datastore_keyring
-    values (append_event('log', 'reset', null, null, 1), ${keyId}, ${JSON.stringify(columns)}::jsonb)`.execute(
+  const image = (key: string | null) => sql`${JSON.stringify({ key })}::jsonb`
+  const event = sql`append_event('log', 'reset', ${image(formerId)}, ${image(keyId)}, 1)`
+  await sql`insert into datastore_keyring values (${event}, ${keyId}, ${JSON.stringify(columns)}::jsonb)`.execute(
     trx,
   )
   return done

@@ -179,8 +179,9 @@ export class Database {
     return this.#pool.logins
   }
 
+  /** For further connections. They have the active key, even if it has left the settings. */
   get options(): DatabaseOptions {
-    return this.#options
+    return { ...this.#options, keyringKeys: this.keyring.keys.map((key) => key.reveal()) }
   }
 
   /**
@@ -256,7 +257,6 @@ export class Database {
   }
 
   changeKeys(keyringKeys: readonly string[]): void {
-    this.#options = { ...this.#options, keyringKeys }
     this.keyring.replace(keyringKeys)
   }
 

@@ -54,10 +54,10 @@ export class Sealing {
 
   /**
    * Returns a row as it is to be stored.
-   * @throws {SealedInput} for a value that looks sealed, in any column, since no node could open it
+   * @throws {SealedInput} for a value that looks sealed, in any column and also without keys, since
+   *   exports and nodes would take it for a damaged one
    */
   seal(table: string, row: Row): Row {
-    if (this.#keyring.isEmpty) return row
     const sealed = findSealed(row)
     if (sealed) throw new SealedInput(sealed.column)
     return this.sealFilter(table, row)

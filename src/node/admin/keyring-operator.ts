@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import type { KeyringControl } from '../../admin/kong3/routes/keyring.ts'
-import type { Actor } from '../../base/actor.ts'
+import { type Actor, nameOfActor } from '../../base/actor.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -95,7 +95,9 @@ export class KeyringOperator implements KeyringControl {
       const { value: rows, ...committed } = await activateKey(request, (progress) => {
         this.#running &&= { key: keyId, ...progress }
       })
-      logger.info('key of the keyring activated', { keyId, rows, position: committed.stamp.position })
+      const fields = { keyId, rows, position: committed.stamp.position, actor: nameOfActor(actor) }
+      if (keyId === null) logger.warn('keyring switched off: secrets are stored in clear', fields)
+      else logger.info('key of the keyring activated', fields)
       return { rows, written: { ...committed, rows: [] } }
     } catch (error) {
       // After minutes, the caller may be gone.

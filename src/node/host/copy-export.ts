@@ -36,6 +36,9 @@ export interface CopyExport {
   readonly warnings: readonly string[]
 }
 
+/** It is a comment, since older versions refuse a file with an unknown member. */
+const keyComment = '# Active key of the keyring: '
+
 /** @throws {CopyUnusable} */
 export async function exportCopy(folder: string, { config, path }: LoadedConfig): Promise<CopyExport> {
   const snapshot = await readSnapshot(folder, systemClock, new Keyring(config.keyring_keys))
@@ -54,12 +57,19 @@ export async function exportCopy(folder: string, { config, path }: LoadedConfig)
   const stored = configuredRows(snapshot, entities)
   const file = exportGateway({ entities, stored, otherRows, tags: [], format: 'kong', isBackup: true })
   const summary = summarize(snapshot)
+  const { keyId } = snapshot.state
+  const keyLine = keyId === undefined ? '' : `${keyComment}${keyId}\n`
   return {
-    text: `# From a local copy: ${summary}\n${file}`,
+    text: `# From a local copy: ${summary}\n${keyLine}${file}`,
     summary,
     otherRows: countOtherRows(otherRows),
     warnings: [...findLag(snapshot), ...(await findGaps(snapshot, plugins))],
   }
+}
+
+/** Returns the id of the key that was active for the rows in a file of `exportCopy`. */
+export function exportedKeyOf(text: string): string | undefined {
+  return new RegExp(`^${keyComment}([0-9a-f]{16})`, 'm').exec(text)?.[1]
 }
 
 /**

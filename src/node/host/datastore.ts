@@ -149,6 +149,7 @@ export async function requireOwnVersion(database: Database, plugins: readonly Pl
  * Runs pending migrations, one node at a time and on one connection. Without any, it takes no lock.
  * Then the keyring seals the secrets of new tables.
  * @param report  called with a line for each module and each migration
+ * @param importedKeyId  see `prepareKeyring`
  * @throws {DatastoreUnusable} before any change, if the datastore is half restored or would not be ours
  */
 export async function migrateDatastore(
@@ -157,6 +158,7 @@ export async function migrateDatastore(
   services: SystemServices,
   report: (line: string) => void,
   signal?: AbortSignal,
+  importedKeyId?: string,
 ): Promise<void> {
   const { logger } = services
   const modules = migrationModules(plugins)
@@ -178,7 +180,7 @@ export async function migrateDatastore(
     if (await mayHavePending(database, modules))
       await runMigrations(database, modules, services, progress, signal)
   }
-  if (!database.keyring.isEmpty) await prepareKeyring(database, sealedColumnsOf(plugins))
+  if (!database.keyring.isEmpty) await prepareKeyring(database, sealedColumnsOf(plugins), importedKeyId)
 }
 
 /**

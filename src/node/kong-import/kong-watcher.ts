@@ -22,19 +22,25 @@ const intervalMs = 10_000
 /** A comparison reads all of Kong's entities. The pause after it is this many times as long, at least. */
 const pauseFactor = 50
 
+const unsealed =
+  "Kong's tables in this database have their secrets in clear, and so has each dump; drop them once you no longer need Kong"
+
 export class KongWatcher {
   readonly #deps: KongWatcherDeps
   readonly #stopping = new AbortController()
   #warning: string | undefined
   /** The result of `#readActivity` before the last comparison. */
   #compared: string | undefined
+  #hasKongTables = false
 
   constructor(deps: KongWatcherDeps) {
     this.#deps = deps
   }
 
   get problems(): readonly RowProblem[] {
-    return this.#warning === undefined ? [] : [datastoreProblem('kong-import', this.#warning)]
+    const problems = this.#warning === undefined ? [] : [datastoreProblem('kong-import', this.#warning)]
+    const isExposed = this.#hasKongTables && this.#deps.database.keyring.active
+    return isExposed ? [...problems, datastoreProblem('kong-secrets', unsealed)] : problems
   }
 
   /** Takes the result of the comparison at the node's start. */
@@ -59,15 +65,25 @@ export class KongWatcher {
     while (!signal.aborted) {
       let pauseMs = intervalMs
       try {
-        if (this.#warning === undefined && !(await heedsKong(database, config))) return
+        this.#hasKongTables = await this.#findKongTables()
+        const compares = this.#warning !== undefined || (await heedsKong(database, config))
+        if (!compares && !this.#hasKongTables) return
         const startMs = clock.monotonic()
-        await this.#compare()
+        if (compares) await this.#compare()
         pauseMs = Math.max(intervalMs, (clock.monotonic() - startMs) * pauseFactor)
       } catch (error) {
         logger.debug("Kong's tables could not be compared", { error })
       }
       await clock.sleep(pauseMs, signal)
     }
+  }
+
+  /** A session keeps its placement after the tables are dropped. */
+  async #findKongTables(): Promise<boolean> {
+    const { database } = this.#deps
+    const { avoided } = await database.placement()
+    const query = sql`select from pg_tables where schemaname = ${avoided} and tablename = 'plugins'`
+    return avoided !== undefined && (await query.execute(database.primary)).rows.length > 0
   }
 
   async #compare(): Promise<void> {

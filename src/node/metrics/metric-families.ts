@@ -299,6 +299,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Stored entities that this node cannot run. The requests that they concern are refused.',
         ({ closedRows }) => closedRows,
       ),
+      gauge(
+        'keyring_inactive',
+        '1 if the node has `keyring_keys` and none is active, so that secrets are stored in clear.',
+        ({ isKeyringInactive }) => Number(isKeyringInactive),
+      ),
       gauges(
         ['entity', 'id', 'field'],
         'certificate_expiry_timestamp_seconds',

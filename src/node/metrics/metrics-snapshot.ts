@@ -36,6 +36,7 @@ export interface MetricsSnapshot {
   readonly hasStreamListener: boolean
   /** Stored rows that this node can't run. */
   readonly closedRows: number
+  readonly isKeyringInactive: boolean
   readonly certificates: readonly CertificateEnd[]
   readonly jobFailures: readonly (JobFailure & { readonly plugin: string })[]
   /** Of the access logs and of file-log. */

@@ -4,6 +4,7 @@ import { getHeapStatistics, type HeapInfo } from 'node:v8'
 import type { Metric } from '@prometheus-io/client'
 import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
+import type { Keyring } from '../../base/keyring.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
@@ -31,6 +32,7 @@ export interface MetricsDeps {
   readonly upstreams: Pick<HealthMonitor, 'upstreams'>
   readonly targetLookups: MetricsSnapshot['targetLookups']
   readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
+  readonly keyring: Keyring
   readonly history: HistoryReach
   /** Undefined unless this node is a control plane. */
   readonly dataPlanes: DataPlaneList | undefined
@@ -101,6 +103,7 @@ export class Metrics {
       targets: [...upstreams.upstreams].flatMap(statesOf),
       hasStreamListener: workers.streamListeners.length > 0,
       closedRows: problems.problems.filter(({ closes }) => closes).length,
+      isKeyringInactive: !this.#deps.keyring.isEmpty && !this.#deps.keyring.active,
       certificates: problems.certificates.slice(0, certificatesMax),
       linkCertificateEndsAtMs: this.#deps.linkCertificate?.endsAtMs,
       jobFailures: this.#deps.jobFailures(),

@@ -61,16 +61,27 @@ export class KeyringProblems {
   }
 
   #keyProblems(): RowProblem[] {
-    const { keyring, isAway } = this.#deps
-    const { active, ids } = keyring
+    const { keyring } = this.#deps
     const subject = { entity: 'settings', id: 'keyring_keys', name: null, field: null, closes: false }
-    if (active && !ids.includes(active.id)) {
-      const reason = `the active key ${active.id} is missing; this node keeps it in memory, and could not start again without it`
-      return [{ ...subject, reason }]
-    }
-    if (active || ids.length === 0 || isAway()) return []
-    const reason = `no key is active, so secrets are stored in clear; run "troop keyring activate ${ids[0]}", or remove the keys`
-    return [{ ...subject, reason }]
+    const weak = keyring.ids
+      .filter((id) => isMadeUp(keyring.find(id)?.reveal() ?? ''))
+      .map(
+        (id) =>
+          `the key ${id} is not random, so it can be guessed; rotate to one of "troop keyring generate"`,
+      )
+    return [this.#findMisfit(), ...weak].flatMap((reason) => (reason ? { ...subject, reason } : []))
+  }
+
+  /** Says how the keys in the settings differ from the active one. */
+  #findMisfit(): string | undefined {
+    const { active, ids } = this.#deps.keyring
+    const [first] = ids
+    if (active && !ids.includes(active.id))
+      return `the active key ${active.id} is missing; this node keeps it in memory, and could not start again without it`
+    if (active?.id === first || this.#deps.isAway()) return undefined
+    return active
+      ? `the key ${active.id} is active, but a new datastore would take ${first}; put the newest key first, and activate it unless it is active`
+      : `no key is active, so secrets are stored in clear; run "troop keyring activate ${first}", or remove the keys`
   }
 
   #rowProblem({ table, row }: UnopenedRow): RowProblem {
@@ -120,4 +131,11 @@ export class KeyringProblems {
 function entityOf(table: string): string {
   const isOfApis = table === apiPlugin.name || Object.hasOwn(secretColumns, table)
   return isOfApis ? `api_${table}` : table.replace(/^gateway_/, '')
+}
+
+/** Finds repeated bytes, an encoded text, and words. Hardly one random key in a million looks like these. */
+function isMadeUp(key: string): boolean {
+  const bytes = Buffer.from(key, 'base64')
+  const isWords = [/[a-z]/g, /[A-Z]/g].some((letter) => (key.match(letter)?.length ?? 0) > 33)
+  return new Set(bytes).size < 20 || bytes.every((byte) => byte < 0x80) || isWords
 }

@@ -73,6 +73,7 @@ function createMetrics(node: WithProxy, dataPlanes: DataPlaneList | undefined): 
     targetLookups: node.resolver.counters,
     problems,
     logs,
+    keyring: datastore.keyring,
     history: node.historyReach,
     dataPlanes,
     linkCertificate: setup.config.role === 'data_plane' ? node.linkCertificates : undefined,

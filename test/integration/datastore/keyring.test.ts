@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
-import { activateKey, readKeyring } from '../../../src/datastore/keyring/keyring.ts'
+import { activateKey, prepareKeyring, readKeyring } from '../../../src/datastore/keyring/keyring.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { migrateUp } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
@@ -17,6 +17,7 @@ import { migrationModules } from '../../../src/node/host/datastore.ts'
 import { sealedColumnsOf } from '../../../src/node/host/sealed-columns.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
+import { openWithKeys } from '../../support/datastore/keyring-variants.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { testKey } from '../../support/node/keyring.ts'
@@ -137,6 +138,36 @@ describe('a store with a keyring', () => {
     expect((await test.query('select body from events where position = $1', [logged]))[0].body).to.contain(
       keys.name,
     )
+  })
+
+  it('replaces an active key that has left the settings @slow', async () => {
+    await activate(first.id)
+    database.keyring.assumeActive(first.id)
+    database.changeKeys([second.text])
+    await activate(second.id)
+    expect(await store.read(keys, { key: 'secret' })).to.include({ consumer })
+  })
+
+  it('refuses a text in the sealed form also without keys, since it would stop exports @slow', async () => {
+    database.changeKeys([])
+    const row = { username: '$troop$1$x' }
+    const written = store.write('test', (rows) => rows.insert(gatewayTables.consumers, row))
+    expect(await written.catch((error) => error)).to.include({ code: 'sealed-input' })
+  })
+
+  it("takes an import's key in place of the first, unless it has entities or a chosen key @slow", async () => {
+    await using releases = new AsyncDisposableStack()
+    const empty = releases.adopt(await testDatabase(), (made) => made.drop())
+    const fresh = releases.adopt(await openWithKeys(empty, [first.text, second.text]), (made) => made.stop())
+    const keyAfterImport = async (target: Database) => {
+      await prepareKeyring(target, sealedColumnsOf(kong08Plugins), second.id)
+      return (await readKeyring(target)).active
+    }
+    expect(await keyAfterImport(fresh)).to.equal(second.id)
+    await activateKey(fresh.options, { keyId: first.id, columns: {}, actor: 'mira' })
+    expect(await keyAfterImport(fresh)).to.equal(first.id)
+    await activateKey(database.options, { keyId: first.id, columns: {}, actor: 'keyring' })
+    expect(await keyAfterImport(database)).to.equal(first.id)
   })
 
   it('rotates the longest key that it has accepted @slow', async () => {

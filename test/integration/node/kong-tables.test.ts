@@ -11,8 +11,12 @@ import { resetDatabase } from '../../../src/datastore/postgres/migrate.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { reportKongTables } from '../../../src/node/kong-import/kong-tables.ts'
+import { KongWatcher } from '../../../src/node/kong-import/kong-watcher.ts'
+import type { Config } from '../../../src/settings/config.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { testKey } from '../../support/node/keyring.ts'
 import { plainDatabase } from '../../support/unguarded.ts'
+import { eventually } from '../../support/wait.ts'
 
 const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
 
@@ -92,6 +96,28 @@ describe("a database with Kong's tables", () => {
       expect(await snapshot('public')).to.deep.equal(before)
     })
   }
+
+  it('is a problem beside an active key, until the tables are dropped @slow', async () => {
+    await installKong('public')
+    await withDatabase(undefined, async (database) => {
+      const clock = Object.assign(Object.create(systemClock), { sleep: () => systemClock.sleep(10) })
+      const config = { kong_import: false } as Config
+      const watcher = new KongWatcher({
+        database,
+        config,
+        plugins: () => [],
+        services: { ...services, clock },
+      })
+      using _stopping = { [Symbol.dispose]: () => watcher.stop() }
+      const { id, text } = testKey('beside Kong')
+      database.changeKeys([text])
+      database.keyring.assumeActive(id)
+      watcher.start()
+      await eventually(async () => expect(JSON.stringify(watcher.problems)).to.include('in clear'))
+      await test.query('drop schema public cascade')
+      await eventually(async () => expect(watcher.problems).to.deep.equal([]))
+    })
+  })
 
   it('says how to bring the configuration over, until the gateway has an API or a route @slow', async () => {
     await installKong('public')

@@ -125,6 +125,8 @@ describe('an activation of the keyring', () => {
   it('switches off', async () => {
     expect((await activate('none')).active).to.equal(null)
     expect(await tablesWithSecrets()).to.have.length.above(10)
+    const event = (await ask('GET /cluster/events?since=0&operation=reset')).body.data.at(-1)
+    expect(event).to.deep.include({ old: { key: second.id }, new: {} })
     await group.database.query(
       `update gateway_keyauth_credentials set key = 'by-sql' where key = '${uuidKey}'`,
     )

@@ -99,7 +99,7 @@ describe('guides of the manual on a node with a settings file', () => {
       expect(reference).to.match(new RegExp(`\`${name.replace(/_bucket$/, '')}\\b`))
   })
 
-  // No undo reaches back across an activation of the keyring, and hybrid.md leaves a control plane. So
+  // No range of an undo may span an activation of the keyring, and hybrid.md leaves a control plane. So
   // these two come last.
   const last = ['keyring.md', 'hybrid.md']
 

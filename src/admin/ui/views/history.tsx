@@ -125,10 +125,10 @@ export function HistoryView() {
 
 /**
  * Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for
- * all.
+ * all. An activation of the keyring has images, and always shows.
  */
 function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
-  const isReset = (change: Change | undefined) => change?.event.operation === 'reset'
+  const isReset = (change: Change | undefined) => change?.event.operation === 'reset' && !change.event.new
   return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
 }
 

@@ -51,6 +51,7 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
   const { entity, operation, old, new: next, changed } = event
   const row = next ?? old ?? {}
   if (entity === 'nodes') return own(nodeName(String(row.name)), 'node', nodeVerb(event))
+  if (operation === 'reset' && next) return summarizeActivation(event)
   if (!(operation in verbs))
     return own(
       'The database',
@@ -64,6 +65,13 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
   const verb = verbs[operation] as string
   const detail = operation === 'update' ? fields.join(', ') || 'saved as it was' : verb
   return { subject, noun, detail, sentence: `${actorOf(event)} ${verb} ${subject}` }
+}
+
+function summarizeActivation(event: ShownEvent): ChangeSummary {
+  const key = event.new?.key
+  const act = key ? `activated the key ${key}` : 'switched the keyring off'
+  const detail = key ? `key ${key} activated` : 'switched off'
+  return { subject: 'The keyring', noun: 'keyring', detail, sentence: `${actorOf(event)} ${act}` }
 }
 
 function summarizeUser(event: ShownEvent): ChangeSummary {

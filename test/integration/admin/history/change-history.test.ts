@@ -99,8 +99,9 @@ describeWithKeyring('history of the configuration', (keys) => {
   })
 
   it('has one entry for each transaction, with its author, message and rows', async () => {
-    expect(await names('')).to.deep.equal(Object.keys(made).toReversed())
     const { data, until } = await history('')
+    if (keys.length > 0) expect(labels(data.pop()?.changes)).to.deep.equal(['update keyring'])
+    expect(data.map(({ position }) => position)).to.deep.equal(Object.keys(made).map(at).toReversed())
     expect(until).to.equal(null)
     expect(data.at(-1)).to.include({ actor: 'mira', message: 'go live', rows: 6, first: at('applied') - 5 })
     expect(data.at(-2)).to.include({ actor: 'tom', message: null, rows: 1 })

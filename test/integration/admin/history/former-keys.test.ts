@@ -55,6 +55,16 @@ describe('history across a rotation of the keyring @slow', () => {
     expect(JSON.parse(text), text).to.deep.include({ update: 1, errors: [] })
   })
 
+  it('has the activation with its author and both keys, and no migration', async () => {
+    const entries = async (query: string) => JSON.parse((await ask(`GET /history?${query}`)).text).data
+    const [entry] = await entries('actor=test')
+    expect(entry).to.include({ position: last - 1, actor: 'test', rows: 1 })
+    expect(entry.changes[0].fields).to.deep.equal({ key: { old: former.id, new: active.id } })
+    expect(await entries(`until=${created - 2}`)).to.have.length(1)
+    const { text } = await ask('POST /config/undo/plan', { since: created })
+    expect(JSON.parse(text).errors).to.deep.equal([])
+  })
+
   it('undoes nothing across the activation', async () => {
     const { text } = await ask('POST /config/undo', { position: changed, until: last })
     expect(text).to.contain('a change of the keyring')

@@ -267,9 +267,26 @@ describe('the local copy', () => {
 
       beforeEach(() => disk.file.addKey(text))
 
+      function commitActivation(): void {
+        const [event] = datastore.transaction(datastore.commit(create(credential, key(1))))
+        const change = { entity: 'log', operation: 'reset', old: { key: null }, new: { key: id } }
+        Object.assign(event ?? {}, { body: JSON.stringify(change) })
+      }
+
+      it('answers after an activation, but not for rows that have changed since', async () => {
+        commitActivation()
+        datastore.commit(remove(credential, key(2)))
+        commitAs(key(7), sealedKey(7, 'k7'))
+        const { find, write } = await fillingNode({ keyring })
+        await settle()
+        write(remove(credential, key(3)))
+        goAway()
+        expect(await Promise.all(['k1', 'k9'].map(find))).to.deep.equal([1, null])
+        for (const text of ['k2', 'k3', 'k7']) expect(await find(text), text).to.equal('unknown')
+      })
+
       it('takes no secret from behind an activation', async () => {
-        const [event] = datastore.transaction(datastore.commit(remove(credential, key(1))))
-        Object.assign(event ?? {}, { body: '{"entity":"log","operation":"reset","old":null,"new":null}' })
+        commitActivation()
         commitAs(key(7, 's3cret'), sealedKey(7, 's3cret'))
         const { write } = await fillingNode({ keyring })
         write(create(credential, key(8, 's3cret-2')))

@@ -34,6 +34,7 @@ const snapshot: MetricsSnapshot = {
   uptimeMs: 1500,
   targetLookups: new ProxyCounters(),
   closedRows: 0,
+  isKeyringInactive: false,
   assumesNoLag: false,
   history: { oldestAtMs: 5000, limit: null },
   jobFailures: [],
