@@ -278,7 +278,8 @@ export class Datastore {
   /** As `activateKey`, whose only event is a reset. */
   activate(keyring: Keyring, keyId: string | null, columns: SealedColumns): Committed {
     const sealing = new Sealing(keyring, { id: this.head.position + 1, key_id: keyId, columns })
-    return this.#append([{ entity: 'log', old: null, new: null }], 'keyring', this.head.tables, sealing)
+    const reset = { entity: 'log', old: { key: this.head.sealing.activation.key_id }, new: { key: keyId } }
+    return this.#append([reset], 'keyring', this.head.tables, sealing)
   }
 
   /** Writes columns that no event tells of. */
@@ -439,8 +440,9 @@ export function hasRoutes(tables: Tables): boolean {
   return ['apis', 'gateway_routes'].some((name) => tables.get(name)?.size)
 }
 
-function operationOf({ old, new: row }: RowChange): Operation {
-  if (old === null) return row === null ? 'reset' : 'create'
+function operationOf({ entity, old, new: row }: RowChange): Operation {
+  if (entity === 'log') return 'reset'
+  if (old === null) return 'create'
   return row === null ? 'delete' : 'update'
 }
 
