@@ -9,11 +9,18 @@ import { Printer } from './printer.ts'
 export async function loadForRunningNode(options: { path?: string | undefined } = {}): Promise<LoadedConfig> {
   const { faults, ...loaded } = await loadDespiteFaults(options)
   if (faults.length === 0) return loaded
-  if (faults.some(concernsWorkingDir) || !(await NodeClient.find(loaded.config.working_dir)))
+  const mayMeanOther =
+    faults.some(concernsWorkingDir) || (!loaded.origins.has('working_dir') && faults.some(namesFolder))
+  if (mayMeanOther || !(await NodeClient.find(loaded.config.working_dir)))
     throw new ConfigurationInvalid(faults)
   const printer = new Printer(process.stderr)
   for (const { cause, remedies } of describeFaults(faults)) printer.line('warn', cause, remedies)
   return loaded
+}
+
+/** Names such as `data_dir` are too far from `working_dir` to get it as their remedy. */
+function namesFolder({ property }: ConfigIssue): boolean {
+  return /dir|folder|home/i.test(property)
 }
 
 /** The default folder may belong to another node. The remedy for a misspelt setting has its right name. */

@@ -1,6 +1,9 @@
 // Mistakes of the first day, and the remedies that commands and responses name.
 import { execFile } from 'node:child_process'
+import { symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
+import { loadConfig } from '../../../src/settings/config.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -18,7 +21,7 @@ describe('common mistakes @slow', () => {
   after(() => group?.remove())
 
   function troop(line: string): Promise<string> {
-    const options = { cwd: node.dir, env: { ...process.env, INIT_CWD: node.dir } }
+    const options = { cwd: node.dir, env: { ...process.env, INIT_CWD: node.dir, HOME: node.dir } }
     return new Promise((resolve) =>
       execFile(process.execPath, [troopProgram, ...line.split(' ')], options, (error, stdout, stderr) =>
         resolve(`${stdout}${stderr}exit ${error?.code ?? 0}`),
@@ -53,6 +56,13 @@ describe('common mistakes @slow', () => {
     expect(status).to.equal(404)
     expect(body.message).to.include('admin_listen')
     expect((await node.ask('DELETE', '/consumers/bob')).body).to.deep.equal({ message: 'Not found' })
+  })
+
+  it('does not take the node in the default folder for one whose folder has a wrong setting name', async () => {
+    const { config } = await loadConfig({ path: 'troop.yml', cwd: node.dir, env: {} })
+    await symlink(config.working_dir, join(node.dir, '.troop'))
+    await writeFile(join(node.dir, 'other.yml'), 'data_dir: elsewhere')
+    expect(await troop('status -c other.yml')).to.match(/data_dir: unknown property.*exit 1$/s)
   })
 
   it('stops a node whose file has gained a mistake, unless the mistake may name another node', async () => {
