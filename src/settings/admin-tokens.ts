@@ -5,7 +5,7 @@ import { splitList } from '../base/list.ts'
 import type { ConfigIssue } from './errors.ts'
 import { parseListFile } from './list-file.ts'
 import { type SettingName, settings, type Values } from './settings.ts'
-import { isUnfilled } from './unfilled.ts'
+import { isEmptyToken, isUnfilled } from './unfilled.ts'
 
 const tokenSettings = ['admin_api_token', 'admin_api_tokens', 'admin_api_read_tokens'] as const
 
@@ -99,7 +99,8 @@ const mistakes: readonly (readonly [pattern: RegExp, reason: string])[] = [
 
 function findMistake(entry: string): string | undefined {
   if (isUnfilled(entry, 'token')) return 'it has a placeholder or a reference, and not the token itself'
-  return mistakes.find(([pattern]) => pattern.test(entry))?.[1]
+  const mistake = mistakes.find(([pattern]) => pattern.test(entry))?.[1]
+  return mistake ?? (isEmptyToken(entry) ? 'its token is empty' : undefined)
 }
 
 function doubtsAbout(entries: readonly string[]): string[] {

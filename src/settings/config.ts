@@ -111,7 +111,7 @@ export async function loadDespiteFaults(
   return {
     config,
     path,
-    faults: [...loaded.faults, ...blankFaults(loaded), ...contradictions(loaded)],
+    faults: [...loaded.faults, ...blankFaults(loaded, config), ...contradictions(loaded)],
     kongConfPath: loaded.kongConfPath,
     origins: loaded.origins,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
@@ -331,10 +331,11 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
  * An empty value is the usual way to leave a setting out. It is refused only if the default would open the
  * Admin API, or would make the node serve from another database.
  */
-function blankFaults(loaded: Loaded): ConfigIssue[] {
+function blankFaults(loaded: Loaded, config: Config): ConfigIssue[] {
   const { values, blanks, faults, namesDatabase } = loaded
   if (values.role === 'data_plane' || faults.length > 0) return []
-  const isOpen = !requiresToken(values) && !values.admin_api_insecure
+  const hasAdminApi = adminSettings.some((name) => config[name]?.length)
+  const isOpen = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
   const effectOf = (name: string) => {
     if (isOpen && isTokenSetting(name as SettingName)) return 'the Admin API would ask for no token'
     if (isEmbedded(loaded) && !namesDatabase && ['postgres.url', 'postgres.host'].includes(name))

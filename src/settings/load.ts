@@ -97,7 +97,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
       ...templates.warnings,
       ...doubtfulSecrets(merged.values),
     ],
-    blanks: written.flatMap(({ blanks = [] }) => blanks),
+    blanks: [ofKong, ...written].flatMap(({ blanks = [] }) => blanks),
     namesDatabase:
       around.own.some(({ name }) => name === 'database') ||
       (readsKong && variables.some(({ variable, text }) => variable === 'KONG_DATABASE' && text !== '')),

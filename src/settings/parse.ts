@@ -1,5 +1,6 @@
 // Finds the settings in a file or in the environment. Pure functions; value.ts parses the values.
 import type { Document, LineCounter, Pair, YAMLMap } from 'yaml'
+import { splitList } from '../base/list.ts'
 import { loadYaml } from '../base/packages.ts'
 import { nearest } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationUnparsable } from './errors.ts'
@@ -31,7 +32,7 @@ export function parseFile(text: string, path: string): ParsedSource {
   const error = document.errors[0]
   if (error) {
     const remedy = /^ *\t/m.test(text) ? ' Indent with blanks instead of tabs.' : ''
-    throw new ConfigurationUnparsable(path, `${error.message.split('\n')[0]}${remedy}`)
+    throw new ConfigurationUnparsable(path, `${withoutSource(error.message)}${remedy}`)
   }
   if (document.contents === null) {
     const reason = 'it sets nothing, so all defaults hold'
@@ -57,7 +58,8 @@ export function parseFile(text: string, path: string): ParsedSource {
       const name = settingsByProperty.get(property)
       const value = isAlias(pair.value) ? pair.value.resolve(document) : pair.value
       if (name !== undefined && isBlank(value)) blanks.push({ name, origin })
-      if (hasForeignTag(value)) {
+      const isWalked = name === undefined && isMap(value)
+      if (!isWalked && hasForeignTag(value)) {
         const refusal = { reason: 'has the tag of another tool', remedy: 'give the value itself' }
         if (name !== undefined) given.push({ name, raw: plain(value), origin, refusal })
         else faults.push({ property, place: origin, ...refusal })
@@ -74,6 +76,14 @@ export function parseFile(text: string, path: string): ParsedSource {
   return { given, blanks, faults: [...faults, ...repeated(given)], notices }
 }
 
+/** The parser's messages quote the file, and a secret that begins with `|`, `>` or `!` is a syntax error. */
+function withoutSource(message: string): string {
+  return message
+    .replace(/\n.*/s, '')
+    .replace(/(?<=\w): .*(?= at line \d)/, '')
+    .replace(/^The !\S* tag/, 'The tag')
+}
+
 function isKnownKey(key: string): boolean {
   return settingsList.some(([name]) => `.${name}.`.includes(`.${key}.`))
 }
@@ -82,21 +92,31 @@ function isKnownKey(key: string): boolean {
 function keepTemplatesAsText(document: Document, source: string): void {
   const { Scalar, visit } = loadYaml()
   visit(document, {
-    Map(_, { range, flow }) {
+    Map(_, { range, flow, anchor }) {
       const text = flow && range ? source.slice(range[0], range[1]) : ''
-      return /^\{(\{|vault:)/.test(text) ? new Scalar(text) : undefined
+      return /^\{(\{|vault:)/.test(text)
+        ? Object.assign(new Scalar(text), anchor ? { anchor } : {})
+        : undefined
     },
   })
 }
 
 /** `null` and `~` ask for the default on purpose. */
 function isBlank(node: unknown): boolean {
-  return !node || (loadYaml().isScalar(node) && node.source?.trim() === '')
+  return !node || (loadYaml().isScalar(node) && node.source !== undefined && isBlankText(node.source))
+}
+
+/** A template leaves only the commas of a list whose variables are not set. */
+function isBlankText(text: string): boolean {
+  return splitList(text).length === 0
 }
 
 /** Examples are Ansible's `!vault` and `!ENV ${TOKEN}`. */
 function hasForeignTag(node: unknown): boolean {
-  return loadYaml().isScalar(node) && node.tag?.startsWith('!') === true && Boolean(node.value)
+  const { isCollection, isPair, isScalar } = loadYaml()
+  if (isPair(node)) return hasForeignTag(node.value)
+  if (isCollection(node)) return node.tag?.startsWith('!') || node.items.some(hasForeignTag)
+  return isScalar(node) && node.tag?.startsWith('!') === true && Boolean(node.value)
 }
 
 /** YAML takes a word after `#` for a comment, after `&` for an anchor, and after `!` for a tag. */
@@ -136,7 +156,7 @@ export function parseEnvironment(env: Readonly<Record<string, string | undefined
   for (const [variable, text] of Object.entries(env)) {
     if (!variable.startsWith('TROOP_') || text === undefined || isServiceLink(variable, text)) continue
     const name = settingsByVariable.get(variable)
-    if (name !== undefined && unquoted(text, name).trim() === '') blanks.push({ name, origin: variable })
+    if (name !== undefined && isBlankText(unquoted(text, name))) blanks.push({ name, origin: variable })
     if (text === '') continue
     if (name !== undefined) given.push({ name, raw: unquoted(text, name), origin: variable })
     else if (!(variable in otherVariables)) faults.push(unknown(variable, 'environment', variables))

@@ -23,11 +23,16 @@ const kindsByForm: Partial<Record<Form, TextKind>> = {
 
 const placeholder = String.raw`(?:\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}|\$\([A-Z_]\w*\)|\$?\{\{[^{}]+\}\}|<no value>)`
 
+/** A random token has next to no chance of containing the start of a variable with so long a name. */
+const longVariable = String.raw`\$\{[A-Z][A-Z\d_]{4,}[:?}-]`
+const bareVariable = String.raw`\$[A-Z][A-Z\d]*(?:_[A-Z\d]+)+`
+
 /** These patterns add to `isPlaceholder`, which tests a whole text. Go's templates print `<no value>`. */
 const unfilledParts: Readonly<Record<TextKind, RegExp>> = {
   plain: RegExp(String.raw`${placeholder}|^\$[A-Z_][A-Z\d_]*(?:$|/)|\{vault:`),
-  password: /^<no value>$/,
-  token: RegExp(String.raw`(?:^|:)["']?(?:${placeholder}|\$[A-Z]+(?:_[A-Z]+)+)["']?$|\{vault:`),
+  // The settings of the sign-in have URLs beside their secret.
+  password: RegExp(`^<no value>$|^https?://.*${placeholder}`),
+  token: RegExp(String.raw`(?:^|:)["']?(?:${placeholder}|${bareVariable})["']?$|${longVariable}|\{vault:`),
   url: RegExp(String.raw`(?:^|[:/@=,])${placeholder}(?:$|[:/@?&,\s])|\{vault:`),
 }
 
@@ -44,6 +49,12 @@ export function isUnfilled(text: string, kind: TextKind): boolean {
   return isPlaceholder(bare) || bare.startsWith('{vault:') || unfilledParts[kind].test(bare)
 }
 
+/** envsubst turns `ci:${TOKEN}` into `ci:`, and `"${TOKEN}"` into `""`, if the variable is not set. */
+export function isEmptyToken(text: string): boolean {
+  const filler = 'x'
+  return text !== '' && parseAdminToken(text.replace(/["'\s]/g, '') + filler).secret === filler
+}
+
 /**
  * Returns the text, or the value to which it refers. A refusal quotes nothing of the text.
  * @param sources  undefined if references are refused
@@ -53,6 +64,11 @@ export function fillText(text: string, kind: TextKind, sources?: ReferenceSource
   const value = sources && isReference(secret) ? resolveReference(secret.trim(), sources) : secret
   if (typeof value !== 'string') return value
   const filled = name === undefined ? value : `${name}:${value}`
+  if (kind === 'token' && isEmptyToken(filled))
+    return {
+      reason: 'has an empty token',
+      remedy: 'set the variable that should fill it, or remove the entry',
+    }
   if (!isUnfilled(filled, kind)) return filled
   const reason = filled.includes('{vault:')
     ? 'has a reference to a vault, which is not resolved in this place'

@@ -7,7 +7,7 @@ import type { Environment } from '../references.ts'
 import { whyUnusedFromKong } from '../roles.ts'
 import type { Setting } from '../setting.ts'
 import { environmentName, type SettingName, settings } from '../settings.ts'
-import type { ParsedSource, RawSetting, Refusal } from '../source.ts'
+import type { BlankSetting, ParsedSource, RawSetting, Refusal } from '../source.ts'
 import { fillText, kindOf } from '../unfilled.ts'
 import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
@@ -83,7 +83,20 @@ export function translateVariables(variables: readonly KongVariable[], around: S
   }
   const latest = new Map(given.map((raw) => [raw.name, raw]))
   const isUsed = ({ name }: RawSetting) => !context.isOwn(name) && !whyUnusedFromKong(context.role, name)
-  return { given: [...latest.values()].filter(isUsed), faults, notices, warnings }
+  return {
+    given: [...latest.values()].filter(isUsed),
+    blanks: blanksAmong(variables),
+    faults,
+    notices,
+    warnings,
+  }
+}
+
+/** Kong takes an empty variable for a missing one, but has no embedded Postgres to fall back to. */
+function blanksAmong(variables: readonly KongVariable[]): BlankSetting[] {
+  return variables
+    .filter(({ variable, text }) => variable === 'KONG_PG_HOST' && text.trim() === '')
+    .map(({ origin }) => ({ name: 'postgres.host', origin }))
 }
 
 /** Without `kong_env`, says for each variable of Kong how to get its effect. */
@@ -152,12 +165,14 @@ function heldBy(name: SettingName): string {
   return setting.type === 'secret-file' ? setting.holds : name
 }
 
-function outcomeOf({ row, text, refusal }: Known, context: Context): Outcome {
+function outcomeOf({ name, row, text, refusal }: Known, context: Context): Outcome {
   const [first] = row.settings
   if (first && context.isOwn(first)) return { unused: `${first} is given too, and comes first` }
   const unused = first && whyUnusedFromKong(context.role, first)
   if (unused) return text === 'off' ? {} : { unused }
   const outcome = row.translate(text, context)
+  // In a directive, `${host}` is a variable of nginx, and filling it would not help.
+  if (name.startsWith('NGINX_') && row.kind === 'guard' && outcome.refusal) return outcome
   return refusal && !outcome.unused ? { refusal } : outcome
 }
 

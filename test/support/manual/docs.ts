@@ -97,9 +97,10 @@ Troop fills no templates in settings. The same rules hold for the file, for vari
 | A value has | Result |
 |---|---|
 | a placeholder such as \`\${TOKEN}\`, \`$(TOKEN)\`, \`{{ token }}\` or \`<no value>\`, or a tag such as \`!vault\` | It is refused. In a file of admin tokens, its line admits nobody. |
-| \`$\` or braces within a secret | It is the secret. A text such as \`$SECRET\` gets a warning, and \`$ADMIN_TOKEN\` is refused as a token. |
+| \`$\` or braces within a secret | It is the secret. A text such as \`$SECRET\` gets a warning, and \`$ADMIN_TOKEN\` and \`prod-\${TOKEN}\` are refused as tokens. |
 | a [reference](vaults.md) such as \`{vault://env/token}\` or \`ci:{vault://fs/token}\` | It is resolved in secret settings and in Kong's variables, at the start and at a reload. Elsewhere it is refused, also in \`keyring_keys\` and within files of secrets. |
-| nothing | The default holds. But an empty admin token is refused if no other is set, and so is an empty \`postgres.url\` or \`postgres.host\` that would lead to the embedded Postgres. |
+| nothing | The default holds. But an empty admin token is refused if an Admin API would then ask for none, and so is an empty \`postgres.url\`, \`postgres.host\` or \`KONG_PG_HOST\` that would lead to the embedded Postgres. |
+| a name or quotes without a token, such as \`ci:\` or \`""\` | It is refused. \`envsubst\` leaves such a text if its variable is not set. |
 
 Prefer the \`_file\` forms to references: entities can refer to the same values, and \`troop reload\` needs the same variables as the node.
 

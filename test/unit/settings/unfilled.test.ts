@@ -100,6 +100,70 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
       expect(await refusal(`admin_api_token: ${token}\n${database}`, unused)).to.include('accepted')
   })
 
+  it('refuses what envsubst leaves of a token whose variable is not set', async () => {
+    for (const rest of ['ci:', 'ann@example.com:', '""', 'ci:""', '"ci:"']) {
+      expect(await refusal(`admin_api_tokens: [${token}, '${rest}']`)).to.include('has an empty token')
+      expect(await refusal('', { TROOP_ADMIN_API_TOKEN: rest })).to.include('has an empty token')
+      await write('tokens', rest)
+      expect((await load('admin_api_tokens_file: tokens')).config.admin_api_tokens).to.be.empty
+    }
+    expect(await refusal("admin_api_token: 'ci:x7&Kq!9zR2m:'")).to.include('accepted')
+  })
+
+  it('takes a list of nothing but commas for an empty one', async () => {
+    expect(await refusal('admin_api_tokens: ", "')).to.include('would ask for no token')
+    expect(await refusal('', { TROOP_ADMIN_API_TOKENS: ',' })).to.include('would ask for no token')
+  })
+
+  it('refuses a token with nested or joined placeholders, or with digits in their names', async () => {
+    for (const text of ['${TOKEN:-${OTHER}}', 'prod-${CI_TOKEN}', 'ci:$K8S_TOKEN', '$CI_TOKEN_2'])
+      expect(await refusal(`admin_api_token: ${text}`)).to.include('placeholder that was not filled')
+  })
+
+  it('refuses a placeholder within a URL of the sign-in', async () => {
+    const text = "admin_gui_auth_conf: {issuer: 'https://idp.test/realms/${REALM}'}"
+    expect(await refusal(text)).to.include('placeholder that was not filled')
+  })
+
+  it('refuses a foreign tag on a list, and within a list or a mapping', async () => {
+    const texts = [
+      'admin_api_tokens: [!ENV CI_TOKEN]',
+      'admin_api_tokens: !ENV [CI_TOKEN, none]',
+      'admin_gui_auth_conf: {client_secret: !secret oidc}',
+    ]
+    for (const text of texts) expect(await refusal(text)).to.include('tag of another tool')
+  })
+
+  it('resolves the alias of a reference without quotes', async () => {
+    const text = 'admin_api_token: &same {vault://env/x}\npostgres: {password: *same}'
+    expect((await load(text, { X: token })).config['postgres.password']).to.equal(token)
+  })
+
+  it('takes no embedded Postgres for an empty KONG_PG_HOST, unless the database is off', async () => {
+    const env = { ...kong, KONG_PG_HOST: '' }
+    expect(await refusal('', env)).to.match(/embedded Postgres.*KONG_PG_HOST/)
+    expect(await refusal('', { ...env, KONG_DATABASE: 'off' })).to.include('accepted')
+    expect(await refusal('', { KONG_PG_HOST: '' })).to.include('accepted')
+  })
+
+  it('accepts an empty token on a node without an Admin API', async () => {
+    const env = { ...kong, KONG_ADMIN_LISTEN: 'off', TROOP_ADMIN_API_TOKEN: '' }
+    expect(await refusal('', env)).to.include('accepted')
+    expect(await refusal('admin_api_listen: 127.0.0.1:8001', env)).to.include('would ask for no token')
+  })
+
+  it('calls no variable of nginx a placeholder', async () => {
+    const env = { ...kong, KONG_NGINX_PROXY_SET: '$name ${host}' }
+    expect(await refusal('', env)).to.include('cannot run this directive')
+  })
+
+  it('quotes no secret that YAML takes for syntax', async () => {
+    for (const secret of ['|hush', '>hush', '!a!hush', '!hush!', '| hush', ']hush'])
+      expect(await refusal(`admin_api_token: ${secret}`))
+        .to.include('line 1')
+        .and.not.include('hush')
+  })
+
   it('names the remedy for common mistakes in the file', async () => {
     const meant = {
       pg_host: 'postgres.host',
