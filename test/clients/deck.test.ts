@@ -276,6 +276,8 @@ describe('decK', () => {
       const [{ key }] = (await asking(node, token)('GET /key-auths')).body.data
       const refusal = await asking(node, emergencyToken)('POST /consumers/ann/key-auth', { key })
       expect(refusal.text).to.include('stands for a secret')
+      // 0.5.0 knows only the plain mask, but refuses each key that contains this.
+      expect(key).to.include('{vault://')
     })
 
     it('syncs consumer groups with their members and plugins, and dumps a file that Troop reads', async () => {

@@ -4,7 +4,7 @@ import type { Filter, RowReader } from '../../datastore/rows/store.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { isHiddenField, maskRow } from '../../model/secrets/masked-row.ts'
-import { mask } from '../../model/tables/masks.ts'
+import { maskOfRow } from '../../model/tables/masks.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import { notBySecret } from '../server/rights.ts'
 import { EntityReader, type EntityScope, keyField, scopeOf } from './entity-reader.ts'
@@ -35,7 +35,7 @@ export class MaskingReader extends EntityReader {
 
 /** decK indexes API keys by their value, and stops at two equal ones. */
 function withOwnMask({ name }: Entity, masked: Row): Row {
-  return name === 'keyauth_credentials' ? { ...masked, key: `${mask}${masked.id}` } : masked
+  return name === 'keyauth_credentials' ? { ...masked, key: maskOfRow(String(masked.id)) } : masked
 }
 
 /** Returns the entity as a reader may search and sort it. */

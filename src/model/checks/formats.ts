@@ -117,7 +117,7 @@ export function isVaultReference(value: Json): boolean {
 
 /** For a secret that no vault can supply, because requests are looked up by it or its hash is stored. */
 export function literalSecret(value: Json): Fault | undefined {
-  return isMeantAsReference(value) ? new Fault('secret-reference') : unmaskedSecret(value)
+  return unmaskedSecret(value) ?? (isMeantAsReference(value) ? new Fault('secret-reference') : undefined)
 }
 
 /** A tool may write back a row that it has read with masks. Such a secret is easy to guess. */

@@ -5,9 +5,14 @@ import type { TableField, TableFields } from './define.ts'
 /** Independent of the length of the secret. */
 export const mask = '******'
 
-/** Returns true for the mask, also with the id of a row behind it. */
+/** Differs for each row. It contains a vault reference, so that 0.5.0 also refuses it as a secret. */
+export function maskOfRow(id: string): string {
+  return `${mask}{vault://${id}}`
+}
+
+/** Returns true for the mask, and for that of a row. */
 export function isMask(value: Json | undefined): boolean {
-  return typeof value === 'string' && /^\*{6}(?:[\da-f-]{36})?$/.test(value)
+  return typeof value === 'string' && /^\*{6}(?:\{vault:\/\/[\da-f-]{36}\})?$/.test(value)
 }
 
 /** Follows the name of a field that holds a secret. */

@@ -121,8 +121,8 @@ function reportNotAllowed(name: string, field: TableField, value: Json, scope: S
     const allowed = field.enum?.map((word) => `"${word}"`).join(', ')
     report(scope, name, `"${text}" is not allowed. Allowed values are: ${allowed}`)
   }
-  if (field.secret && isMeantAsReference(value)) report(scope, name, `${name} ${takesNoReference}`)
   if (field.secret && isMask(value)) report(scope, name, `${name} ${takesNoMask}`)
+  else if (field.secret && isMeantAsReference(value)) report(scope, name, `${name} ${takesNoReference}`)
   if (field.whole && !Number.isInteger(value))
     report(scope, name, `${name} must be a whole number, got ${value}`)
   if (field.pattern && !new RegExp(field.pattern).test(String(value))) {
