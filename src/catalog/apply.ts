@@ -63,12 +63,13 @@ function revised(value: CachedValue | null, change: Exclude<ValueChange, { kind:
 }
 
 /**
- * Handles row images of a newer schema. If they lack a column of the key, any entry of the prefix may have
- * changed.
+ * Handles row images of a newer schema. If they lack a column of the key, or the row is in all lists, any
+ * entry of the prefix may have changed.
  */
 function dropUnreadable(change: RowChange, position: Position, lookup: Lookup): CacheOperation[] {
   const images = [change.old, change.new].filter((row) => row !== null)
-  if (images.some((row) => lookup.by.some((column) => !Object.hasOwn(row, column)))) {
+  const lacksKey = (row: Row) => lookup.by.some((column) => !Object.hasOwn(row, column))
+  if (images.some((row) => lacksKey(row) || isInAllLists(lookup, row))) {
     return [{ kind: 'drop', prefix: lookup.prefix, position }]
   }
   const keys = new Set(images.map((row) => keyOfRow(lookup, row)))
