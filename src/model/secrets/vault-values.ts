@@ -8,6 +8,7 @@ import type { Field, Fields } from '../schema.ts'
 type ReadReference = (reference: string, field: Field) => string | null
 
 const writtenForms = new WeakMap<object, JsonObject>()
+const newestForms = new WeakMap<JsonObject, object>()
 
 /**
  * Returns `record` with values in place of the references in fields that allow them; `record` itself if it
@@ -18,13 +19,21 @@ export function withVaultValues(record: JsonObject, fields: Fields, read: ReadRe
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined
     return field ? fill(field, value, read) : value
   })
-  if (filled !== record) writtenForms.set(filled, record)
+  if (filled === record) return record
+  writtenForms.set(filled, record)
+  newestForms.set(record, filled)
   return filled
 }
 
 /** Returns the record from which `withVaultValues` has made `filled`; undefined if it has no reference. */
 export function writtenFormOf(filled: object): JsonObject | undefined {
   return writtenForms.get(filled)
+}
+
+/** Returns `filled` with the values that `withVaultValues` has last given to its references. */
+export function newestFormOf<Filled extends object>(filled: Filled): Filled {
+  const written = writtenForms.get(filled)
+  return written ? (newestForms.get(written) as Filled) : filled
 }
 
 function fill(field: Field, value: Json, read: ReadReference): Json {

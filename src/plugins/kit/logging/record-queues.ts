@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { Json, JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { parseHost } from '../../../base/net/address.ts'
-import { writtenFormOf } from '../../../model/secrets/vault-values.ts'
+import { newestFormOf, writtenFormOf } from '../../../model/secrets/vault-values.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
@@ -84,7 +84,8 @@ export function sendRecords<Config extends object, Options extends object>(
   }
   return {
     log(record, config, request, times) {
-      const queue = queueFor(config)
+      // A request that began before a secret changed must not bring the former one back.
+      const queue = queueFor(newestFormOf(config))
       const texts = textsOf(record, config, request, times)
       if (typeof texts === 'string') queue.append(texts)
       else queue.append(...texts)

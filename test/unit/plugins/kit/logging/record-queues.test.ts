@@ -1,10 +1,15 @@
 import { expect } from 'chai'
+import { systemClock } from '../../../../../src/base/clock.ts'
 import type { JsonObject } from '../../../../../src/base/json.ts'
+import { silentLogger } from '../../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
 import { PluginShapes } from '../../../../../src/kong08/admin/plugin-shapes.ts'
 import { findWarnings } from '../../../../../src/kong08/admin/warnings.ts'
 import { kong08Plugins } from '../../../../../src/kong08/plugins/plugins.ts'
+import { withVaultValues } from '../../../../../src/model/secrets/vault-values.ts'
 import { validate } from '../../../../../src/model/tables/validate.ts'
+import type { PluginHost } from '../../../../../src/plugins/api/host.ts'
+import { sendRecords } from '../../../../../src/plugins/kit/logging/record-queues.ts'
 
 const shapes = new PluginShapes(kong08Plugins)
 
@@ -30,4 +35,30 @@ describe('the host of a log receiver or directory', () => {
         expect(warnings(host).join()).include(`config.${attribute}: expected a name or an address alone`)
     })
   }
+})
+
+describe('sendRecords', () => {
+  it('keeps the new secret when a request ends that began with the former one', async () => {
+    const host = { clock: systemClock, random: systemRandom, logger: silentLogger } as PluginHost
+    const tokens: unknown[] = []
+    const phases = sendRecords(
+      host,
+      ({ token }: JsonObject) => ({ token }),
+      ({ token }) => ({
+        receiver: {},
+        concurrency: 1,
+        recordsPerSend: 1,
+        charsAtOnce: 100,
+        send: async () => void tokens.push(token),
+        close: () => {},
+      }),
+    )
+    const written = { token: '{vault://fs/token}' }
+    const filledWith = (value: string) =>
+      withVaultValues(written, { token: { type: 'string', referenceable: true } }, () => value)
+    const [former, present] = [filledWith('former'), filledWith('new')]
+    for (const config of [present, former]) phases.log?.({} as never, config, {} as never)
+    await phases.stop?.()
+    expect(tokens).to.deep.equal(['new', 'new'])
+  })
 })
