@@ -18,7 +18,13 @@ export class MigrationsReset extends TroopCommand {
     const { withSchema } = await import('../../src/cli/schema.ts')
     await withSchema(loaded, async (schema) => {
       this.printer.line('info', `Resetting schema for ${schema.description}`)
-      await schema.requireKey()
+      const active = await schema.requireKey()
+      const [first] = schema.database.keyring.ids
+      if (active && active !== first)
+        this.printer.line(
+          'warn',
+          `The new schema will take the key ${first}, unless you put the active key ${active} first`,
+        )
       if (!flags.yes && !(await isSure())) return
       await schema.reset((line) => this.printer.line('info', line))
       await schema.agree()

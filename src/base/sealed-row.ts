@@ -18,6 +18,12 @@ const hidden = '******'
 /** A whole reference names a secret, and is none. */
 const wholeReference = /^\{vault:\/\/[^\s{}]+\}$/
 
+/** The users of a portal choose these values. Only a custom plugin may seal a column of such a name. */
+const nameColumns: readonly string[] = ['username', 'custom_id', 'name', 'group']
+
+/** The length of the sealed empty text. */
+const sealedLengthMin = 64
+
 /** Continues a sentence that begins with a column, where the keys are not at hand to say why. */
 export const unopened = 'is sealed and cannot be opened'
 
@@ -79,7 +85,7 @@ export function openValue(keyring: Keyring, place: Place, value: Json): Json {
 /** Returns the first value of a row that is sealed, or looks so. In an opened row, it could not be opened. */
 export function findSealed(row: Row): SealedValue | undefined {
   for (const column in row) {
-    const sealed = sealedTextOf(row[column] as Json)
+    const sealed = sealedTextIn(row, column)
     if (sealed !== undefined) return { column, keyId: keyIdOf(sealed) }
   }
   return undefined
@@ -97,7 +103,7 @@ export function isSealed(value: Json | undefined): boolean {
  */
 export function refuseSealed(table: string, row: Row, changes: JsonObject = {}): void {
   for (const column in row) {
-    if (isSealed(row[column]) && (isObject(row[column]) || changes[column] === undefined))
+    if (sealedTextIn(row, column) !== undefined && (isObject(row[column]) || changes[column] === undefined))
       throw new RowUnopened(table, String(row.id), column, unopened)
   }
 }
@@ -108,6 +114,13 @@ export function whyUnopened(keyring: Keyring, { keyId }: SealedValue): string {
   return keyring.find(keyId)
     ? `is damaged: the key ${keyId} does not open it`
     : `is sealed with the key ${keyId}, which is not in keyring_keys`
+}
+
+/** Leaves out a name that only begins like a sealed value. */
+function sealedTextIn(row: Row, column: string): string | undefined {
+  const text = sealedTextOf(row[column] as Json)
+  if (text === undefined || !nameColumns.includes(column)) return text
+  return text.length >= sealedLengthMin || keyIdOf(text) ? text : undefined
 }
 
 function sealedTextOf(value: Json): string | undefined {

@@ -27,10 +27,10 @@ export interface Schema {
   readonly database: Database
   list(): Promise<ModuleMigrations[]>
   /**
-   * Commands have no gate, so each step that writes begins with this.
+   * Commands have no gate, so each step that writes begins with this. Returns the id of the active key.
    * @throws {DatastoreUnusable} if the datastore is sealed with a key that the settings lack
    */
-  requireKey(): Promise<void>
+  requireKey(): Promise<string | null>
   /**
    * @param report  called with a line for each step
    * @param importedKeyId  see `prepareKeyring`

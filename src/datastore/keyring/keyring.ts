@@ -74,13 +74,14 @@ export function activateKey(
  * With an active key, the columns of a new plugin or version are sealed.
  * @param importedId  the key that was active for the rows of an import. It takes the place of the first key,
  *   which may be a retired one, also if a new node has been faster.
+ * @returns the id of the key that a new datastore has taken
  * @throws as `activateKey`
  */
 export async function prepareKeyring(
   database: Database,
   columns: SealedColumns,
   importedId?: string,
-): Promise<void> {
+): Promise<string | undefined> {
   const first = importedId ?? database.keyring.ids[0]
   if (first === undefined) return
   const keyToUse = async (db: Trx, { key_id, columns: sealed }: Activation) => {
@@ -89,7 +90,7 @@ export async function prepareKeyring(
     return lackingTables(sealed, columns).length > 0 ? key_id : undefined
   }
   if ((await keyToUse(database.primary, (await database.sealing.read()).activation)) === undefined) return
-  await withoutWriters(database.options, ownActor, async (trx, current, own) => {
+  const { value } = await withoutWriters(database.options, ownActor, async (trx, current, own) => {
     // Another node may have been faster.
     const keyId = await keyToUse(trx, current)
     if (keyId === undefined) return
@@ -97,7 +98,9 @@ export async function prepareKeyring(
     const lacking = lackingTables(current.columns, columns)
     const rewritten = tables.filter(({ name }) => keyId !== current.key_id || lacking.includes(name))
     await rewrite(trx, own, { formerId: current.key_id, keyId, tables, rewritten })
+    return current.key_id === null ? keyId : undefined
   })
+  return value
 }
 
 async function holds(db: Trx, condition: RawBuilder<boolean>): Promise<boolean> {

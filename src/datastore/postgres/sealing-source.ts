@@ -28,12 +28,12 @@ export class SealingSource {
   }
 
   /**
-   * Also takes a datastore that is empty, or older than the keyring.
+   * Returns the id of the active key. Also takes a datastore that is empty, or older than the keyring.
    * @throws as `read`
    */
-  async requireKey(): Promise<void> {
+  async requireKey(): Promise<string | null> {
     const table = sql`select from pg_tables where schemaname = current_schema() and tablename = 'datastore_keyring'`
-    if ((await table.execute(this.#db)).rows.length > 0) await this.read()
+    return (await table.execute(this.#db)).rows.length > 0 ? (await this.read()).activation.key_id : null
   }
 
   async #repeat<T>(read: (sealing: Sealing) => Promise<T>): Promise<T> {

@@ -180,7 +180,13 @@ export async function migrateDatastore(
     if (await mayHavePending(database, modules))
       await runMigrations(database, modules, services, progress, signal)
   }
-  if (!database.keyring.isEmpty) await prepareKeyring(database, sealedColumnsOf(plugins), importedKeyId)
+  if (database.keyring.isEmpty) return
+  const keyId = await prepareKeyring(database, sealedColumnsOf(plugins), importedKeyId)
+  // A key has no age, and the guide of 0.5.0 left the retired one first.
+  if (keyId && !importedKeyId && database.keyring.ids.length > 1)
+    report(
+      `The new datastore takes ${keyId}, the first of several keys; if that is retired, activate the newest`,
+    )
 }
 
 /**

@@ -3,6 +3,10 @@ import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { refuseSealed } from '../../../src/base/sealed-row.ts'
+import { opened } from '../../../src/catalog/opened-rows.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import { activateKey, prepareKeyring, readKeyring } from '../../../src/datastore/keyring/keyring.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
@@ -13,7 +17,7 @@ import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import { lookupBy, type Table } from '../../../src/model/tables/define.ts'
-import { migrationModules } from '../../../src/node/host/datastore.ts'
+import { migrateDatastore, migrationModules } from '../../../src/node/host/datastore.ts'
 import { sealedColumnsOf } from '../../../src/node/host/sealed-columns.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
@@ -36,6 +40,8 @@ describe('a store with a keyring', () => {
   const activate = (keyId: string | null) =>
     activateKey(database.options, { keyId, columns: sealedColumnsOf(kong08Plugins), actor: 'test' })
   const insert = (key: string) => store.write('test', (rows) => rows.insert(keys, { consumer, key }))
+  const addConsumer = (username: string) =>
+    store.write('test', (rows) => rows.insert(gatewayTables.consumers, { username }))
   const activeKey = async () => (await readKeyring(database)).active
   const untilWaiting = (count: number, event = 'advisory') =>
     askUntil(
@@ -150,9 +156,29 @@ describe('a store with a keyring', () => {
 
   it('refuses a text in the sealed form also without keys, since it would stop exports @slow', async () => {
     database.changeKeys([])
-    const row = { username: '$troop$1$x' }
-    const written = store.write('test', (rows) => rows.insert(gatewayTables.consumers, row))
-    expect(await written.catch((error) => error)).to.include({ code: 'sealed-input' })
+    for (const write of [() => insert('$troop$1$x'), () => addConsumer(`$troop$1$${first.id}$x`)])
+      expect(await write().catch((error) => error)).to.include({ code: 'sealed-input' })
+  })
+
+  it('stores, exports and serves a name that only begins like a sealed value @slow', async () => {
+    const username = '$troop$1$x'
+    await addConsumer(username)
+    await activate(first.id)
+    const row = await store.read(gatewayTables.consumers, { username })
+    expect(opened(database.keyring, 'consumers', row)).to.include({ username })
+    expect(() => refuseSealed('consumers', row ?? {})).not.to.throw()
+  })
+
+  it('says once which of several keys a new datastore has taken @slow', async () => {
+    await using releases = new AsyncDisposableStack()
+    const empty = releases.adopt(await testDatabase(), (made) => made.drop())
+    const options = { ...patientDatabase, keyringKeys: [first.text, second.text] }
+    const fresh = releases.adopt(openDatabase(empty, options), (made) => made.stop())
+    const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
+    const lines: string[] = []
+    for (const target of [fresh, fresh, database])
+      await migrateDatastore(target, kong08Plugins, services, (line) => lines.push(line))
+    expect(lines.filter((line) => line.includes(first.id))).to.have.length(1)
   })
 
   it("takes an import's key in place of the first, unless it has entities or a chosen key @slow", async () => {

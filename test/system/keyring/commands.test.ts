@@ -191,6 +191,14 @@ describe('commands on a sealed datastore', () => {
     expect(JSON.stringify(await events())).not.to.include('key-0')
   }
 
+  it('warn of a reset after which another key would be active', async () => {
+    await line.configure({ keyring_keys })
+    expectEnd(await line.troop('migrations', 'reset', '--yes'), 0)
+    expectEnd(await line.troop('migrations', 'up'), 0, `takes ${first.id}`)
+    await line.configure({ keyring_keys: keyring_keys.toReversed() })
+    expectEnd(await line.troop('migrations', 'reset', '--yes'), 0, `will take the key ${second.id}`)
+  })
+
   it('seal an import from Kong from its first row', () => expectImportSealed(importKong))
 
   it('seal an import of a file from its first row', () => expectImportSealed(['config', 'import', file]))
