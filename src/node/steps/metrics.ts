@@ -3,13 +3,13 @@ import { hash } from 'node:crypto'
 import type { StatusSources } from '../../admin/kong3/status-api.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
+import { connectionCounts } from '../../proxy/stats/proxy-counters.ts'
 import { isDbless } from '../../settings/config.ts'
 import { agentHealth } from '../agent/agent-state.ts'
 import { configHashOf } from '../host/node-id.ts'
 import { DataPlaneList } from '../metrics/data-plane-list.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { readinessDetails } from '../problems/problem-sources.ts'
-import type { WorkerPool } from '../workers/worker-pool.ts'
 import { assumesNoLag, cacheBytesOf } from './node-setup.ts'
 import type { WithProxy } from './proxy.ts'
 
@@ -36,7 +36,7 @@ export function statusSourcesOf(node: WithMetrics): StatusSources & { readonly p
   return {
     pair: adminPair,
     metrics: () => node.metrics.text(),
-    status: () => connectionCounts(workers),
+    status: () => connectionCounts(workers.counters()),
     configurationHash: hasHash ? () => configurationHash(node) : undefined,
     health: () => ({
       ...readinessOf(node),
@@ -85,18 +85,6 @@ function createMetrics(node: WithProxy, dataPlanes: DataPlaneList | undefined): 
     startedAtMs: node.life.startedAtMs,
     clock: node.services.clock,
   })
-}
-
-function connectionCounts(workers: WorkerPool): ReturnType<StatusSources['status']> {
-  return {
-    connections_active: workers.count('active'),
-    connections_reading: workers.count('reading'),
-    connections_writing: workers.count('writing'),
-    connections_waiting: workers.count('waiting'),
-    connections_accepted: workers.count('accepted'),
-    connections_handled: workers.count('handled'),
-    total_requests: workers.count('requests'),
-  }
 }
 
 /** At 32 zeros, Kong's Ingress Controller sends its configuration again although that has not changed. */

@@ -15,6 +15,7 @@ export interface WithProxy extends WithProblems {
 export async function openProxy(node: WithProblems): Promise<WithProxy> {
   const { agent, workers, listeners } = node
   Buffer.from(node.nodeId).write(nodeIdOf(agent.cluster.name))
+  Buffer.from(node.clusterId).write(agent.cluster.id ?? '')
   await node.targetMarks.adopt(agent.cluster, node.services.clock, node.datastore.readMarks)
   const activity = createActivity(node)
   node.later.activity = activity

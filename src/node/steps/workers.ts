@@ -16,6 +16,8 @@ export interface WithWorkers extends WithAgent {
   readonly counters: CounterQueue
   /** As text. Workers start before this node has a name, and read it here. */
   readonly nodeId: SharedArrayBuffer
+  /** Like `nodeId`. */
+  readonly clusterId: SharedArrayBuffer
 }
 
 export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
@@ -30,6 +32,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   })
   const writer = datastore.writerOf(agent)
   const nodeId = new SharedArrayBuffer(36)
+  const clusterId = new SharedArrayBuffer(36)
   const workers = new WorkerPool({
     count,
     listen: listenersOf(config, listenerSettings.proxy),
@@ -47,6 +50,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     setup: {
       cacheBytes: cacheBytesOf(config).workers / count,
       nodeId,
+      clusterId,
       reusePort: count > 1,
       ticketKeys: Buffer.from(services.random.hex(48), 'hex'),
       freshness: agent.cluster.deadline,
@@ -57,5 +61,5 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   })
   node.life.resources.use('workers', workers).launch()
   node.later.workers = workers
-  return { ...node, workers, writer, counters, nodeId }
+  return { ...node, workers, writer, counters, nodeId, clusterId }
 }

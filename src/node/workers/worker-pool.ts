@@ -66,7 +66,7 @@ export interface WorkerPoolOptions {
   readonly vaultFiles?: () => VaultFiles | undefined
   readonly setup: Pick<
     WorkerSetup,
-    'nodeId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
+    'nodeId' | 'clusterId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
   >
   readonly services: SystemServices
 }
@@ -372,6 +372,7 @@ export class WorkerPool {
         ...setup,
         number,
         stats,
+        nodeStats: this.#slots.map((one) => one.stats.proxy),
         proxy: this.#proxy,
         vaultFiles: this.#options.vaultFiles?.(),
         balancing: balancing.connect(number),

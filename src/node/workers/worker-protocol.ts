@@ -62,9 +62,13 @@ export interface WorkerSetup {
   readonly number: number
   /** Has the text by the time that the worker listens. */
   readonly nodeId: SharedArrayBuffer
+  /** Like `nodeId`. */
+  readonly clusterId: SharedArrayBuffer
   readonly catalog: LinkEnd
   readonly balancing: BalancingEnd
   readonly stats: WorkerStats
+  /** The `stats.proxy` of all workers. */
+  readonly nodeStats: readonly SharedArrayBuffer[]
   /** Assign subjects to their counters, see proxy/stats/subject-counters.ts. */
   readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Request counts of all workers, see counters/local-counters.ts. */

@@ -15,6 +15,7 @@ import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
+import { sumArrays } from '../../base/threads/shared-counters.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
@@ -53,7 +54,7 @@ import { responseHeaders } from '../../proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../../proxy/routing/plans/route-tables.ts'
 import { FailureLog } from '../../proxy/stats/failure-log.ts'
 import { sumOpen } from '../../proxy/stats/open-counts.ts'
-import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import { connectionCounts, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
 import { RequestWatches, type WatchedRequests, type WatchOrder } from '../../proxy/stats/request-watches.ts'
 import {
@@ -301,6 +302,10 @@ class ProxyWorker implements WorkerMethods {
     await this.#counting.cluster.stop()
   }
 
+  #sumCounters(): ProxyCounters {
+    return new ProxyCounters(sumArrays(this.#setup.nodeStats.map((memory) => new Float64Array(memory))))
+  }
+
   #tlsOptions(): TlsOptions {
     return {
       pair: this.#pair,
@@ -343,6 +348,8 @@ class ProxyWorker implements WorkerMethods {
         clock: systemClock,
         random: systemRandom,
         nodeId: () => Buffer.from(this.#setup.nodeId).toString(),
+        clusterId: () => Buffer.from(this.#setup.clusterId).toString().replaceAll('\0', '') || undefined,
+        connectionCounts: () => connectionCounts(this.#sumCounters()),
         counters: this.#counting,
         windowCounters: this.#counting,
         writer: this.#writer,

@@ -124,6 +124,10 @@ export interface NodeHost extends PluginHost {
   readonly countDiverted?: (route: string) => void
   /** The port that clients use, by the port of a listener, from the setting `proxy.port_maps`. */
   readonly publicPorts?: ReadonlyMap<number, number>
+  /** Returns the id that the cluster had when this node started. */
+  readonly clusterId?: () => string | undefined
+  /** Returns the node's connections and requests, as in `GET /status`. */
+  readonly connectionCounts?: () => Readonly<Record<string, number>>
   /** True for an address in the setting `trusted_ips`. */
   readonly trusts?: (address: string) => boolean
   /** Returns what a vault reference stands for on this node. */

@@ -175,3 +175,16 @@ export class ProxyCounters {
     for (const counter of gauges) this.#counts.clear(counter)
   }
 }
+
+/** Returns the counts under the names of Kong's `/status`. */
+export function connectionCounts(counters: ProxyCounters) {
+  return {
+    connections_active: counters.get('active'),
+    connections_reading: counters.get('reading'),
+    connections_writing: counters.get('writing'),
+    connections_waiting: counters.get('waiting'),
+    connections_accepted: counters.get('accepted'),
+    connections_handled: counters.get('handled'),
+    total_requests: counters.get('requests'),
+  }
+}

@@ -120,6 +120,19 @@ describe('traffic through a cluster', () => {
     expect((await cluster.two.call('/settings')).body).to.deep.equal(['traditional', 'postgres', 'nil'])
   })
 
+  it("shows Lua the cluster's id and the node's totals", async () => {
+    await cluster.addRoute('totals')
+    const access = [
+      'kong.response.exit(200, { id = kong.cluster.get_id(), totals = kong.nginx.get_statistics() })',
+    ]
+    await cluster.write('POST', '/routes/totals/plugins', { name: 'pre-function', config: { access } })
+    const { id, totals } = (await cluster.two.call('/totals')).body
+    expect(id).to.match(/^[\da-f-]{36}$/)
+    expect((await cluster.one.call('/totals')).body.id).to.equal(id)
+    expect(totals.connections_active).to.be.above(0)
+    expect((await cluster.two.call('/totals')).body.totals.total_requests).to.be.above(totals.total_requests)
+  })
+
   it('runs custom plugins in JavaScript and in Lua', async () => {
     await cluster.addRoute('custom')
     for (const name of ['stamp', 'lua-stamp'])

@@ -19,11 +19,6 @@ export const absentMembers: Readonly<Record<string, readonly string[]>> = {
   ],
   'Lua has no DNS client; resty.http and resty.redis resolve names themselves': ['kong.dns'],
   'Lua cannot add to what the tracing plugins export': ['kong.telemetry', 'kong.tracing'],
-  "Lua runs in a worker, which lacks the node's totals; GET /status has them": [
-    'kong.nginx.get_statistics',
-    'kong.node.get_memory_stats',
-  ],
-  'Lua runs in a worker, which knows no id of the cluster': ['kong.cluster'],
   "Lua cannot change the format of the node's log": ['kong.log.set_format'],
   'Kong calls these itself, for a cache that Troop does not need': [
     'kong.vault.init_worker',

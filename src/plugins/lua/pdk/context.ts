@@ -31,7 +31,7 @@ export interface LuaOwner {
 export interface ThreadServices {
   readonly host: ModuleHost &
     Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates'> &
-    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration'>
+    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration' | 'clusterId' | 'connectionCounts'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>

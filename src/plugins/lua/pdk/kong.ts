@@ -42,6 +42,28 @@ export const kongNode: LuaLibrary<PdkContext> = {
     get_id: ({ host }) => host.nodeId?.(),
     get_hostname: () => hostname(),
   },
+  source: `local M, host = ...
+local powers = { k = 1, m = 2, g = 3 }
+
+local function in_unit(bytes, unit, scale)
+  if unit == '' or unit:lower() == 'b' then return bytes end
+  if type(scale) ~= 'number' or scale < 0 then error('scale must be equal or greater than 0') end
+  local power = powers[unit:lower()]
+  if not power then error("invalid unit '" .. unit .. "' (expected 'k/K', 'm/M', or 'g/G')") end
+  return (('%%.%df %siB'):format(scale, unit:upper())):format(bytes / 1024 ^ power)
+end
+
+function M.get_memory_stats(unit, scale)
+  local used = in_unit(host.used_bytes(), unit or 'b', scale or 2)
+  return { workers_lua_vms = { { pid = ngx.worker.pid(), http_allocated_gc = used } }, lua_shared_dicts = {} }
+end`,
+  names: ['get_memory_stats'],
+}
+
+export const kongCluster: LuaLibrary<PdkContext> = {
+  name: 'kong.cluster',
+  kind: 'global',
+  functions: { get_id: ({ host }) => host.clusterId?.() },
 }
 
 export const kongPlugin: LuaLibrary<PdkContext> = {
@@ -59,7 +81,7 @@ export const kongIp: LuaLibrary<PdkContext> = {
 export const kongNginx: LuaLibrary<PdkContext> = {
   name: 'kong.nginx',
   kind: 'global',
-  functions: { get_subsystem: () => 'http' },
+  functions: { get_subsystem: () => 'http', get_statistics: ({ host }) => host.connectionCounts?.() ?? {} },
 }
 
 export const kongConfiguration: LuaLibrary<PdkContext> = {

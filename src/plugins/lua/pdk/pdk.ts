@@ -2,7 +2,16 @@
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 import { environment } from './environment.ts'
-import { kong, kongConfiguration, kongIp, kongNginx, kongNode, kongPlugin, kongTable } from './kong.ts'
+import {
+  kong,
+  kongCluster,
+  kongConfiguration,
+  kongIp,
+  kongNginx,
+  kongNode,
+  kongPlugin,
+  kongTable,
+} from './kong.ts'
 import { kongCache } from './kong-cache.ts'
 import { kongClient, kongRouter } from './kong-client.ts'
 import { kongClientTls } from './kong-client-tls.ts'
@@ -32,6 +41,7 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   kongLog,
   kongCache,
   kongNode,
+  kongCluster,
   kongPlugin,
   kongIp,
   kongNginx,

@@ -18,9 +18,9 @@ export interface LuaLibrary<Context> {
   readonly internals?: Readonly<Record<string, HostFunction<Context>>>
   /**
    * Lua 5.4 that begins with `local M, host = ...`. `M` is the library's table, with its functions and
-   * constants, and `host` has the internals, `hold`, `null` and `array_mt`. A result of the source takes the
-   * place of `M`. It must not wait. Its `require` is not restricted, and errors name the line of the user's
-   * code that called it.
+   * constants, and `host` has the internals, `hold`, `used_bytes`, `null` and `array_mt`. A result of the
+   * source takes the place of `M`. It must not wait. Its `require` is not restricted, and errors name the
+   * line of the user's code that called it.
    */
   readonly source?: string
   /** The public names that `source` adds. A method is written with a colon, such as `:request_uri`. */

@@ -12,6 +12,8 @@ function core.hold(value)
   return setmetatable({ value }, core.hold_mt)
 end
 
+function core.used_bytes() return collect("count") * 1024 end
+
 -- The globals of Troop's own Lua. Its errors name the line of the user's code.
 local own_globals = setmetatable({}, { __index = _G })
 
@@ -72,7 +74,7 @@ end
 
 local function collect_all()
   collect()
-  return collect("count") * 1024
+  return core.used_bytes()
 end
 
 local function identity(value) return value end

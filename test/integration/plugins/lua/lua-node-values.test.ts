@@ -1,6 +1,6 @@
 // The functions of the PDK that report on the node and the connection. The expected results and messages are
 // those of kong/pdk/, kong/cache/init.lua and kong/tools/timestamp.lua in Kong 3.9.3.
-import { createPrivateKey, createPublicKey, hash } from 'node:crypto'
+import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:https'
@@ -20,7 +20,12 @@ const evaluation = `
   for i = 1, values.n do values[i] = tostring(values[i]) end
   kong.response.exit(200, table.concat(values, " | "))`
 
-const variables = { LUA_TEST_WORD: 'grün', LUA_TEST_JSON: '{"id":"7"}', TROOP_KEYRING_KEYS: 'secret' }
+const variables = {
+  LUA_TEST_WORD: 'grün',
+  LUA_TEST_JSON: '{"id":"7"}',
+  LUA_TEST_KEY: rsaCertificateKey,
+  TROOP_KEYRING_KEYS: 'secret',
+}
 
 describe('the values of the node in Lua @slow', () => {
   let folder: string
@@ -99,6 +104,16 @@ describe('the values of the node in Lua @slow', () => {
       'return require("resty.template").process("{{type(kong.vault)}} {{kong.request.get_method()}}")',
       'nil POST',
     ],
+    [
+      'reports the memory of Lua in each unit',
+      `local function used(...)
+         return kong.node.get_memory_stats(...).workers_lua_vms[1].http_allocated_gc
+       end
+       return used() > 1000, used("m"), used("K", 0)`,
+      /^true \| \d+\.\d\d MiB \| \d+ KiB$/,
+    ],
+    ['refuses an unknown unit', 'kong.node.get_memory_stats("V")', /invalid unit 'V'/],
+    ['refuses a negative scale', 'kong.node.get_memory_stats("k", -1)', /scale must be equal or greater/],
     ['knows the subsystem', 'return kong.nginx.get_subsystem()', 'http'],
     ["knows the id of a plugin's row", 'return kong.plugin.get_id()', /^00000000-0000-4000/],
     ['refuses a change of the settings', 'kong.configuration.role = 1', /cannot write to configuration$/],
@@ -197,6 +212,16 @@ describe('the values of the node in Lua @slow', () => {
     await lua.add('mtls-auth', { ca_certificates: [String(authority.id)] })
     await lua.add('pre-function', { access: [evaluation] })
     expect((await sendTls(code, pair)).body).to.contain(chain.trim())
+  })
+
+  it('lets a plugin sign with a key from a vault, for a client without a certificate', async () => {
+    lua.use('eval')
+    const { body } = await sendTls(`
+      local certificates, err = kong.client.tls.get_full_client_certificate_chain()
+      local key = require("resty.openssl.pkey").new(kong.vault.get("{vault://mine/key}"))
+      return certificates, err, ngx.encode_base64(key:sign("claims", "sha256"))`)
+    const signature = sign('sha256', Buffer.from('claims'), rsaCertificateKey)
+    expect(body).to.equal(`nil | nil | ${signature.toString('base64')}`)
   })
 
   it("logs a plugin's verdict on the client", async () => {
