@@ -241,7 +241,10 @@ export class Oracle {
     const { now } = scheduler
     this.#recordOf(node).listensSinceMs = isListening ? now : undefined
     if (!isListening) return
-    this.#expect(datastore.head, catchUpMs, [node], (one) => this.#hears(one, now))
+    // A full reload takes longer than a read of the log. The limit that began with the commit covers it.
+    const { loads } = this.#recordOf(node)
+    const hasReloaded = () => this.#recordOf(node).loads > loads
+    this.#expect(datastore.head, catchUpMs, [node], (one) => this.#hears(one, now) && !hasReloaded())
     scheduler.after(catchUpMs, () => {
       if (!this.#hears(node, now) || this.#recordOf(node).pulledAtMs >= now) return
       this.fail('spread', `${node.label} listens again, and has not asked for what it did not hear`)
