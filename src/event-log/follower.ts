@@ -78,7 +78,7 @@ export class Follower {
   readonly #stopping = new AbortController()
   #failure: unknown
   readonly #refusals = new RefusedReads()
-  /** Digests of heads beyond `applied`, compared when their position is applied. */
+  /** Digests of heads beyond `applied`, compared before their position is applied. */
   readonly #expectedDigests = new Map<Position, string>()
   /** Digests at the ends of recent transactions. */
   readonly #pastDigests = new Map<Position, string>()
@@ -395,6 +395,7 @@ export class Follower {
       // The reload reads the primary after the reset, so it contains the rest of this page or is followed by
       // another read.
       if (transaction.some(isReset)) this.#loadReason = 'reset'
+      else if (transaction.some((event) => this.#contradictsHead(event))) this.#loadReason = 'other-history'
       else this.#applyTransaction(transaction, path)
       if (this.#loadReason !== undefined) return
     }
@@ -429,19 +430,18 @@ export class Follower {
     this.#pastDigests.set(stamp.position, stamp.digest)
     if (this.#pastDigests.size > pastDigestsMax)
       this.#pastDigests.delete(this.#pastDigests.keys().next().value as Position)
-    for (const [position, digest] of this.#expectedDigests) {
-      if (position > stamp.position) continue
-      this.#expectedDigests.delete(position)
-      if (position === stamp.position && digest !== stamp.digest) this.#loadReason = 'other-history'
-    }
+    for (const position of this.#expectedDigests.keys())
+      if (position <= stamp.position) this.#expectedDigests.delete(position)
     if (this.#loadReason !== undefined) return
     for (const waiter of this.#waiters) if (waiter.position <= stamp.position) waiter.resolve()
   }
 
-  /**
-   * Remembers the digest of a head for `#advance` to compare. A head is the end of a transaction, so the
-   * follower stops at exactly this position.
-   */
+  /** Each event is compared, since the head of another history can lie within a transaction of this one. */
+  #contradictsHead({ position, digest }: LogEvent): boolean {
+    return (this.#expectedDigests.get(position) ?? digest) !== digest
+  }
+
+  /** Remembers the digest of a head for `#contradictsHead`. */
   #expectHead({ position, digest }: Stamp): void {
     const expected = this.#expectedDigests.get(position)
     if (expected !== undefined && expected !== digest) this.reset('other-history')

@@ -38,6 +38,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('applies no late push within which the head of a new history lies (9684) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 9684, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
