@@ -1,4 +1,4 @@
-// What the data plane may ask of the catalog.
+// The interface by which a worker's proxy reads the catalog.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'

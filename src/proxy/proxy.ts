@@ -1,6 +1,5 @@
-// Connects the parts of one worker's data plane. Each request is resolved (request-resolver.ts), sent
-// upstream or answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor
-// outbound/.
+// Connects the parts of one worker's proxy. Each request is resolved (request-resolver.ts), sent upstream or
+// answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor outbound/.
 
 import { capacityOf } from '../base/admission.ts'
 import type { Clock } from '../base/clock.ts'

@@ -8,7 +8,7 @@ import { protocols } from '../model/fields.ts'
 import { gatewayTables } from '../model/stored.ts'
 import { gatewayPluginOptions } from '../node/admin/admin-apis.ts'
 import { nodeIdOf } from '../node/host/node-id.ts'
-import { recorderName } from './data-plane.ts'
+import { recorderName } from './in-process-proxy.ts'
 import type { ScriptedCatalog } from './scripted-catalog.ts'
 import type { standaloneAdminOptions } from './standalone-admin.ts'
 

@@ -15,7 +15,7 @@ import { PluginHosts, pluginAnswers } from '../node/admin/plugin-hosts.ts'
 import type { AdminHost } from '../plugins/api/admin.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
 import { figuresOf } from '../proxy/stats/traffic-counts.ts'
-import { noWriter } from './data-plane.ts'
+import { noWriter } from './in-process-proxy.ts'
 
 const emptyLog: LogView = {
   read: async () => ({ events: [], until: 0, head: emptyLog.applied(), firstKept: 0, digest: null }),

@@ -19,7 +19,7 @@ import type { LogRecord } from '../plugins/api/request.ts'
 import { BenchClock } from './bench-clock.ts'
 import { type BenchModel, kong08Model, routeModel } from './bench-models.ts'
 import { captureLines, type Line, shownLine } from './captured-lines.ts'
-import { DataPlane } from './data-plane.ts'
+import { InProcessProxy } from './in-process-proxy.ts'
 import { MemoryStore } from './memory-store.ts'
 import { standaloneAdminOptions, standalonePluginRoutes } from './standalone-admin.ts'
 import { Upstream } from './upstream.ts'
@@ -79,7 +79,7 @@ export class Bench {
   readonly #plugins: readonly Plugin[]
   readonly #model: BenchModel
   readonly #store: MemoryStore
-  readonly #plane: DataPlane
+  readonly #proxy: InProcessProxy
   readonly #admin: Server
   readonly #resources = new CleanupStack()
 
@@ -111,7 +111,7 @@ export class Bench {
       publish: async () => {},
       ackTimeoutMs: () => 0,
     })
-    this.#plane = new DataPlane({
+    this.#proxy = new InProcessProxy({
       ...options,
       plugins: this.#plugins,
       logger,
@@ -137,7 +137,7 @@ export class Bench {
   /** Called by {startBench}. */
   async start(): Promise<void> {
     await this.#resources.use('upstream', this.upstream).start()
-    await this.#resources.use('data plane', this.#plane).start()
+    await this.#resources.use('proxy', this.#proxy).start()
     this.#resources.defer('admin api', async () => {
       this.#admin.closeAllConnections()
       this.#admin.close()
@@ -150,12 +150,12 @@ export class Bench {
 
   /** e.g. `http://127.0.0.1:41234` */
   get proxyUrl(): string {
-    return `http://127.0.0.1:${this.#plane.port}`
+    return `http://127.0.0.1:${this.#proxy.port}`
   }
 
   /** Port of the TLS listener; 0 without `tls`. */
   get tlsPort(): number {
-    return this.#plane.tlsPort
+    return this.#proxy.tlsPort
   }
 
   get adminUrl(): string {
@@ -202,12 +202,12 @@ export class Bench {
 
   /** Log records of all requests so far. */
   get records(): readonly LogRecord[] {
-    return this.#plane.records
+    return this.#proxy.records
   }
 
   /** Resolves with the log record of the `n`th request, from 1, which is made shortly after the response. */
   record(n: number): Promise<LogRecord> {
-    return this.#plane.record(n)
+    return this.#proxy.record(n)
   }
 
   /**
@@ -215,7 +215,7 @@ export class Bench {
    * called. Writes through the Admin API still work.
    */
   forget(): () => void {
-    return this.#plane.catalog.away()
+    return this.#proxy.catalog.away()
   }
 
   async stop(): Promise<void> {
@@ -232,9 +232,9 @@ export class Bench {
     throw new Error(`POST ${path} failed with status ${answer.status}: ${answer.text.trim()}`)
   }
 
-  /** Updates the data plane before the writer gets its response. */
+  /** Updates the proxy before the writer gets its response. */
   #spread(entity: string, old: Row | null, next: Row | null): void {
-    const { catalog } = this.#plane
+    const { catalog } = this.#proxy
     if (next) catalog.put(entity, next)
     else catalog.remove(entity, ({ id }) => id === old?.id)
     this.#model.record(catalog, entity, old, next)

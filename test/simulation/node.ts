@@ -1,4 +1,4 @@
-// One node of a simulated world: the real agent and the real data plane of each of its workers, on simulated
+// One node of a simulated world: the real agent and the real proxy of each of its workers, on simulated
 // sockets, threads and clocks, with the simulated forms of what the datastore is to it.
 
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'

@@ -82,7 +82,7 @@ export type FieldVerdict = undefined | { readonly error: string } | { readonly v
 export type TableFields = { readonly [attribute: string]: TableField }
 
 /**
- * A query of the data plane, and so a family of cache keys. Events name the keys of their old and new row, so
+ * A query of the proxy, and so a family of cache keys. Events name the keys of their old and new row, so
  * entities need no invalidation code.
  */
 export interface Lookup {

@@ -6,7 +6,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { record, text } from '../../../src/model/fields.ts'
 import { workspace } from '../../../src/model/logged-row.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { recorderName } from '../../../src/testing/data-plane.ts'
+import { recorderName } from '../../../src/testing/in-process-proxy.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import {
   certificate,

@@ -2,7 +2,7 @@
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { sharedDictionaryBuffer } from '../../../src/base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../../src/plugins/api/host.ts'
-import { recorderName } from '../../../src/testing/data-plane.ts'
+import { recorderName } from '../../../src/testing/in-process-proxy.ts'
 import { type Seen, Upstream } from '../../../src/testing/upstream.ts'
 import { TestGateway, type TestGatewayOptions } from '../proxy/gateway.ts'
 import { route } from '../proxy/models.ts'

@@ -10,14 +10,14 @@ import type { HttpInbound } from '../../../src/proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../../src/proxy/inbound/limits.ts'
 import type { TlsOptions } from '../../../src/proxy/inbound/tls-server.ts'
 import type { HttpOutboundOptions } from '../../../src/proxy/outbound/http-outbound.ts'
-import { DataPlane, type DataPlaneOptions } from '../../../src/testing/data-plane.ts'
+import { InProcessProxy, type InProcessProxyOptions } from '../../../src/testing/in-process-proxy.ts'
 import { fairClock } from '../base/fair-clock.ts'
 import { certificate, certificateKey } from '../network/certificate.ts'
 import type { Lane } from './lanes.ts'
 
 export interface TestGatewayOptions
   extends Pick<
-    DataPlaneOptions,
+    InProcessProxyOptions,
     | 'bodyBytesMax'
     | 'budgetBytes'
     | 'diskBytes'
@@ -58,13 +58,13 @@ export interface TestGatewayOptions
   /** Writer of plugins. By default it finds no rows. */
   readonly writer?: Writer
   /** Decides which servers plugins trust. */
-  readonly trust?: DataPlaneOptions['trust']
-  readonly accessLog?: DataPlaneOptions['accessLog']
+  readonly trust?: InProcessProxyOptions['trust']
+  readonly accessLog?: InProcessProxyOptions['accessLog']
   /** Options of the TLS listener. Default: the certificate of the tests. */
   readonly tls?: Partial<TlsOptions>
 }
 
-export class TestGateway extends DataPlane {
+export class TestGateway extends InProcessProxy {
   readonly lines: { sentence: string; fields: LogFields }[]
   declare readonly tlsInbound: HttpInbound
   /** The upstream timeouts of APIs. Each service has its own. */

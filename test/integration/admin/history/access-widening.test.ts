@@ -1,5 +1,5 @@
-// An undo that lists no opening admits no request that was refused before it. A real data plane judges that,
-// with the rows before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
+// An undo that lists no opening admits no request that was refused before it. A real proxy judges that, with
+// the rows before the undo and with the rows after it. UNDO_RUNS and UNDO_SEED make it search further.
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { isDeepStrictEqual } from 'node:util'

@@ -13,7 +13,7 @@ import type { Client, IncomingRequest } from '../../../../src/proxy/http/request
 import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency.ts'
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
-import { noWriter } from '../../../../src/testing/data-plane.ts'
+import { noWriter } from '../../../../src/testing/in-process-proxy.ts'
 import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { testCounters } from '../../../support/limits/counters.ts'

@@ -11,7 +11,7 @@ import {
   type RecordSender,
   Rejected,
 } from '../../../../../src/plugins/kit/logging/record-queue.ts'
-import { noWriter } from '../../../../../src/testing/data-plane.ts'
+import { noWriter } from '../../../../../src/testing/in-process-proxy.ts'
 import { ManualClock } from '../../../../support/base/manual-clock.ts'
 import { testCounters } from '../../../../support/limits/counters.ts'
 import { collect } from '../../../../support/proxy/gateway.ts'

@@ -1,4 +1,4 @@
-// A data plane in this process, with real sockets and a scripted catalog.
+// A worker's proxy in this process, with real sockets and a scripted catalog.
 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,7 +37,7 @@ import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts
 import { ScriptedCatalog } from './scripted-catalog.ts'
 import { loneNode, singleThreadPermits } from './single-thread-permits.ts'
 
-export interface DataPlaneOptions {
+export interface InProcessProxyOptions {
   /** All plugins, including the shipped ones. */
   readonly plugins: readonly Plugin[]
   readonly logger: Logger
@@ -97,7 +97,7 @@ const countedMax = 1000
 /** Plugin that collects log records of the routes and APIs for which it is configured. */
 export const recorderName = 'recorder'
 
-export class DataPlane {
+export class InProcessProxy {
   readonly router = new Router()
   readonly routes: RouteTables
   readonly catalog: ScriptedCatalog
@@ -120,7 +120,7 @@ export class DataPlane {
   #tlsPort = 0
   #recorded: (() => void)[] = []
 
-  constructor(options: DataPlaneOptions) {
+  constructor(options: InProcessProxyOptions) {
     const { logger, clock = systemClock, pluginClock = systemClock } = options
     const { heldBytesMax } = options
     this.routes = new RouteTables({ logger, envPrefix: undefined })
@@ -279,7 +279,7 @@ export const noWriter: Writer = {
   read: async () => null,
   update: async () => false,
   insert: async () => {
-    throw new Error('this data plane has no store')
+    throw new Error('this proxy has no store')
   },
   exchange: async () => null,
   remove: async () => false,
