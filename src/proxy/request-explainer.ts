@@ -125,7 +125,7 @@ export async function explainRequest(
   }
 }
 
-/** Tells whether this worker would shed a request, and takes no place. */
+/** Tells whether this worker would shed a request, without counting it as open. */
 class AdmissionForecast implements Admission {
   crowdedBy: Holder | undefined
   readonly #fairShare: FairShare

@@ -29,8 +29,11 @@ export class CallerOpenings {
   readonly #unknown: string | undefined
   /** The name of a guard that needs no credential to find a consumer. */
   readonly #finder: string | undefined
-  /** The name of a guard by each text in its settings, in lower case. */
-  readonly #namers: ReadonlyMap<string, string>
+  /**
+   * Maps each string in a guard's settings, in lower case, to the name of that guard, to find the guards that
+   * name a consumer.
+   */
+  readonly #guardByMention: ReadonlyMap<string, string>
   readonly #denied: ReadonlySet<Id>
   /** The consumers that have a guard of their own, or are in a denied group. */
   readonly #restricted: ReadonlySet<Id>
@@ -51,10 +54,10 @@ export class CallerOpenings {
     this.#options = options
     this.#unknown = nameWith('unknown')
     this.#finder = nameWith('finds-consumers') ?? this.#unknown
-    this.#namers = new Map(
+    this.#guardByMention = new Map(
       identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name])),
     )
-    this.#standIns = rowsOf(final, 'consumers').filter((consumer) => this.#namerOf(consumer))
+    this.#standIns = rowsOf(final, 'consumers').filter((consumer) => this.#guardMentioning(consumer))
 
     this.#planGuards = new Map([...planGuardsOf(stored, now), ...planGuardsOf(final, afterwards)])
     // A plan can favour its members or restrict them.
@@ -85,7 +88,7 @@ export class CallerOpenings {
   ofConsumer(change: ChangeOf<'consumers'>): string | undefined {
     const { before, after } = change
     if (!after) return this.#ofLostName(before?.id)
-    const reader = this.#namerOf(after) ?? this.#finder
+    const reader = this.#guardMentioning(after) ?? this.#finder
     return reader && `${actOf(change)}, and ${reader} can take callers for it`
   }
 
@@ -125,7 +128,7 @@ export class CallerOpenings {
 
   /** An authority, a key or a set of keys. */
   ofTrusted(change: Change): string | undefined {
-    const reader = this.#namerOf((change.before ?? change.after) as Row) ?? this.#unknown
+    const reader = this.#guardMentioning((change.before ?? change.after) as Row) ?? this.#unknown
     return reader && `${actOf(change)}, and ${reader} may read it`
   }
 
@@ -147,9 +150,9 @@ export class CallerOpenings {
     return isOtherFavoured || this.#restricted.has(consumer) || this.#unknown !== undefined
   }
 
-  #namerOf({ id, username }: Unchecked<ConsumerRow>): string | undefined {
+  #guardMentioning({ id, username }: Unchecked<ConsumerRow>): string | undefined {
     return textsIn([id ?? null, username ?? null])
-      .map((text) => this.#namers.get(text))
+      .map((text) => this.#guardByMention.get(text))
       .find(Boolean)
   }
 

@@ -51,10 +51,7 @@ const outlineQuery = sql<Outline>`
         and mode = 'AccessExclusiveLock' and pid is distinct from pg_backend_pid()
         and exists (select from pg_trigger where tgrelid = t.oid and not tgisinternal)) as locked`
 
-/**
- * These always have rows. A restore with `--data-only` begins with all parts, and fills the last of them at
- * its end.
- */
+/** These tables are never empty. If one is, a restore with `--data-only` is still running. */
 const filledTables = ['datastore_parts', 'events', 'migrations_core', 'required_versions']
 
 const routeTables = ['gateway_routes', 'apis']

@@ -45,8 +45,11 @@ const keptBytesMax = 64 * 1024
  */
 const bufferedBytesMax = 512 * 1024
 
-/** Harmless failures of a request that do not count as `retries`. A healthy upstream causes one or two. */
-const harmlessMax = 2
+/**
+ * A request is repeated this often without using up its `retries`, after failures that need not be the
+ * upstream's fault. A healthy upstream causes one or two such failures.
+ */
+const freeRetriesMax = 2
 
 /**
  * Targets that may leave just before the request is sent to them. Each time, another thread or an operator
@@ -54,10 +57,10 @@ const harmlessMax = 2
  */
 const leavesMax = 10
 
-/** Reasons on this side of the connection. */
-const own: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhausted'])
+/** Failures before the upstream is contacted: DNS gave no address, or this node has no socket left. */
+const localFailures: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhausted'])
 
-/** After these, a service may be found by SRV records. */
+/** After these failures, a service may be found by SRV records. */
 const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
 
 /** Retries after these failures add to the load of a service that may have too much already. */
@@ -81,7 +84,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   readonly #context: AttemptsContext<Receiver>
   #attempt: UpstreamAttempt | undefined
   #hasFailed = false
-  #harmless = 0
+  #freeRetries = 0
   #retries = 0
   #leaves = 0
   /** True if the newest attempt was taken from the budget for retries. */
@@ -198,7 +201,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #prepareRetry(failure: AttemptFailure): boolean {
     const { error, isHarmless } = failure
     const { upstream } = this.request
-    if (!this.#mayRepeat(failure) || !this.#fitsBudget(error) || !this.#findTarget(isHarmless)) return false
+    if (!this.#takeRetry(failure) || !this.#fitsBudget(error) || !this.#findTarget(isHarmless)) return false
     this.#context.counters.add('retries', 1)
     this.body?.pause()
     if (!isHarmless) this.receiver.onRetry(error, upstream)
@@ -300,21 +303,29 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#balanced?.cookie
   }
 
-  #mayRepeat({ error, repeatable, isHarmless }: AttemptFailure): boolean {
+  /** Returns true if the request may be sent again, and counts that retry unless it is free. */
+  #takeRetry({ error, repeatable, isHarmless }: AttemptFailure): boolean {
     const { method, upstream } = this.request
-    // The requests that took a target out can still hold all its connections.
+    // A trial has found no free connection, so nothing was sent. The requests that made the target unhealthy
+    // can still hold all its connections.
     if (error.reason === 'busy' && this.#balanced?.isTrial) return this.body?.canBeSent !== false
-    if (!repeatable || own.has(error.reason) || this.body?.canBeSent === false) return false
+    // The response has begun or the failure is final, or the body is no longer there to be sent.
+    if (!repeatable || this.body?.canBeSent === false) return false
+    // Another attempt would lack the address or the socket, too.
+    if (localFailures.has(error.reason)) return false
+    // The upstream may have acted on the request, and a POST must not take effect twice.
     if (repeatable === 'idempotent' && !isIdempotent(method)) return false
-    // The gateway gave up that connection before its time-out, so the request must not pay with a retry.
+    // The retry is free if the upstream need not be at fault, or if the gateway gave up the connection before
+    // its time-out.
     const isAbandoned = codeOf(error.cause) === addressGoneCode
-    if ((isHarmless || isAbandoned) && this.#harmless++ < harmlessMax) return true
-    // An API has no `retries`, but follows a server that has moved.
+    if ((isHarmless || isAbandoned) && this.#freeRetries++ < freeRetriesMax) return true
+    // An API of Kong 0.8 has no `retries`, but follows a server that has moved.
     if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)
       return this.#context.isAskingAgain(upstream)
     const retries = upstream.service?.retries ?? 0
-    // A trial is the gateway's own risk, so it uses up no retry.
+    // The gateway chose to try an unhealthy target, so a failed trial uses up no retry.
     if (this.#balanced?.isTrial) return repeatable === 'all' || retries > 0
+    // Any other failure uses up one of the service's `retries`.
     return this.#retries++ < retries
   }
 
@@ -343,7 +354,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#hasFailed ? failed : [...failed, this.#current]
   }
 
-  /** That of the newest attempt. */
+  /** The upstream of the newest attempt. */
   get upstream(): Upstream {
     return this.request.upstream
   }

@@ -114,7 +114,7 @@ function SearchField() {
   }
   const open = (event: Event) => {
     event.preventDefault()
-    // The results may still be those of the text before; they open the first one when they are current.
+    // The results may be outdated. `open` makes the view open its first result once the search has ended.
     if (isSearching) go(hrefWith({ open: true }), 'replace')
     else focusRow(1)
   }

@@ -14,8 +14,8 @@ export interface NamedValues extends Editable {
 }
 
 /**
- * Returns what reads the request's body, which it returns undefined for if the body does not match its type.
- * There is none for compressed bodies and other types.
+ * Returns a parser for the request's Content-Type. The parser returns undefined for a malformed body.
+ * Compressed bodies and unknown types have no parser.
  */
 export function bodyReader({
   headers,

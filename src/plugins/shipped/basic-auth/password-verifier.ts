@@ -51,7 +51,7 @@ export class PasswordVerifier {
    * @throws {Refusal} 503 if too many requests wait
    */
   isRight(credential: Row | null, username: string, password: string): boolean | Promise<boolean> {
-    // Older versions have stored the hashes of such texts.
+    // Older versions hashed a vault reference as if it were the password, so that text must never log in.
     if (isMeantAsReference(password)) return false
     const owner = String(credential?.[this.#table.owner])
     if (credential && isOldPassword(password, credential.password, owner)) {
