@@ -33,7 +33,10 @@ export interface ReadOptions {
   readonly fillsAll?: boolean
   /** Default: `nodeLimits`. */
   readonly limits?: FileLimits | undefined
-  /** Leaves the entities that cannot work to a plan, which knows the stored entities too. */
+  /**
+   * True if a plan follows. It knows the stored entities too, so warnings about entities that cannot work are
+   * left to that plan.
+   */
   readonly isPlanned?: boolean
 }
 
@@ -111,7 +114,7 @@ function readRoot(
     const root = readValues(file, placeholders, report, limits)
     const purpose = otherPurpose(root.value, kinds)
     if (purpose === undefined) return [root]
-    const hint = purpose === settings ? `to check these: troop check -c ${file.name}` : undefined
+    const hint = purpose === holdsSettings ? `to check these: troop check -c ${file.name}` : undefined
     throw new FileInvalid(`${file.name} ${purpose}`, { file: file.name }, hint)
   } catch (error) {
     if (!(error instanceof FileInvalid)) throw error
@@ -120,7 +123,7 @@ function readRoot(
   }
 }
 
-const settings = 'holds the settings of a node, not services and routes'
+const holdsSettings = 'holds the settings of a node, not services and routes'
 const settingNames =
   /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
 
@@ -134,6 +137,6 @@ function otherPurpose(root: Json, kinds: readonly string[]): string | undefined 
   const names = Object.keys(root)
   if (names.some((name) => name in headerFields || kinds.includes(name))) return undefined
   if (names.includes('apiVersion')) return 'holds manifests for Kubernetes, not services and routes'
-  if (names.some((name) => settingNames.test(name))) return settings
+  if (names.some((name) => settingNames.test(name))) return holdsSettings
   return `has ${names.slice(0, 3).join(', ')} at its top, and no services, routes or the like`
 }

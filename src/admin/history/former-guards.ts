@@ -20,7 +20,8 @@ import { isGuard } from './plugin-roles.ts'
 import { rowsOf } from './typed-rows.ts'
 
 /**
- * A route that has served for longer without a guard was meant to. The longest sync by decK takes minutes.
+ * A guard counts as lost if it was removed at most this long before the undone changes. A route that served
+ * longer without its guard is taken to be open on purpose. The longest sync by decK takes minutes.
  */
 const lookBackMs = 3_600_000
 
@@ -79,14 +80,15 @@ interface Loss<Lost extends Row = LostRow> {
 export class FormerGuards {
   readonly #before: Guards
   readonly #afterwards: Guards
-  /** By the id of the plugin. */
+  /** The last event that changed or deleted each plugin, by the plugin's id. */
   readonly #lastEvents: ReadonlyMap<Id, TableEvent>
   /** The removed guards from before the last undone event, by the id of their consumer, route or service. */
   readonly #removed: ReadonlyMap<Id, readonly Loss<PluginRow>[]>
-  /** By the id of the consumer. */
+  /** The memberships that were removed and that the undo does not restore, by the consumer's id. */
   readonly #groupsLeft: ReadonlyMap<Id, readonly Loss[]>
   /**
-   * By the id of the route, the service or the consumer. A file gives a new row the id of a former namesake.
+   * The position at which a route, a service or a consumer was created, by its id. Files derive ids from
+   * names, so earlier events with that id belong to a deleted row of the same name.
    */
   readonly #createdAt: ReadonlyMap<Id, Position>
 

@@ -1,4 +1,4 @@
-// Reads the responses of all nodes after a change, until they can be judged.
+// Polls the response counts of all nodes after a change, to find out whether failures have risen.
 import type { Clock } from '../../base/clock.ts'
 import type { ResponseList } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
@@ -7,10 +7,10 @@ import { ResponseTally, sumNodes } from './response-tally.ts'
 
 export interface WatchOptions {
   readonly routes: readonly TouchedRoute[]
-  /** The reading of just before the change. */
+  /** The response counts from just before the change. */
   readonly before: ResponseList
   readonly durationMs: number
-  /** @param openMs  older requests that are still open say nothing about the change */
+  /** @param openMs  the time since the change; requests that have been open for longer began before it */
   readonly read: (since: number, openMs: number) => Promise<ResponseList>
   readonly clock: Clock
   /** Ends the watch early. */

@@ -8,16 +8,16 @@ import { usersTable } from '../../model/stored.ts'
 import { automaticActors, type EventCount } from '../../reports/cluster-activity.ts'
 
 export interface TransactionRequest {
-  /** Only transactions that begin below it; undefined for the newest. */
+  /** Only transactions that begin before this position; undefined for the newest. */
   readonly before: Position | undefined
   readonly size: number
-  /** One event of the transaction must have all of them, in any letter case. */
+  /** One event of the transaction must contain all these words, in any letter case. */
   readonly words: readonly string[]
   /** True if the caller may not see users. No word then matches their columns. */
   readonly hidesUsers?: boolean
-  /** A part of the actor. */
+  /** Only transactions whose actor contains this text. */
   readonly actor: string | undefined
-  /** Leaves out that people sign in and out, and that their sign-ins expire. */
+  /** Leaves out the events of sign-ins, sign-outs and expired sign-ins. */
   readonly hidesSignIns?: boolean
   /** Adds `counts` to each transaction. Postgres must parse its events for that. */
   readonly withCounts?: boolean
@@ -57,7 +57,7 @@ export const searchedColumns = [
   'upstream',
 ]
 
-/** Without transactions, one row has a null position. */
+/** A row of the search query. If nothing matches, the query returns one row whose position is null. */
 interface Row extends Omit<LogEvent, 'position'> {
   readonly firstKept: Position
   readonly start: Position
@@ -132,7 +132,10 @@ function matches({ words, actor, hidesUsers, hidesSignIns }: TransactionRequest)
   return sql.join([sql`true`, ...conditions], sql` and `)
 }
 
-/** It does not count that a super-admin ends a sign-in, which is a decision. */
+/**
+ * Matches the automatic events of sign-ins. A sign-in that a super-admin ends does not match, since that
+ * decision belongs in the history.
+ */
 function isSignIn(): RawBuilder<unknown> {
   return sql`case when strpos(body, ${usersTable.name}) = 0 then false else (
     select event ->> 'entity' = ${usersTable.name} and event ->> 'actor' = any(${automaticActors}::text[])

@@ -60,7 +60,7 @@ export interface GatewayAdminOptions
     Pick<ModelOptions, 'plugins' | 'streamListeners'> {
   /** Knows the entities of both models and of plugins: events are about all of them. */
   readonly redaction: Redaction
-  /** Undefined without Postgres: the routes that look back are absent then. */
+  /** Undefined without Postgres: the routes for history and undo are absent then. */
   readonly changeLog?: ChangeLog
   readonly cache: NodeCache
   readonly cluster: ClusterView
@@ -138,7 +138,10 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
   return withEndpoints(withSpecification(routes, described))
 }
 
-/** They exist only with `enforce_rbac`. Otherwise a caller without a token could leave users for later. */
+/**
+ * The routes for users exist only with `enforce_rbac`. Otherwise a caller without a token could create a user
+ * that gains access once the setting is on.
+ */
 function accessRoutes(options: GatewayAdminOptions, model: GatewayModel): readonly AdminOperation[] {
   return [
     ...withCopyReads(options, (source) => userRoutes(source, model)),

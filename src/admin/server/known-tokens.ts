@@ -18,7 +18,7 @@ export interface TokenOptions {
   readonly readTokens: readonly string[]
   /** With true, two empty lists admit nobody. With false, they admit everybody. */
   readonly requiresToken: boolean
-  /** With it, the tokens of users pass, too. */
+  /** If this source is given, the tokens of its users are accepted, too. */
   readonly users: UserSource | undefined
 }
 
@@ -64,7 +64,10 @@ export function presentedToken({ headers }: IncomingMessage): string {
   )
 }
 
-/** Up to 0.4.0 an e-mail address was no name, so its owner may still send the whole text. */
+/**
+ * Up to 0.4.0, `mira@example.com:secret` was one token without a name, so its owner may still send the whole
+ * text.
+ */
 function acceptedForms(text: string, isReader: boolean): KnownToken[] {
   const { name, secret } = parseAdminToken(text)
   const forms = name?.includes('@') ? [secret, text] : [secret]

@@ -22,7 +22,7 @@ export interface ApiDescription {
   /** True if requests need a token. */
   readonly isGuarded: boolean
   readonly description: string
-  /** By the name that routes refer to. Called once. */
+  /** Returns the shared schemas, by the names under which routes refer to them. Called once. */
   readonly schemas: () => Readonly<Record<string, Schema>>
 }
 

@@ -7,7 +7,7 @@ import { dirname, extname, join } from 'node:path'
 
 const endings = new Set(['.ts', '.mts', '.cts', '.js', '.mjs', '.cjs', '.json', '.wasm', '.lua'])
 
-/** Directory entries read, nearest first: the folder of a plugin may hold many other files. */
+/** At most this many directory entries are read, since the folder of a plugin may hold many other files. */
 const entriesMaxDefault = 2000
 /**
  * A larger file is data rather than code, so its size and modification time are hashed instead of its
@@ -21,18 +21,18 @@ const bytesMax = 256 * 1024
  */
 export async function fingerprintOf(entry: string, entriesMax = entriesMaxDefault): Promise<string> {
   const hash = createHash('sha256')
-  const { sources } = await lookNear(entry, entriesMax)
+  const { sources } = await findSources(entry, entriesMax)
   for (const path of sources) hash.update(`${path}\0`).update(await contentOf(path))
   return hash.digest('hex').slice(0, 16)
 }
 
 /** Returns the folders that `fingerprintOf` covers. */
 export async function foldersOf(entry: string): Promise<readonly string[]> {
-  return (await lookNear(entry, entriesMaxDefault)).folders
+  return (await findSources(entry, entriesMaxDefault)).folders
 }
 
 /** Searches breadth first, starting beside `entry`. */
-async function lookNear(
+async function findSources(
   entry: string,
   entriesMax: number,
 ): Promise<{ sources: string[]; folders: string[] }> {
@@ -43,14 +43,14 @@ async function lookNear(
     for (const one of await entriesOf(folders[i] as string)) {
       if (++looked > entriesMax) break
       const path = join(folders[i] as string, one.name)
-      if (one.isDirectory() && !isForeign(one.name)) folders.push(path)
+      if (one.isDirectory() && !isSkipped(one.name)) folders.push(path)
       else if (one.isFile() && endings.has(extname(one.name)) && path !== entry) sources.push(path)
     }
   }
   return { sources, folders }
 }
 
-function isForeign(folder: string): boolean {
+function isSkipped(folder: string): boolean {
   return folder === 'node_modules' || folder.startsWith('.')
 }
 

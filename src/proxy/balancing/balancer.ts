@@ -18,7 +18,7 @@ const trialPatienceMs = 2000
 const noAddresses: readonly TargetAddress[] = []
 
 export interface BalancerOptions {
-  /** From 1. */
+  /** The number of this worker, counted from 1. */
   readonly worker: number
   readonly random: Pick<Random, 'fraction'>
   readonly clock: Pick<Clock, 'monotonic'>
@@ -29,8 +29,9 @@ export interface BalancerOptions {
 export class Balancer {
   readonly #options: BalancerOptions
   #state!: UpstreamState
+  /** A counter in shared memory, which a thread raises when it changes the health of an address. */
   #epoch!: Int32Array
-  /** The one for which `#serving` holds; undefined after a change of the addresses. */
+  /** The epoch at which `#serving` was computed; undefined after a change of the addresses. */
   #epochSeen: number | undefined
   #addresses: readonly TargetAddress[] = []
   #primaries!: AddressGroup
@@ -39,7 +40,7 @@ export class Balancer {
   #serving: readonly AddressGroup[] = []
   #onTrial: readonly TargetAddress[] = []
   #served = 0
-  /** Made for the first request that waits. */
+  /** The promise of `nextChange`. It exists only while a request waits for addresses. */
   #change: PromiseWithResolvers<void> | undefined
 
   constructor(state: UpstreamState, options: BalancerOptions) {
@@ -109,7 +110,7 @@ export class Balancer {
 
   /**
    * Returns undefined if too few addresses are available.
-   * @param tried  come again only when all others were tried
+   * @param tried  the addresses of earlier attempts, which are chosen again only if no other is left
    * @param value  for consistent hashing
    * @param mayFailOver  false to leave out the standbys while the primaries serve
    */
@@ -180,8 +181,8 @@ export class Balancer {
   }
 
   /**
-   * Records a good response to a trial. It is no report, since that could overrule a mark that was set
-   * meanwhile.
+   * Records a good response to a trial. It bypasses `report`, which could overrule a health verdict that was
+   * given during the trial.
    */
   onTrialPassed(address: TargetAddress): void {
     if (!address.memory.passTrial()) return
@@ -189,7 +190,7 @@ export class Balancer {
     this.#tell(address, { outcome: success, isNewVerdict: true })
   }
 
-  /** Records a good head. */
+  /** Records that the address has begun a good response. */
   onServed(address: TargetAddress, startedAt: number | undefined): void {
     address.servedAt = ++this.#served
     address.memory.lessenDoubt()

@@ -2,7 +2,7 @@
 import type { LookupAddress, SrvRecord } from 'node:dns'
 import { preferredAddresses } from '../../base/net/preferred-addresses.ts'
 
-/** Caches as long as records live. */
+/** A DNS resolver that caches each answer for its TTL. */
 export interface NameResolver {
   /** @throws {Error} `ENOTFOUND` if there is no address */
   resolve(host: string): Promise<readonly LookupAddress[]>

@@ -1,5 +1,5 @@
-// Whole tables keep a row with a value that could not be opened, so that the requests which it concerns are
-// found, and refused.
+// Finds values that the keyring could not decrypt. The tables in memory keep such a row, so that its requests
+// still match it and are refused.
 import type { Row } from '../../base/json.ts'
 import { isSealed, unopened } from '../../base/sealed-row.ts'
 import { RowUnusable } from './errors.ts'
@@ -13,7 +13,7 @@ export function findDamaged(
   return column === undefined ? undefined : new RowUnusable(kind, row, `${column} ${unopened}`)
 }
 
-/** For a client certificate. It is used without its alternative. */
+/** Checks a client certificate. Its `cert_alt` and `key_alt` are never presented, so they do not count. */
 export function findDamagedCertificate(row: Row | null): RowUnusable | undefined {
   return row ? findDamaged('certificate', row, 'cert', 'key') : undefined
 }

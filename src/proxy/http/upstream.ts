@@ -16,14 +16,14 @@ export interface UpstreamUrl {
   readonly query: string | undefined
 }
 
-/** Where requests go. Upstreams are compared by identity: the same object finds its connections. */
+/** Where requests go. Upstreams are compared by identity: the object is the key of its connection pool. */
 export interface Upstream extends UpstreamUrl {
   /**
    * Undefined: the settings of the node apply, and a request is repeated only on a connection that was kept
    * open.
    */
   readonly service?: ServiceConnection
-  /** It gets the connections of a stream route, and no requests. */
+  /** True if the upstream gets the connections of a stream route, and no requests. */
   readonly isStream?: true
   /** Replaces the ports of the targets, for a canary that runs beside each of them. */
   readonly targetPort?: number
@@ -34,9 +34,9 @@ export interface Upstream extends UpstreamUrl {
 /** How a service wants to be connected to (Kong 3). */
 export interface ServiceConnection {
   readonly connectMs: number
-  /** Between two successful writes. */
+  /** The longest time between two successful writes. */
   readonly sendMs: number
-  /** Between two reads. */
+  /** The longest time between two reads. */
   readonly readMs: number
   /**
    * Retries are counted under this hash of the service's id and address, so a canary has its own budget.
@@ -49,7 +49,7 @@ export interface ServiceConnection {
   readonly verifiesTls: boolean | null
   /** Intermediate certificates at most. */
   readonly verifyDepth: number | null
-  /** PEM. These alone are trusted; undefined for the node's. */
+  /** The only CA certificates that are trusted, in PEM. Undefined: the node's CA certificates apply. */
   readonly authorities: readonly string[] | undefined
   readonly clientCertificate: ClientCertificate | undefined
 }

@@ -33,7 +33,7 @@ export class HpackDecoder {
 
   /**
    * Decodes a whole block.
-   * @throws {ConnectionError} since the two sides' tables may differ afterwards
+   * @throws {ConnectionError} for an invalid block, since the two sides' tables may differ afterwards
    */
   decode(bytes: Buffer, from: number, to: number): HeaderSection {
     const block = new BlockReader(bytes, from, to)

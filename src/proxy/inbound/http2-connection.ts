@@ -74,7 +74,10 @@ export class Http2Connection implements SessionOwner, Occupant {
   readonly #slot: ConnectionSlot
   readonly #replyContext: Http2ReplyContext
   readonly #download = new DataRateMonitor()
-  /** Requests begin after the read that brought them, which may also have their body or their reset. */
+  /**
+   * Requests that have not begun. They wait until all bytes of a socket read are parsed, since these may also
+   * hold a request's body or its reset.
+   */
   #waiting: Http2Request[] = []
   /**
    * Not a Set: its discarded tables would keep finished requests alive until the next full garbage
@@ -111,7 +114,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     socket.once('finish', () => this.#linger(deps.limits.download.graceMs / 2))
     socket.once('close', () => this.#onClose())
     if (received) this.#io.receive(received)
-    // node:http reads the connection past the socket until there is such a listener.
+    // Until the socket has a `data` listener, node:http reads directly from the socket's handle.
     socket.on('data', (bytes: Buffer) => {
       this.#io.receive(bytes)
       freeBytes(bytes)
@@ -208,8 +211,8 @@ export class Http2Connection implements SessionOwner, Occupant {
   }
 
   /**
-   * A cancelled request counts until its work has ended (CVE-2023-44487). Its successor waits, and is not
-   * refused.
+   * A cancelled request counts until its work has ended (CVE-2023-44487). A new request beyond the limit
+   * waits, and is not refused.
    */
   get #hasRoom(): boolean {
     return this.#replies.length < this.#deps.limits.streamsMax && this.#session.unsentBytes < unsentBytesMax
@@ -276,7 +279,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     adjustWindow(this.#session, this.#deps.open.uploads, this.#deps.limits.windowBytesMax)
   }
 
-  /** Ends a connection whose socket is not read. The replies watch for windows that stay shut. */
+  /** Ends a connection whose socket is not read. Each reply checks its own flow-control window. */
   #checkDownload(now: number): void {
     const bytes = acceptedBytes(this.#socket)
     if (this.#socket.writableLength === 0) this.#download.restart(bytes, now)
@@ -286,7 +289,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     }
   }
 
-  /** @param section  the head, if that is the reason */
+  /** @param section  the request's headers, if they are the reason for the refusal */
   #refuse(reply: Http2Reply, reason: RefusalReason, section?: HeaderSection): void {
     this.#deps.onRefused(reason, this.peer)
     const usual = this.#deps.refusalPage(reason, section?.fields.find(({ name }) => name === 'accept')?.value)

@@ -23,14 +23,14 @@ export class Http2RequestHead {
   /** A request of gRPC has no trailers, and grpc-go closes the connection that brings any. */
   readonly announcesTrailers: boolean
   /** grpc-java and gRPC's C core close the connection if they cannot decode binary metadata. */
-  readonly #hasOddBinary: boolean
+  readonly #hasInvalidBase64: boolean
 
   /** @throws {TypeError} for an invalid method, host or target */
   constructor(request: OutboundRequest) {
     this.fields = fieldsOf(request)
     this.bytes = sectionBytes(this.fields)
     this.announcesTrailers = request.headers.has('trailer')
-    this.#hasOddBinary = this.fields.some(isOddBinary)
+    this.#hasInvalidBase64 = this.fields.some(isInvalidBase64)
   }
 
   /**
@@ -39,13 +39,13 @@ export class Http2RequestHead {
    */
   isRisky(headerBytesMax?: number): boolean {
     const mayBeTooLarge = this.bytes > safeHeaderBytes && headerBytesMax === undefined
-    return mayBeTooLarge || this.announcesTrailers || this.#hasOddBinary
+    return mayBeTooLarge || this.announcesTrailers || this.#hasInvalidBase64
   }
 }
 
 /**
- * Pseudo-header fields come first. `te` announces support for trailers, which gRPC servers may require. For a
- * service, it is among the headers if its client sent it.
+ * Pseudo-header fields come first. `te` announces support for trailers, which gRPC servers may require. A
+ * service gets `te` only if the client sent it, while an API of Kong 0.8 always gets it.
  */
 function fieldsOf({ upstream, method, target, headers }: OutboundRequest): HeaderField[] {
   const head = [
@@ -61,6 +61,6 @@ function fieldsOf({ upstream, method, target, headers }: OutboundRequest): Heade
   return head
 }
 
-function isOddBinary(field: HeaderField): boolean {
+function isInvalidBase64(field: HeaderField): boolean {
   return field.header.lower.endsWith('-bin') && !strictBase64.test(field.value)
 }

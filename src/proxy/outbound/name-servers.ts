@@ -22,7 +22,7 @@ export class NameServers {
     this.#fallbacks = order.map((server) => resolverOf([server], timeoutMs, 1))
   }
 
-  /** @throws {Error} an absence, or the first error if no server has an answer */
+  /** @throws {Error} an error for which `isAbsence` is true, or the first error if no server has an answer */
   async ask<T>(query: (resolver: Resolver) => Promise<T>): Promise<T> {
     try {
       return await query(this.#all)

@@ -11,14 +11,14 @@ import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 
 export interface OutboundRequest {
   /**
-   * Upstreams are compared by identity: the same object finds its connections. A balancer replaces the
-   * service's by that of a target.
+   * Upstreams are compared by identity: the object is the key of its connection pool. A balancer replaces the
+   * service's upstream with the chosen target's.
    */
   upstream: Upstream
   readonly method: string
   /** Path and query, byte for byte. */
   readonly target: string
-  /** With `Host`, without hop-by-hop fields. The outbound sets those for framing. */
+  /** With `Host`, without hop-by-hop fields. The outbound sets the framing headers. */
   readonly headers: Headers
   readonly body: RequestStream | null
   /** True if `body` is the client's own request stream, and no plugin has read from that stream. */
@@ -42,7 +42,7 @@ export interface OutboundRequest {
    */
   readonly connection?: object | undefined
   readonly clientAddress?: string
-  /** Without it, `Host` becomes the name of the target that a balancer chooses. */
+  /** Unless this is true, `Host` becomes the name of the target that a balancer chooses. */
   readonly preservesHost?: boolean
   /** For balancers that look at the request. */
   readonly origin?: HashedRequest
@@ -88,7 +88,7 @@ export interface ResponseReceiver extends FailureReceiver {
 }
 
 export interface Exchange {
-  /** In order. */
+  /** The attempts to send the request, oldest first. */
   readonly attempts: readonly AttemptRecord[]
   /** Bytes of the request's body sent so far. */
   readonly bodyBytes: number
@@ -115,7 +115,7 @@ export interface TargetForecast {
 }
 
 export interface Outbound {
-  /** Returns undefined if the host of the upstream is a plain one. */
+  /** Returns undefined if the host has no balancer, and so no targets. */
   forecast?(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined
   /** @throws {TypeError} for an invalid target, or a Content-Length that doesn't fit the body */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange
@@ -140,7 +140,7 @@ export interface StreamReceiver extends FailureReceiver {
 }
 
 export interface StreamExchange extends Pick<Exchange, 'attempts'> {
-  /** That of the newest attempt: a target of the request's upstream, or the same. */
+  /** The upstream of the newest attempt: the balancer's target, or else the request's own upstream. */
   readonly upstream: Upstream
   /** Gives up connecting. It has no effect after `onConnect`. */
   abort(): void

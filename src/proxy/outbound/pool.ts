@@ -51,7 +51,7 @@ const idleSocketsMax = 256
 /** Time for a spare connection to open. */
 const spareConnectMs = 5000
 
-/** After these, an address that has accepted a connection is at fault. */
+/** If the first request on a connection fails for one of these reasons, its address counts as faulty. */
 const faults: ReadonlySet<UpstreamFailureReason> = new Set(['tls', 'broken', 'protocol', 'read-timeout'])
 
 export class Pool implements ConnectionOwner {
@@ -65,16 +65,18 @@ export class Pool implements ConnectionOwner {
    * expire.
    */
   readonly #idle: UpstreamConnection[] = []
-  /** Idle connections with a login, each for the client that logged in. */
+  /**
+   * Idle connections that NTLM or Negotiate has authenticated. Each is kept for the client that logged in.
+   */
   readonly #reserved: UpstreamConnection[] = []
-  /** The first has waited longest. */
+  /** Requests that wait for a connection, oldest first. */
   readonly #waiters = new Set<ConnectionWaiter>()
   /** Requests that wait for the lookup of an expired name. */
   readonly #awaitingLookup = new Set<ConnectionWaiter>()
-  /** Connections that are opened for no request, until they are open; by address. */
+  /** Spare connections that are still connecting, by address. */
   readonly #spares = new Map<string, UpstreamConnection>()
   /** True once a request has come that can't be repeated. */
-  #needsSafety = false
+  #hasSeenUnrepeatable = false
   #sweptAt = 0
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
@@ -216,7 +218,7 @@ export class Pool implements ConnectionOwner {
     if (next) this.#acquireNew(next)
   }
 
-  /** Opens a connection even beyond `socketsMax`, since that of a repeated request is closing. */
+  /** Opens a connection even beyond `socketsMax`, since a repeated request's failed connection is closing. */
   #acquireNew(waiter: ConnectionWaiter): void {
     const endpoint = avoidAddresses(this.#options, waiter.failed)
     const connection = new UpstreamConnection(this, endpoint, this.#needsStream(waiter))
@@ -255,7 +257,7 @@ export class Pool implements ConnectionOwner {
       connection.destroy()
       return
     }
-    const needsExactTime = this.#needsSafety && this.traits.safeIdleMs < 2 * sweepMsMax
+    const needsExactTime = this.#hasSeenUnrepeatable && this.traits.safeIdleMs < 2 * sweepMsMax
     connection.idleSince = needsExactTime ? exactNow() : now()
     idle.push(connection)
   }
@@ -274,8 +276,8 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * Counts idle time up to the sweep before: a close by the upstream until then would have been noticed by
-   * now.
+   * Learns how long the upstream keeps an idle connection open. Only the time up to the previous sweep
+   * counts, since a later close may not have been noticed yet.
    */
   #learnIdleTime(now: number): void {
     const [oldest] = this.#idle
@@ -296,7 +298,7 @@ export class Pool implements ConnectionOwner {
    */
   #takeIdle({ isRepeatable }: ConnectionWaiter): UpstreamConnection | undefined {
     const takesAny = isRepeatable || this.#connections.size >= this.#options.socketsMax
-    this.#needsSafety ||= !takesAny
+    this.#hasSeenUnrepeatable ||= !takesAny
     const last = this.#findIdle(takesAny, undefined)
     if (last < 0) return undefined
     const address = this.#options.rotation?.next()
@@ -344,7 +346,10 @@ export class Pool implements ConnectionOwner {
     return next
   }
 
-  /** An upgraded connection is piped to the client's. Only TLS sockets and those opened as streams can be. */
+  /**
+   * An upgraded connection is piped to the client's. That needs a Node stream: a TLS socket is one, and a
+   * plain connection must be opened as one.
+   */
   #needsStream({ isUpgrade }: ConnectionWaiter): boolean {
     return isUpgrade && !this.#options.upstream.encrypted
   }

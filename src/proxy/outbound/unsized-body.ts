@@ -1,5 +1,6 @@
 // Reads a request body ahead to learn its length: many servers expect one, and HTTP/1.0 has no chunks (RFC
-// 9112, 6.1). Other traffic never ends the reading early. It can only get the request refused.
+// 9112, 6.1). If other requests use up the body budget, this request waits or is refused. It is never sent in
+// chunks for that reason.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { DiskCrowded } from '../http/body-disk.ts'

@@ -7,7 +7,10 @@ import type { OutboundRequest } from '../outbound/outbound.ts'
 import type { Match } from './match.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
-/** Returns undefined if the route takes a body for an upload. No header of the client has a say in that. */
+/**
+ * Returns how long a request that streams in both directions may be idle. Returns undefined if its body is an
+ * ordinary upload, which must keep a minimum rate. Only the route and its service decide, never a header.
+ */
 export function conversationIdleMs(
   { buffersRequest }: Match,
   { isGrpc, service }: Upstream,
@@ -40,7 +43,10 @@ export function outboundRequest(match: Match, request: ProxyRequest, upstream: U
   }
 }
 
-/** Call it before the exchange listens, so that the upstream gets neither the excess nor the body's end. */
+/**
+ * Calls `onExcess` once the body exceeds `bytesMax`. Start this watch before the exchange reads the body, so
+ * that the upstream gets neither the excess nor the body's end.
+ */
 export function watchBodySize(body: Readable, bytesMax: number, onExcess: () => void): void {
   let bytes = 0
   const count = (chunk: Buffer) => {

@@ -89,7 +89,7 @@ export class PipedResponse {
   constructor(pipes: readonly BodyPipe[], coding: string | undefined, sink: PipeSink) {
     this.#sink = sink
     this.#source = new Readable({ read: () => this.#resume() })
-    // `#pump` handles the error when it reads. Without a listener, an earlier one would end the thread.
+    // `#pump` handles the error when it reads. Without a listener, an earlier error would end the thread.
     this.#source.on('error', () => undefined)
     void this.#pump(pipes, coding)
   }

@@ -9,7 +9,7 @@ import type { RouteTables } from './plans/route-tables.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'
 import { isForRequests, type Route } from './router/route.ts'
 
-/** The names for which one configuration asks. */
+/** The server names on which one plugin configuration asks clients for a certificate. */
 interface Demand {
   readonly names: readonly NamePattern[]
   /** The ids of the authorities that clients are told of. */

@@ -46,7 +46,10 @@ function grpcAnswer(
   }
 }
 
-/** To the host that the client named: a trusted proxy may have replaced it. */
+/**
+ * Redirects to HTTPS on the host that the client named. A trusted proxy may have replaced `Host`, so its
+ * `X-Forwarded-Host` comes first.
+ */
 function redirect(
   status: number,
   { incoming, headers, target }: RoutedRequest,

@@ -24,10 +24,10 @@ const quoted = /'(?:[^'\p{Cc}]|'')*'/uy
 const plain = plainText('')
 const plainInFlow = plainText(',[\\]{}')
 
-function plainText(others: string): RegExp {
+function plainText(terminators: string): RegExp {
   const first = `[^\\s\\p{Cc}\\ufeff,[\\]{}#&*!|>'"%@\`?:-]|[?:-](?=[^\\s\\p{Cc},[\\]{}])`
-  const inner = `[^\\n\\p{Cc}\\ufeff:#${others}]`
-  return new RegExp(`(?:${first})(?:${inner}|:(?=[^\\s${others}])|(?<=\\S)#)*`, 'uy')
+  const inner = `[^\\n\\p{Cc}\\ufeff:#${terminators}]`
+  return new RegExp(`(?:${first})(?:${inner}|:(?=[^\\s${terminators}])|(?<=\\S)#)*`, 'uy')
 }
 
 /** @returns  undefined if the text is outside the subset, and the library has to parse it */

@@ -124,7 +124,7 @@ export function parseMoment(name: string, value: string | undefined): Moment | u
   throw badRequest(`${name}: expected a position, or a time such as 2026-03-01T12:00:00Z`)
 }
 
-/** A filter with a wrong name would be ignored, and the answer would look like its result. */
+/** Refuses unknown parameters. If a misspelt filter were ignored, the response would pass for filtered. */
 function readQuery(ctx: RouterContext, parameters: readonly Parameter[]): Query {
   const query = queryOf(ctx)
   for (const [name, value = ''] of Object.entries(query)) {

@@ -22,7 +22,7 @@ import { Fields } from './fields.tsx'
 interface FormProps {
   readonly editor: Editor
   readonly onSaved: (saved: Saved) => void
-  /** Further rows. */
+  /** More fields, which are shown below the entity's own fields. */
   readonly children?: ComponentChildren
 }
 
@@ -86,7 +86,7 @@ function EditingForm({ editor, onSaved, children }: FormProps) {
               )}
               <WriteFailure error={error} />
             </div>
-            {/* A save that is under way would go on without the plugins. */}
+            {/* Discarding during a save would let that save go on without the plugins. */}
             <button type="button" disabled={isBusy || !editor.isChanged} onClick={() => editor.discard()}>
               Discard
             </button>
@@ -115,7 +115,7 @@ function wrongFields(draft: Draft): string[] {
 
 function useUnloadWarning(isNeeded: boolean): void {
   useEffect(() => {
-    // A sign-in brings the form back.
+    // Leaving for a sign-in needs no warning, since the form is restored afterwards.
     const warn = (event: Event) => signInStep.peek() === 'leaving' || event.preventDefault()
     if (isNeeded) addEventListener('beforeunload', warn)
     return () => removeEventListener('beforeunload', warn)
@@ -137,7 +137,8 @@ interface ConflictProps {
 }
 
 /**
- * Shows both changes. Saving then writes the changed fields alone, so the other change stays in all others.
+ * Shows both changes. Saving then writes the changed fields alone, so all other fields keep the other
+ * author's values.
  */
 function Conflict({ editor, draft, onSave, children }: ConflictProps) {
   const [before, theirs] = [draft.stored.value?.row ?? null, draft.conflict.value?.row ?? {}]

@@ -21,11 +21,11 @@ import { groupPlugins, type OfferedPlugin } from './plugin-groups.ts'
 import { inRunOrder, readFields, readOfferedPlugins } from './schema.ts'
 
 export interface PluginChoices {
-  /** In the order in which they run. */
+  /** The plugins that are configured for this row alone, in the order in which they run. */
   readonly own: readonly { readonly row: Row; readonly summary: string }[]
   /**
-   * Those that also need another route, service or consumer, and those of the route's service or of all
-   * requests.
+   * The plugins that are configured elsewhere: for this row together with another route, service or consumer,
+   * for the route's service, or globally.
    */
   readonly others: readonly Row[]
   readonly offered: readonly OfferedPlugin[]
@@ -169,7 +169,7 @@ interface AddPluginProps {
   readonly onAdd: () => void
 }
 
-/** The list alone opens no fields, since arrow keys change its value. */
+/** A button opens the plugin's fields. Selecting must not, since each arrow key changes the selection. */
 function AddPlugin({ offered, chosen, onAdd }: AddPluginProps) {
   const list = useRef<HTMLSelectElement>(null)
   const choose = () => {

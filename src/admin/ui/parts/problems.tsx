@@ -1,4 +1,4 @@
-// Stored rows that nodes cannot run, and certificates that end.
+// Shows the stored rows that nodes cannot run, and the certificates that expire.
 import type { ProblemList } from '../../../reports/cluster-activity.ts'
 import { kindOfEntity, nounOfEntity } from '../kinds.ts'
 import { read } from '../state/admin-client.ts'
@@ -18,7 +18,7 @@ export function nounOf({ entity }: Problem): string {
   return kindOfEntity(entity)?.noun ?? nounOfEntity(entity)
 }
 
-/** Names the nodes only if others can run the row. */
+/** Names the nodes that report the problem, unless all nodes do. */
 export function describeProblem({ field, reason, nodes: reporting }: Problem): string {
   const where = reporting.length < nodes.value.length ? ` (on ${listed(reporting.map(nodeName))})` : ''
   return `${field === null ? capitalized(reason) : `${labelOf(field)}: ${reason}`}${where}`

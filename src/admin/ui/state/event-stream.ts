@@ -4,7 +4,7 @@ import { open } from './admin-client.ts'
 
 /**
  * Resolves when the stream ends.
- * @param onEvent  gets `open` first
+ * @param onEvent  is called with the name `open` once the stream is connected, and then for each event
  * @throws if it can't be opened, or breaks
  */
 export async function readEvents(

@@ -6,7 +6,7 @@ import { asFailure, type Reply, request } from './admin-client.ts'
 /** 20,000 entities take some seconds, passwords longer. */
 const timeoutMs = 600_000
 
-/** A refusal has a report, too. */
+/** Also returns the report of an error response. Throws only if the response has no report. */
 export async function postForReport<Report = ConfigurationReport>(
   path: string,
   body: JsonObject,

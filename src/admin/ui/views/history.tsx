@@ -1,4 +1,4 @@
-// Every change that the log keeps. The chosen one stands above the list.
+// The history view: lists the changes in the log, below the details of the selected change.
 import { useEffect, useState } from 'preact/hooks'
 import {
   automaticActors,
@@ -124,15 +124,18 @@ export function HistoryView() {
 }
 
 /**
- * Each migration is an event, and a new gateway begins with a dozen of them. The last of a series stands for
- * all. An activation of the keyring has images, and always shows.
+ * Each migration is an event, and a new gateway begins with a dozen of them. Only the newest reset of a
+ * series is shown. An activation of the keyring is a reset too, but has a `new` row and is always shown.
  */
 function withoutRepeatedResets(changes: readonly Change[]): readonly Change[] {
   const isReset = (change: Change | undefined) => change?.event.operation === 'reset' && !change.event.new
   return changes.filter((change, i) => !isReset(change) || !isReset(changes[i - 1]))
 }
 
-/** One request searches a part of the log, which may have no match. Only a search shows sign-ins. */
+/**
+ * Reads pages until one has a match, since each request searches only a part of the log. Sign-ins are hidden
+ * unless there is a search text.
+ */
 async function readChanges(text: string, before: string | undefined): Promise<ChangeList> {
   const { words: search, named } = parseFilter(text, ['by'])
   const query = {
@@ -161,7 +164,7 @@ async function readEvents({ first, position, event }: Change, from: number): Pro
 
 interface ChangeProps {
   readonly change: Change
-  /** For the medians of the nodes. */
+  /** The listed changes. They give each node's median delay, by which an arrival is marked as late. */
   readonly changes: readonly Change[]
 }
 
@@ -207,7 +210,7 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
           {events[0]?.message && <p>“{events[0].message}”</p>}
           {position - first >= pageEvents && <ChangeCounts change={change} />}
           {shown.map((one) => (
-            <RowChange key={one.position} event={one} hasHead={first < position} />
+            <RowChange key={one.position} event={one} hasHeading={first < position} />
           ))}
           <Failure error={later.error} />
           {(start > first || end < position) && (
@@ -242,15 +245,15 @@ function ChangeDetail({ change, changes, events }: ChangeProps & { readonly even
 }
 
 /**
- * Nodes, migrations, users, the entities of Kong 0.8 and the sessions and tokens that plugins issue cannot be
- * taken back.
+ * True if the event can be undone. That excludes nodes, migrations, users, the entities of Kong 0.8, and the
+ * sessions and tokens that plugins issue.
  */
 function isConfiguration({ entity, actor }: ShownEvent): boolean {
   if (kindOfTable(entity)) return true
   return entity.startsWith('gateway_') && entity !== usersTable && !automaticActors.includes(actor ?? '')
 }
 
-function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasHead: boolean }) {
+function RowChange({ event, hasHeading }: { readonly event: RowEvent; readonly hasHeading: boolean }) {
   const { subject, noun, detail } = summarizeEvent(event)
   const kind = kindOfTable(event.entity)
   const link = kind && event.new && href(pathOf(kind, event.new))
@@ -275,7 +278,7 @@ function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasH
       )}
     </>
   )
-  if (!hasHead) return fields
+  if (!hasHeading) return fields
   // A created or deleted row has all its fields, which would push the other rows out of sight.
   return (
     <details class="changed" open={isUpdate}>
@@ -291,8 +294,8 @@ function RowChange({ event, hasHead }: { readonly event: RowEvent; readonly hasH
 }
 
 /**
- * Returns the labels of the fields in which a new row has its default. They would bury what its author has
- * set.
+ * Returns the labels of the fields in which a new row has its default. These fields are hidden, so that the
+ * author's own values stand out.
  */
 async function readDefaultLabels({ entity, old, new: row }: ShownEvent): Promise<readonly string[]> {
   const kind = kindOfTable(entity)
@@ -320,7 +323,7 @@ const heads = {
 function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isChosen: boolean }) {
   const { subject, noun, detail } = summarize(change)
   const ms = untimedNodes(change).length > 0 ? undefined : slowestMs(change)
-  const isLacked = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
+  const isMissingOnNode = nodes.value.some((node) => node.status === 'failed' && !hasChange(node, change))
   const wasAway = untimedNodes(change).some((node) => gotAtStart(node, change))
   const wasLate =
     ms !== undefined && Object.entries(change.nodes).some(([node, ms]) => isLate(node, ms, changes))
@@ -340,8 +343,8 @@ function HistoryRow({ change, changes, isChosen }: ChangeProps & { readonly isCh
         {change.event.message && <q>{change.event.message}</q>}
       </td>
       <td class="wide">{authorOf(change.event) ?? <span class="soft">none</span>}</td>
-      <td class={isLacked ? 'n wide fail' : 'n wide'}>
-        {isLacked && '× '}
+      <td class={isMissingOnNode ? 'n wide fail' : 'n wide'}>
+        {isMissingOnNode && '× '}
         {reachOf(change)}
       </td>
       <td class={`n wide ${ms === undefined ? 'soft' : wasLate ? 'warn' : ''}`}>

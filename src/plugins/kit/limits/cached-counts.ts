@@ -9,7 +9,7 @@ export class CachedCounts {
   readonly #requestedAtMs: number
   readonly #leftMs: readonly number[]
   readonly #used: readonly number[]
-  #since: number
+  #passedSince: number
 
   /**
    * @param requestedAtMs  monotonic time of the request. Windows are measured from here instead of the
@@ -20,7 +20,7 @@ export class CachedCounts {
     this.#requestedAtMs = requestedAtMs
     this.#leftMs = leftMs
     this.#used = used
-    this.#since = since
+    this.#passedSince = since
   }
 
   ageMs(nowMs: number): number {
@@ -32,7 +32,7 @@ export class CachedCounts {
     return limits.some((limit, i) => limit !== null && this.#usedIn(i, nowMs) >= limit)
   }
 
-  /** True if no limited window has ended since. */
+  /** True if every window that has a limit is still the window that the datastore reported. */
   covers(limits: CountRequest['limits'], nowMs: number): boolean {
     return limits.every((limit, i) => limit === null || this.#isCurrent(i, nowMs))
   }
@@ -41,21 +41,21 @@ export class CachedCounts {
     return perPeriod(periods.map((_, i) => this.#usedIn(i, nowMs)))
   }
 
-  /** For a counter with `sizes`, while `covers` is true. */
+  /** Returns the counts of a counter with window `sizes`. They are valid only while `covers` is true. */
   windowCounts(sizes: readonly number[], nowMs: number): WindowCount[] {
     const counts = windowCountsOf(sizes, { used: this.#used, leftMs: this.#leftMs })
     return withAdded(
       counts.map((count) => windowAfter(count, this.ageMs(nowMs))),
-      this.#since,
+      this.#passedSince,
     )
   }
 
   add(times = 1): void {
-    this.#since += times
+    this.#passedSince += times
   }
 
   #usedIn(i: number, nowMs: number): number {
-    return this.#isCurrent(i, nowMs) ? (this.#used[i] as number) + this.#since : 0
+    return this.#isCurrent(i, nowMs) ? (this.#used[i] as number) + this.#passedSince : 0
   }
 
   #isCurrent(i: number, nowMs: number): boolean {

@@ -22,7 +22,7 @@ export class TcpSender implements RecordSender {
   readonly receiver: { readonly receiver: string }
   readonly concurrency = 1
   readonly recordsPerSend = 1000
-  /** Text lost with a broken connection. */
+  /** Bounds the text of one send, which is lost if the connection breaks. */
   readonly charsAtOnce = 64 * 1024
   readonly charsKept: number | undefined
   readonly policy: QueueOptions | undefined
@@ -101,7 +101,7 @@ export class TcpSender implements RecordSender {
   }
 }
 
-/** Resolves once the system has taken the text; TCP reports no more. */
+/** Resolves once the system has taken the text; TCP does not tell whether the receiver has read it. */
 function write(socket: Socket, text: string): Promise<void> {
   return new Promise((resolve, reject) => {
     socket.write(text, (error) => (error ? reject(error) : resolve()))

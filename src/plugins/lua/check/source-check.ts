@@ -6,7 +6,7 @@ import { findUses } from './uses.ts'
 /**
  * Lists the names that the source uses and Troop lacks. They are no reason to refuse it: their lines may
  * never run.
- * @param source  compiles
+ * @param source  Lua without syntax errors
  */
 export function warnOfLua(source: string, around?: Surroundings): string | undefined {
   const lacks = findLacks(findUses(parseLua(source, 'source')), around)

@@ -1,4 +1,5 @@
-// Runs the templates and the `custom_fields_by_lua` that are beyond the subsets which need no runtime.
+// Runs templates and `custom_fields_by_lua` in the Lua runtime. Simple expressions do not come here, since
+// they are evaluated without that runtime.
 import type { Json } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
@@ -10,7 +11,7 @@ import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
 import { toData, toText } from '../runtime/values.ts'
 
 export interface LuaExpression<Input extends unknown[], Value> {
-  /** Lists the names that Troop lacks. */
+  /** Returns a warning if the expression uses Lua functions or modules that Troop lacks. */
   warn(): string | undefined
   /** @throws {LuaError} */
   run(host: NodeHost, ...input: Input): Value

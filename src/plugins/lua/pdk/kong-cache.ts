@@ -27,7 +27,7 @@ export const kongCache: LuaLibrary<PdkContext> = {
   kind: 'global',
   internals: {
     seconds: ({ clock }) => clock.monotonic() / 1000,
-    // A mark that has given way must not bring the value back that it had invalidated.
+    // A full dictionary can evict a mark. `losses` changes then, so the invalidated value stays invalid.
     marks(context, key) {
       const { dictionary } = context.thread
       return `${dictionary.losses} ${dictionary.get(purgesOf(context))?.value} ${dictionary.get(markOf(key))?.value}`

@@ -6,7 +6,8 @@ import { fromData, type HostValue, type LuaRef, toBytes } from '../runtime/value
 import { type Handler, loadHandler } from './handler.ts'
 
 /**
- * As in Kong (kong/db/schema/init.lua), a set can be asked by value, and an empty list stays a list in JSON.
+ * As in Kong (kong/db/schema/init.lua), `set[value]` is true for a member of a set, and an empty list stays a
+ * list in JSON.
  */
 const marking = `
 local list, is_set = ...
@@ -20,7 +21,7 @@ export class RunningPlugin {
   readonly #handler: Handler
   readonly #mark: LuaRef
   readonly #tables = new WeakMap<JsonObject, LuaRef>()
-  /** For `configure`, by the id of the row. */
+  /** The configurations that the handler's `configure` gets, by the id of their plugin row. */
   readonly #configs = new Map<Json | undefined, WeakRef<JsonObject>>()
 
   /**

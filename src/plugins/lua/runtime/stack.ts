@@ -5,7 +5,10 @@ import { type CApi, type LuaInstance, registryIndex, type Thread, Type, typeName
 import { LuaFault } from './errors.ts'
 import { type HostValue, type LuaRef, LuaTable, type LuaValue } from './values.ts'
 
-/** A table that contains itself ends here. The values of the deepest JSON that cjson reads must fit. */
+/**
+ * Limits the nesting of a copy, since a table can contain itself. The values of the deepest JSON that cjson
+ * reads must fit.
+ */
 const depthMax = 1000
 /**
  * The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound.
@@ -33,7 +36,7 @@ class Reference implements LuaRef {
 export class Stack {
   /** The metatable of tables that are arrays even when they are empty. */
   readonly arrayMark: LuaRef
-  /** The metatable of `{ value }`, which crosses as a reference to the value. */
+  /** The metatable of `{ value }`, which JavaScript gets as a reference to the value, not as a copy. */
   readonly holdMark: LuaRef
   readonly #instance: LuaInstance
   readonly #api: CApi

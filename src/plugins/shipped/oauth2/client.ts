@@ -17,11 +17,11 @@ type Pair = readonly [id: string, secret: string]
 export interface PresentedClient {
   /** Possible readings of the credentials. The secret of a public client is empty. */
   readonly pairs: readonly Pair[]
-  /** Header credentials are refused with a challenge. */
+  /** True if the credentials came in a header. A refusal then has `WWW-Authenticate`. */
   readonly byHeader: boolean
 }
 
-/** Reads the parameters if both are present, else the headers. */
+/** Reads `client_id` and `client_secret` if both are present, else the headers. */
 export function presentedClient({ request, parameters, config, model }: EndpointRequest): PresentedClient {
   const { client_id: id, client_secret: secret } = parameters.values
   if (id !== undefined && secret !== undefined) return { pairs: [[id, secret]], byHeader: false }
@@ -52,8 +52,8 @@ export async function clientById(
 }
 
 /**
- * Anyone could have got tokens for a client whose secret is the text of a vault reference, so these count
- * neither.
+ * False for a client whose secret is the text of a vault reference. Anyone could have guessed that text, so
+ * the client's existing tokens are refused, too.
  */
 export function isUsableClient(client: Row | null): client is Row {
   return client !== null && !(isMeantAsReference(client.client_secret) && needsSecret(client))
@@ -73,7 +73,7 @@ export async function authenticateClient(
 }
 
 async function isSecretOf({ client_secret: stored, hash_secret }: Row, secret: string): Promise<boolean> {
-  // Older versions have stored the hashes of references.
+  // Older versions hashed a vault reference as if it were the secret, so that text must never log in.
   if (secret === '' || isMeantAsReference(secret)) return false
   return hash_secret === true ? isSecret(secret, String(stored)) : isSame(secret, stored)
 }

@@ -7,7 +7,7 @@ import { compileLuaTemplate } from '../../lua/lua.ts'
 import { parseExpression, type Tables } from './lua-expression.ts'
 import type { Value } from './lua-functions.ts'
 
-/** The subset reads the tables, and Lua reads the request. */
+/** The expressions of lua-expression.ts read the `Tables`. The Lua runtime needs `host` and `request`. */
 export interface TemplateInput extends Tables {
   readonly host: PluginHost
   readonly request: PluginRequest
@@ -105,7 +105,7 @@ export function encodeForUri(value: string, before: string): string {
 }
 
 /**
- * In each way to write it: some services decode slashes and backslashes, and servlet containers drop text
- * after `;`.
+ * Matches the path segments `.` and `..` in every spelling: some services decode slashes and backslashes, and
+ * servlet containers drop text after `;`.
  */
 const dotSegment = /(?:^|[/\\]|%2f|%5c)(?:\.|%2e){1,2}(?:$|[/\\;]|%2f|%5c|%3b)/i

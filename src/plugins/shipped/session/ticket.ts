@@ -5,15 +5,15 @@ import { sealJson, unsealJson } from '../../kit/auth/sealed-json.ts'
 
 /** Times are in seconds since 1970. */
 export interface Ticket {
-  /** Of the session: all its cookies and their successors have the same. */
+  /** The id of the session. All its cookies have the same id, also after a renewal. */
   readonly id: string
   /** When the caller authenticated. */
   readonly madeAt: number
-  /** When it replaced its predecessor, or else was made. */
+  /** When the ticket was last renewed; at first, `madeAt`. */
   readonly renewedAt: number
   /** When it was last used, give or take a minute. */
   readonly usedAt: number
-  /** Null if a row has it. */
+  /** Null with `storage: kong`, where the session's row holds the caller. */
   readonly caller: Caller | null
 }
 

@@ -1,5 +1,5 @@
-// What follows from a route: its service, their plugins and the upstream. Worked out at the first request,
-// and again only if a row has changed that it depends on.
+// Makes the plan of a route: its service, their plugins and the upstream. A plan is made at the first
+// request, and again only if a row has changed that it depends on.
 
 import type { Row } from '../../../base/json.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
@@ -34,8 +34,8 @@ export class RoutePlans {
   /** For requests that no route matches. */
   readonly #unrouted: Pick<Candidate, 'plan'> = { plan: undefined }
   /**
-   * By the configurations of a group or a consumer, and by the layer below. So the members of a group share a
-   * chain.
+   * Caches each layer by the plugin rows of its group or consumer, and by the layer below it. So the members
+   * of a group share a chain.
    */
   readonly #layers = new WeakMap<readonly PluginRow[], WeakMap<Layer, Layer>>()
 
@@ -48,7 +48,7 @@ export class RoutePlans {
     return this.#tables.groups
   }
 
-  /** Returns the same object as long as it is right. */
+  /** Returns the cached plan until a row changes that the plan depends on. */
   planOf(candidate: Candidate | undefined): RoutePlan {
     const { revision } = this.#tables
     const place = candidate ?? this.#unrouted
@@ -64,7 +64,7 @@ export class RoutePlans {
     return place.plan
   }
 
-  /** Rejects as a lookup does. */
+  /** Adds the plugins of the consumer and its groups to the plan's chain. Rejects if a lookup fails. */
   chainForConsumer(view: View, consumer: Unchecked<ConsumerRow>, plan: RoutePlan): Chain | Promise<Chain> {
     // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
     if (!isUuid(consumer.id)) return plan.chain
@@ -99,7 +99,7 @@ export class RoutePlans {
       const { keptBeside } = this.#chains.pluginNamed(row.name) ?? {}
       if (!keptBeside) return [row]
       const outranked = outrankedBy(row, rows, route, service)
-      // A configuration that cannot be opened may be one to keep.
+      // `keptBeside` cannot judge a configuration that the keyring failed to decrypt, so that one is kept.
       const kept = outranked.find(({ config }) => isSealed(config)) ?? keptBeside(row, outranked)
       return kept ? [row, kept] : [row]
     })
@@ -169,8 +169,8 @@ function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrit
 }
 
 /**
- * A candidate with a pattern that can't run takes all requests that the pattern could mean. The other paths
- * of its route serve.
+ * A candidate whose pattern cannot run matches all requests that the pattern could mean, and these are
+ * refused. The route's other paths keep working.
  */
 function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
   const fault = findPatternFault({

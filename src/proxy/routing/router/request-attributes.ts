@@ -1,4 +1,4 @@
-// What routes look at in a request.
+// The attributes of a request by which routes are matched.
 import { comparedName } from '../../../base/net/host-name.ts'
 import type { ClientAddress, Peer } from '../../http/client-address.ts'
 import type { Headers } from '../../http/headers.ts'
