@@ -1,7 +1,8 @@
 // Recognizes the texts that a template leaves where it has not filled in a secret.
 
 /**
- * Nobody chooses these as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{ env "KEY" }}`.
+ * Placeholders that nobody would choose as a secret: `${KEY}`, `${key:-none}`, `$(KEY)`, `{{ key }}` and `${{
+ * env "KEY" }}`.
  */
 const certain: readonly RegExp[] = [
   /^\$\{[A-Za-z_][\w.]*(?:[:?-][^}]*)?\}$/,
@@ -9,10 +10,10 @@ const certain: readonly RegExp[] = [
   /^\$?\{\{.*\}\}$/,
 ]
 
-/** Each of them contains one of these. */
+/** Every placeholder that `certain` matches contains one of these texts. */
 export const placeholderStarts = ['${', '$(', '{{']
 
-/** These are narrow, since passwords such as `pa$$word`, `$ecret` and `a${b}c` are what they seem. */
+/** These patterns are narrow, since `pa$$word`, `$ecret` and `a${b}c` are real passwords. */
 const likely: readonly RegExp[] = [
   /^\$[A-Z_][A-Z\d_]*$/,
   /^\$[a-z]+(?:_[a-z\d]+)+$/,

@@ -628,7 +628,7 @@ export class Cluster {
     this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
     this.#activateFirst(registration)
-    // The node loads all rows before it serves. One that keeps its copy has to catch up first.
+    // The node loads all rows before it serves. A node that keeps its copy has to catch up first.
     this.#exclusion.end()
   }
 
@@ -701,7 +701,7 @@ export class Cluster {
     return registration
   }
 
-  /** While the datastore takes no writes, none can miss this node. */
+  /** While the datastore takes no writes, this node cannot miss a write. */
   async #excludeIfRefused(error: unknown): Promise<void> {
     if (this.#stopping.signal.aborted) return
     const takesWrites = () =>

@@ -64,7 +64,7 @@ export interface Subscriber {
    * instead, which blocks no thread for long.
    */
   eventsMax?(): number
-  /** Reads what `load` would read, and changes nothing. Throws if that fails. */
+  /** Reads the same rows as `load`, and changes nothing. Throws if that fails. */
   requireLoadable?(): Promise<unknown>
   /**
    * Performs a full reload: clears the caches at once, then reads the projections.

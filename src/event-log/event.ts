@@ -57,7 +57,7 @@ export function isReset({ body }: LogEvent): boolean {
 
 /**
  * Returns true for the reset of an activation of the keyring, which changes no opened row. Its images have
- * the ids of the former and the new `key`. Those of 0.5.0 have no images, and pass for other resets.
+ * the ids of the former and the new `key`. Activations by 0.5.0 have no images, and pass for other resets.
  */
 export function isActivation({ operation, new: image }: RowChange): boolean {
   return operation === 'reset' && image?.key !== undefined

@@ -237,8 +237,8 @@ function answersOf(deps: CarrierCallsDeps) {
 }
 
 /**
- * The read of the head makes the carrier's own gate accept or refuse what was inspected. A carrier without
- * the key still passes the inspection on, so that data planes without that key stop serving too.
+ * The read of the head makes the carrier's own gate accept or refuse the inspected database. A carrier
+ * without the key still passes the inspection on, so that data planes without that key stop serving too.
  */
 async function inspectForDataPlanes({ inspect, log }: CarrierCallsDeps): Promise<Inspection> {
   const inspection = await inspect()

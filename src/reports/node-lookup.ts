@@ -5,7 +5,7 @@ import { hostOf } from '../base/node-name.ts'
 export interface ListedNode {
   /** `<host>_<address>_<id>`, or `<host>_data-plane_<id>`. */
   readonly name: string
-  /** `ip:port`. That of a data plane has no port. */
+  /** `ip:port`. The address of a data plane has no port. */
   readonly address: string
   readonly status: string
 }

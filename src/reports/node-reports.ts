@@ -139,9 +139,9 @@ export type KeyHolders = z.infer<typeof keyHolders>
 
 /** The registered nodes that do not answer the node that was asked. That is this one node's verdict. */
 export const failedNodes = z.object({
-  /** These have stopped their heartbeats, too. */
+  /** Nodes that have stopped their heartbeats, too. */
   silent: z.array(z.string()),
-  /** These have a fresh heartbeat, so they may serve. */
+  /** Nodes that have a fresh heartbeat, and so may still serve. */
   beating: z.array(z.string()),
 })
 export type FailedNodes = z.infer<typeof failedNodes>

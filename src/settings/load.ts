@@ -65,7 +65,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
     : { variables: kongVariables(env), faults: [], confPath: undefined }
   const around = { own: written.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
   let ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
-  // Kong's variables can set up the vaults, so these are known only now.
+  // Kong's variables can set up the vaults, so the vaults' settings are known only now.
   const { vault_fs_prefix: folder, vault_env_prefix: envPrefix = '' } = merge([ofKong, ...written], {
     home,
     cwd,

@@ -131,7 +131,7 @@ function parseTime(raw: unknown, minimum: string): ParseResult {
   if (ms < (parseDuration(minimum) as number)) return { reason: `must be greater than ${minimum}` }
   // The longest timer in Node; a longer one would fire at once.
   if (ms > 2 ** 31 - 1) return { reason: 'must be less than 596h' }
-  // Postgres and control planes take only integers, and 16.1 × 1000 is none.
+  // Postgres and control planes take only integers, and 16.1 × 1000 is no integer in floating point.
   return { value: Math.round(ms) }
 }
 

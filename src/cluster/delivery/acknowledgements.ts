@@ -17,7 +17,7 @@ export interface DeliveryReport {
   /** Number of nodes that have the change, with this one. */
   readonly applied: number
   readonly of: number
-  /** Lists the nodes that have not acknowledged the change: those that answer, then the others. */
+  /** Lists the nodes that have not acknowledged the change. Nodes that still answer come first. */
   readonly lagging: readonly string[]
 }
 

@@ -40,7 +40,7 @@ const statementLimitMs = 120_000
 /** The actor of activations that nobody has asked for. */
 const ownActor = 'keyring'
 
-/** The log is complete and has no entity, and nobody has chosen a key or none. */
+/** The log is complete and has no entity, and no operator has activated a key or turned encryption off. */
 const isUntouched = sql<boolean>`(exists (select from events where position = 0)
   and not exists (select from datastore_keyring join events on position = id
     where body::jsonb ->> 'actor' is distinct from ${ownActor})

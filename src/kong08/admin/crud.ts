@@ -135,7 +135,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     if (!first) throw notFound()
     const { operation, row } = first
     await deliver(ctx, written, options)
-    // Whoever writes an API has not mistaken the port.
+    // Only Kong 0.8's Admin API has APIs, so a client that writes one has not mistaken the port.
     const warnOfPort = () =>
       entity !== api && options.hasOnlyRoutes?.() ? warnOfOtherApi(ctx, options.logger) : {}
     if (operation === 'delete') {

@@ -1,5 +1,5 @@
-// Host names and IP addresses with an optional port, read as Kong 3.9 reads them (kong/tools/ip.lua): what it
-// stores has to pass here too. Unlike Kong, Troop keeps the leading zeros of an IPv4 address.
+// Host names and IP addresses with an optional port, read as Kong 3.9 reads them (kong/tools/ip.lua): every
+// host that Kong stores has to pass here too. Unlike Kong, Troop keeps the leading zeros of an IPv4 address.
 import { isIPv6 } from 'node:net'
 import { Fault } from '../fault.ts'
 

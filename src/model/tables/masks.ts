@@ -10,7 +10,7 @@ export function maskOfRow(id: string): string {
   return `${mask}{vault://${id}}`
 }
 
-/** Returns true for the mask, and for that of a row. */
+/** Returns true for the plain mask, and for a mask that carries the id of a row. */
 export function isMask(value: Json | undefined): boolean {
   return typeof value === 'string' && /^\*{6}(?:\{vault:\/\/[\da-f-]{36}\})?$/.test(value)
 }

@@ -66,7 +66,7 @@ export interface HttpInboundOptions {
   readonly counters: Float64Array
   /** Several threads listen on one port, and the system distributes connections. Default false. */
   readonly reusePort?: boolean
-  /** `defaultLimits` has those that are missing. */
+  /** A limit that is left out comes from `defaultLimits`. */
   readonly limits: Partial<ClientLimits>
   /**
    * Shared by the listeners of a worker. Default: `limits.connectionsMax` for this listener alone, without a

@@ -178,8 +178,8 @@ export function kongDefaults(context: Context): SettingTexts {
 }
 
 /**
- * Kong's one list has the addresses with TLS too (kong/conf_loader/listeners.lua), so Troop's setting for
- * these adds no address.
+ * Kong's one list has the addresses with TLS too (kong/conf_loader/listeners.lua), so Troop's setting for TLS
+ * listeners adds no address.
  */
 function listeners(name: SettingName, withTls: SettingName, help: string): Row {
   return translated([name], help, (text) => ({ texts: { [name]: text, [withTls]: 'off' } }))

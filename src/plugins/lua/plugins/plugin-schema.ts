@@ -47,7 +47,7 @@ const fieldReaders: AttributeReaders<Field> = {
   ...alike('type description reference', (value) => value.text()),
   ...alike('auto referenceable encrypted', (value) => value.boolean()),
   ...alike('elements keys values', (value) => readField(value)),
-  // These have no effect on a configuration in Kong either (kong/db/schema/init.lua).
+  // These attributes have no effect on a configuration in Kong either (kong/db/schema/init.lua).
   ...alike('unique immutable examples deprecation', () => undefined),
   default: (value, field) => ({ default: defaultOf(value, field.at('type').text()) }),
   fields: (value, field) => ({ fields: readFields(value, `${field.path}.`) }),
