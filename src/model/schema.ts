@@ -3,6 +3,7 @@
 import type { Json, JsonObject, Row } from '../base/json.ts'
 import type { Random } from '../base/random.ts'
 import type { Fault, Faults, RecordFaults } from './fault.ts'
+import type { PluginTraits } from './plugin-traits.ts'
 import type { References } from './references.ts'
 import type { LuaPattern } from './regex/lua-pattern.ts'
 import type { Table } from './tables/define.ts'
@@ -217,6 +218,13 @@ export interface Entity extends Shape {
   readonly isLogged?: false
   /** Fields that events do not show, besides those that are `encrypted`. */
   readonly secrets?: readonly string[]
+  /**
+   * The texts that are no secrets, besides `namingColumns`; see `PluginTraits.plainFields`. Undefined for the
+   * entity of a custom plugin.
+   */
+  readonly plainFields?: readonly string[]
+  /** Only `plugins` has it. Returns undefined for a custom plugin, and for one that is not loaded. */
+  readonly traitsOf?: (row: { readonly name?: Json }) => PluginTraits | undefined
   /** Whether every worker has all rows, or those without a value in the field `unset`. */
   readonly whole?: true | { readonly unset: string }
   /** A secret that is stored as a hash. */

@@ -3,17 +3,17 @@ import { isObject, type JsonObject, mapObject } from '../base/json.ts'
 import { maskConfig } from '../model/secrets/masked-row.ts'
 import { readersConfig } from '../model/secrets/masked-table.ts'
 import { maskTable } from '../model/tables/masks.ts'
-import type { ShippedPlugin } from '../plugins/api/shipped.ts'
+import { type ShippedPlugin, traitsKey } from '../plugins/api/shipped.ts'
 
 /** @param isReader  as for `maskRow` */
 export function maskedConfig(
-  { name, schema, config: fields }: ShippedPlugin,
+  { schema, config: fields, [traitsKey]: traits }: ShippedPlugin,
   config: JsonObject,
   isReader = true,
 ): JsonObject {
   const own = schema?.fields.config?.fields
-  if (own) return withoutNulls(maskConfig(name, own, config, isReader))
-  return maskTable(isReader ? readersConfig(name, fields) : fields, config)
+  if (own) return withoutNulls(maskConfig(traits, own, config, isReader))
+  return maskTable(isReader ? readersConfig(traits, fields) : fields, config)
 }
 
 function withoutNulls(record: JsonObject): JsonObject {

@@ -13,7 +13,7 @@ import { FormerGuards, type GuardHistory } from './former-guards.ts'
 import { GuardComparison, type Weakness } from './guard-comparison.ts'
 import { Guards, overrides } from './guards.ts'
 import type { Inverse } from './inverse.ts'
-import { isGuard, roleOf } from './plugin-roles.ts'
+import { pluginRoles } from './plugin-roles.ts'
 import type { ChangeOf } from './typed-rows.ts'
 
 export interface OpeningOptions {
@@ -116,7 +116,8 @@ class OpeningFinder {
   readonly #canShadow: typeof canShadow
 
   constructor({ changes, final, labels }: Inverse, { model, stored, history, nowMs }: OpeningOptions) {
-    const [now, afterwards] = [new Guards(stored), new Guards(final)]
+    const roles = pluginRoles(model)
+    const [now, afterwards] = [new Guards(stored, roles), new Guards(final, roles)]
     this.#labels = labels
     this.#now = now
     this.#afterwards = afterwards
@@ -221,6 +222,7 @@ class OpeningFinder {
   }
 
   #effectOfPlugin({ before, after, fields }: ChangeOf<'plugins'>): string | undefined {
+    const { isGuard } = this.#now.roles
     if (before && isGuard(before)) {
       if (after) return isGuard(after) ? `gets its former ${joinWithAnd(fields)}` : 'is switched off'
       return this.#passesWithSubject(before) ? undefined : 'is deleted'
@@ -229,6 +231,7 @@ class OpeningFinder {
   }
 
   #effectOnOthers(plugin: PluginRow): string | undefined {
+    const { roleOf, isGuard } = this.#now.roles
     if (roleOf(plugin) === 'harmless' || this.#passesWithSubject(plugin)) return undefined
     const others = this.#now.beside(plugin)
     const wider = isGuard(plugin) && others.find((guard) => overrides(plugin, guard))

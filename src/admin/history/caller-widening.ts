@@ -6,7 +6,6 @@ import type { ConsumerRow, PluginRow, Unchecked } from '../../model/entity-rows.
 import type { StoredRows } from '../declarative/planning/matching.ts'
 import type { Change } from '../declarative/planning/plan.ts'
 import type { Guards } from './guards.ts'
-import { roleOf } from './plugin-roles.ts'
 import { type ChangeOf, rowsOf } from './typed-rows.ts'
 
 export interface CallerOptions {
@@ -49,6 +48,7 @@ export class CallerOpenings {
 
   constructor(options: CallerOptions) {
     const { stored, final, now, afterwards } = options
+    const { roleOf } = now.roles
     const nameWith = (role: string) => afterwards.all.find((guard) => roleOf(guard) === role)?.name
     const identifying = afterwards.all.filter((guard) => roleOf(guard) !== 'refuses')
     this.#options = options

@@ -16,7 +16,7 @@ import type { ChangeLog } from './change-log.ts'
 import { readTables, type TableEvent } from './change-search.ts'
 import { hasSameSettings } from './guard-comparison.ts'
 import { Guards, isOn, lastOfEach, type RouteScope } from './guards.ts'
-import { isGuard } from './plugin-roles.ts'
+import type { PluginRoles } from './plugin-roles.ts'
 import { rowsOf } from './typed-rows.ts'
 
 /**
@@ -99,10 +99,11 @@ export class FormerGuards {
     final: StoredRows,
     afterwards: Guards,
   ) {
+    const { roles } = afterwards
     const eventsOf = (...tables: readonly string[]) => events.filter(({ entity }) => tables.includes(entity))
     const plugins = eventsOf(pluginTable) as PluginEvent[]
     const since = plugins.filter(({ position }) => position >= first)
-    this.#before = new Guards(new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]))
+    this.#before = new Guards(new Map([['plugins', rewind(rowsOf(stored, 'plugins'), since)]]), roles)
     this.#afterwards = afterwards
     this.#lastEvents = new Map(plugins.map((event) => [event.old?.id, event]))
 
@@ -110,7 +111,9 @@ export class FormerGuards {
     // A change between the undone ones can add a guard, which `#before` then lacks.
     const added = new Set(since.filter(({ position }) => position <= last).map((event) => event.new?.id))
     const wasThere = ({ position, old }: PluginEvent) => position <= last || added.has(old?.id)
-    const removed = plugins.filter((event) => removesGuard(event) && wasThere(event)).map(toLoss<PluginRow>)
+    const removed = plugins
+      .filter((event) => removesGuard(event, roles) && wasThere(event))
+      .map(toLoss<PluginRow>)
     this.#removed = Map.groupBy(
       lastOfEach(removed, ({ row }) => placeOf(row)).filter(({ row }) => !places.has(placeOf(row))),
       ({ row }) => callersOf(row) ?? row.route ?? row.service ?? null,
@@ -166,7 +169,7 @@ export class FormerGuards {
   }
 
   #hadBefore(route: RouteRow): Loss<PluginRow>[] {
-    const guards = this.#before.runningOn(route).filter(isGuard)
+    const guards = this.#before.runningOn(route).filter(this.#before.roles.isGuard)
     return guards.map((row) => ({ row, event: this.#lastEvents.get(row.id) }))
   }
 
@@ -189,7 +192,7 @@ function rewind(rows: readonly PluginRow[], events: readonly PluginEvent[]): Plu
 }
 
 /** True if the event deletes a guard, switches it off or moves it. */
-function removesGuard({ old, new: next }: PluginEvent): boolean {
+function removesGuard({ old, new: next }: PluginEvent, { isGuard }: PluginRoles): boolean {
   return old !== null && isGuard(old) && !(next && isGuard(next) && placeOf(next) === placeOf(old))
 }
 

@@ -7,7 +7,7 @@ import { isStreamProtocol } from '../../model/fields.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
 import { type Guards, overrides } from './guards.ts'
-import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
+import { refusesAll } from './plugin-roles.ts'
 
 /** How the guards of one route fall short of another route's guards. */
 export interface Weakness {
@@ -29,6 +29,7 @@ export class GuardComparison {
 
   /** For a request that the route `from` takes now, and the route `to` afterwards. */
   weaknessOf(from: RouteRow, to: RouteRow): Weakness | undefined {
+    const { isGuard } = this.#now.roles
     const [met, meets] = [this.#now.runningOn(from), this.#afterwards.runningOn(to)]
     const stays = (plugin: PluginRow, other: PluginRow) =>
       // A plugin that the undo itself changes has an opening of its own.
@@ -48,7 +49,7 @@ export class GuardComparison {
 
   /** Whether `guard` can admit more requests because `plugin` runs beside it, or stops intercepting them. */
   canGetPast(plugin: PluginRow, guard: PluginRow): boolean {
-    switch (roleOf(plugin)) {
+    switch (this.#now.roles.roleOf(plugin)) {
       case 'harmless':
       case 'refuses':
         return false
@@ -80,7 +81,7 @@ export class GuardComparison {
    * The guards of a consumer need another guard that identifies it, and that one does not ignore the caller.
    */
   #ignoresCaller(guard: PluginRow): boolean {
-    if (roleOf(guard) !== 'refuses' || guard.name === 'acl') return false
+    if (this.#now.roles.roleOf(guard) !== 'refuses' || guard.name === 'acl') return false
     return Boolean(callersOf(guard)) || !this.#afterwards.differsByConsumer(guard)
   }
 }

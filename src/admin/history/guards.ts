@@ -4,7 +4,7 @@ import type { Json } from '../../base/json.ts'
 import type { PluginRow, RouteRow } from '../../model/entity-rows.ts'
 import { callersOf, precedenceOf } from '../../model/plugin-precedence.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
-import { isGuard, refusesAll, roleOf } from './plugin-roles.ts'
+import { type PluginRoles, refusesAll } from './plugin-roles.ts'
 import { rowsOf } from './typed-rows.ts'
 
 type Id = Json | undefined
@@ -13,6 +13,7 @@ type Id = Json | undefined
 export type RouteScope = Partial<Pick<RouteRow, 'id' | 'service'>>
 
 export class Guards {
+  readonly roles: PluginRoles
   readonly all: readonly PluginRow[]
   /** The guards and the intercepting plugins of consumer groups. */
   readonly ofGroups: readonly PluginRow[]
@@ -34,11 +35,12 @@ export class Guards {
   readonly #routesByService: ReadonlyMap<Id, readonly RouteRow[]>
   readonly #namesOfConsumers: ReadonlySet<Id>
 
-  constructor(rows: StoredRows) {
-    const plugins = rowsOf(rows, 'plugins').filter((plugin) => roleOf(plugin) !== 'harmless')
+  constructor(rows: StoredRows, roles: PluginRoles) {
+    const plugins = rowsOf(rows, 'plugins').filter((plugin) => roles.roleOf(plugin) !== 'harmless')
     const routes = rowsOf(rows, 'routes')
     const placed = plugins.filter((plugin) => !isOfConsumerAnywhere(plugin))
-    this.all = plugins.filter(isGuard)
+    this.roles = roles
+    this.all = plugins.filter(roles.isGuard)
     this.ofGroups = plugins.filter(({ consumer_group }) => consumer_group)
     const anywhere = this.all.filter(isOfConsumerAnywhere)
     this.ofConsumersAnywhere = lastOfEach(anywhere, (guard) => `${guard.name} ${refusesAll(guard)}`)
@@ -76,7 +78,7 @@ export class Guards {
     const placed = this.#on(this.#subjectsAround(route, service))
     const near = placed.filter((other) => !consumer || !other.consumer || other.consumer === consumer)
     const anywhere = consumer ? (this.#byConsumer.get(consumer) ?? []) : this.ofConsumersAnywhere
-    return [...near, ...anywhere].filter((other) => isGuard(other) && other.id !== plugin.id)
+    return [...near, ...anywhere].filter((other) => this.roles.isGuard(other) && other.id !== plugin.id)
   }
 
   /** Whether a group has a configuration of this plugin. Its rank then decides who gets it. */

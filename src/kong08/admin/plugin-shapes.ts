@@ -3,15 +3,17 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import { readersConfig } from '../../model/secrets/masked-table.ts'
 import { isForRoutes, refersToApis, type TableFields } from '../../model/tables/define.ts'
 import type { Shape } from '../../model/tables/validate.ts'
-import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
+import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import { plugin } from '../entities/plugin.ts'
 
 export class PluginShapes {
   readonly table = plugin.name
   readonly #shapes: ReadonlyMap<string, Shape>
+  readonly #plugins: readonly ShippedPlugin[]
 
   constructor(plugins: readonly ShippedPlugin[]) {
     this.#shapes = new Map(plugins.map((definition) => [definition.name, shapeOfPlugin(definition)]))
+    this.#plugins = plugins
     Object.freeze(this)
   }
 
@@ -29,7 +31,8 @@ export class PluginShapes {
   fieldsOf({ name }: Row, isReader = false): TableFields {
     const fields = this.#shapes.get(String(name))?.fields ?? unknownPluginFields
     if (!isReader) return fields
-    const shown = readersConfig(String(name), fields.config?.fields ?? {})
+    const traits = this.#plugins.find((loaded) => loaded.name === name)?.[traitsKey]
+    const shown = readersConfig(traits, fields.config?.fields ?? {})
     return { ...fields, config: { type: 'table', secret: false, fields: shown } }
   }
 }

@@ -10,6 +10,7 @@ import { consumerTable } from './consumer-table.ts'
 export const acl = defineShippedPlugin({
   name: 'acl',
   priority: 950,
+  traits: { plainFields: ['whitelist', 'blacklist'] },
   foresees: true,
   perConsumer: false,
   config: {

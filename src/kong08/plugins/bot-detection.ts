@@ -10,6 +10,7 @@ import { compileAgentPattern } from './agent-pattern.ts'
 export const botDetection = defineShippedPlugin({
   name: 'bot-detection',
   priority: 2500,
+  traits: { plainFields: ['whitelist', 'blacklist'] },
   foresees: true,
   perConsumer: false,
   config: {

@@ -6,6 +6,7 @@ import { checkHeaderName } from './shared-fields.ts'
 
 export const correlationId = defineShippedPlugin({
   name: 'correlation-id',
+  traits: { plainFields: ['header_name'] },
   foresees: true,
   config: {
     header_name: {

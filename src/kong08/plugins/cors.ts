@@ -24,6 +24,7 @@ const anyMethod = 'GET,HEAD,PUT,PATCH,POST,DELETE'
 export const cors = defineShippedPlugin({
   name: 'cors',
   priority: 2000,
+  traits: { plainFields: ['origin', 'headers', 'exposed_headers'] },
   foresees: true,
   perConsumer: false,
   config: {

@@ -9,6 +9,7 @@ import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 export const datadog = defineShippedPlugin({
   name: 'datadog',
   priority: 1,
+  traits: { plainFields: ['host', 'tags'] },
   config: {
     ...metricFields,
     tags: {

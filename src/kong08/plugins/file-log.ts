@@ -7,6 +7,7 @@ import { writeRecords } from '../../plugins/shipped/file-log/record-lines.ts'
 export const fileLog = defineShippedPlugin({
   name: 'file-log',
   priority: 1,
+  traits: { plainFields: ['path'] },
   config: {
     path: {
       type: 'string',

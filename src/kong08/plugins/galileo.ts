@@ -4,6 +4,7 @@ import { retiredPlugin } from './retired.ts'
 export const galileo = retiredPlugin({
   name: 'galileo',
   priority: 0,
+  traits: { plainFields: ['environment', 'host'] },
   service: 'Galileo',
   config: {
     service_token: { type: 'string', required: true, secret: true },

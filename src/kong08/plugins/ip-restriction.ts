@@ -11,6 +11,7 @@ import { addressRule } from '../../plugins/shipped/ip-restriction/ip-restriction
 export const ipRestriction = defineShippedPlugin({
   name: 'ip-restriction',
   priority: 990,
+  traits: { plainFields: ['whitelist', 'blacklist'] },
   foresees: true,
   config: {
     whitelist: {

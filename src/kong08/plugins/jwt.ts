@@ -20,6 +20,7 @@ import { splitAtBlanks } from './word-list.ts'
 export const jwt = defineShippedPlugin({
   name: 'jwt',
   priority: 1000,
+  traits: { plainFields: ['uri_param_names', 'key_claim_name'] },
   foresees: true,
   authenticates: 'token',
   perConsumer: false,

@@ -17,6 +17,7 @@ import { splitAtBlanks } from './word-list.ts'
 export const keyAuth = defineShippedPlugin({
   name: 'key-auth',
   priority: 1000,
+  traits: { plainFields: ['key_names'] },
   foresees: true,
   authenticates: 'key',
   perConsumer: false,

@@ -15,6 +15,7 @@ import { hideCredentialsField } from './shared-fields.ts'
 export const ldapAuth = defineShippedPlugin({
   name: 'ldap-auth',
   priority: 1000,
+  traits: { plainFields: ['ldap_host', 'base_dn', 'attribute', 'header_type'] },
   authenticates: 'password',
   config: {
     ldap_host: {

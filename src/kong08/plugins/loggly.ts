@@ -11,6 +11,7 @@ import { hostField, portField, severityFields, timeoutField } from './receiver-f
 export const loggly = defineShippedPlugin({
   name: 'loggly',
   priority: 1,
+  traits: { plainFields: ['host', 'tags'] },
   config: {
     host: { ...hostField, default: 'logs-01.loggly.com' },
     port: { ...portField, default: 514 },

@@ -26,6 +26,7 @@ import { splitAtBlanks } from './word-list.ts'
 export const oauth2 = defineShippedPlugin({
   name: 'oauth2',
   priority: 1000,
+  traits: { plainFields: ['scopes'] },
   authenticates: 'token',
   perConsumer: false,
   config: {

@@ -8,6 +8,7 @@ import { editFields, editsBy } from './edit-fields.ts'
 export const requestTransformer = defineShippedPlugin({
   name: 'request-transformer',
   priority: 800,
+  traits: { plainFields: ['remove'] },
   foresees: true,
   config: editFields({
     headers: 'headers, including `Host`',

@@ -11,6 +11,7 @@ import { checkHeaderName } from './shared-fields.ts'
 export const responseRatelimiting = defineShippedPlugin({
   name: 'response-ratelimiting',
   priority: 900,
+  traits: { plainFields: ['header_name', 'limits'] },
   config: {
     limits: {
       type: 'table',

@@ -7,6 +7,7 @@ import { editFields, editsBy } from './edit-fields.ts'
 export const responseTransformer = defineShippedPlugin({
   name: 'response-transformer',
   priority: 800,
+  traits: { plainFields: ['remove'] },
   foresees: true,
   config: editFields({ headers: 'headers', json: 'members of a JSON object' }),
   phases: transformResponses(editsBy('headers', 'json')),

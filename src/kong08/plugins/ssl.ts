@@ -21,6 +21,7 @@ const computedBefore: TableField = {
 export const ssl = defineShippedPlugin({
   name: 'ssl',
   priority: 3000,
+  traits: { plainFields: ['cert'] },
   foresees: true,
   perConsumer: false,
   config: {

@@ -8,6 +8,7 @@ import { metricFields, metricLines, metricPacking } from './metric-lines.ts'
 export const statsd = defineShippedPlugin({
   name: 'statsd',
   priority: 1,
+  traits: { plainFields: ['host'] },
   config: metricFields,
   open: (host) =>
     sendRecords(

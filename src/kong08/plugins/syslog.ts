@@ -11,6 +11,7 @@ const local = { host: '127.0.0.1', port: 514, timeout: timeoutField.default }
 export const syslog = defineShippedPlugin({
   name: 'syslog',
   priority: 1,
+  traits: { plainFields: ['host'] },
   config: {
     ...severityFields,
     host: { ...hostField, help: `name or address of the server; \`${local.host}\` if not set` },

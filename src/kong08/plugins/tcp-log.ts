@@ -6,6 +6,7 @@ import { connectionFields, hostField, portField } from './receiver-fields.ts'
 
 export const tcpLog = defineShippedPlugin({
   name: 'tcp-log',
+  traits: { plainFields: ['host'] },
   config: {
     host: { ...hostField, required: true },
     port: { ...portField, required: true, example: 5140 },

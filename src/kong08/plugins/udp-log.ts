@@ -7,6 +7,7 @@ import { hostField, portField, timeoutField } from './receiver-fields.ts'
 export const udpLog = defineShippedPlugin({
   name: 'udp-log',
   priority: 1,
+  traits: { plainFields: ['host'] },
   config: {
     host: { ...hostField, required: true },
     port: { ...portField, required: true, example: 5140 },

@@ -9,6 +9,7 @@ export const caCertificates: Entity = {
   name: 'ca_certificates',
   description:
     'The certificate of an authority. A service names the authorities that may have issued its own certificate.',
+  plainFields: ['cert', 'cert_digest'],
   whole: true,
   fields: {
     ...identity,

@@ -25,6 +25,7 @@ export const pairFields = [
 
 export const certificates: Entity = {
   name: 'certificates',
+  plainFields: ['cert', 'cert_alt', 'snis'],
   issuedTag: acmeTag,
   description:
     'A certificate with its private key. Troop presents it to clients that ask for one of its server names, or to a service that demands one.',

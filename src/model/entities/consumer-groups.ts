@@ -5,6 +5,7 @@ export const consumerGroups: Entity = {
   name: 'consumer_groups',
   description:
     'A consumer group is a plan, such as free or gold. Its plugin configurations apply to all of its members.',
+  plainFields: [],
   key: 'name',
   whole: true,
   fields: {
@@ -19,6 +20,7 @@ export const consumerGroups: Entity = {
 export const memberships: Entity = {
   name: 'consumer_group_consumers',
   description: 'A membership puts a consumer into a consumer group.',
+  plainFields: [],
   uniqueTogether: [['consumer', 'consumer_group']],
   lookups: ['consumer'],
   needs: consumerGroups.name,

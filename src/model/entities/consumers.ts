@@ -5,6 +5,7 @@ export const consumers = {
   name: 'consumers',
   description:
     'A consumer is a person or a program that sends requests. Credentials, groups and plugin configurations can belong to it.',
+  plainFields: [],
   key: 'username',
   lookups: ['id', 'username', 'custom_id'],
   fields: {

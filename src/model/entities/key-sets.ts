@@ -4,6 +4,7 @@ import type { Entity } from '../schema.ts'
 export const keySets: Entity = {
   name: 'key_sets',
   description: 'A key set is a named group of keys. Deleting it deletes its keys.',
+  plainFields: [],
   key: 'name',
   paths: { all: 'key-sets', owned: 'key-sets' },
   fields: {

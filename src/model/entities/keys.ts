@@ -11,6 +11,7 @@ export const keys: Entity = {
   name: 'keys',
   description:
     'A cryptographic key, as a JSON Web Key or in PEM. The acme plugin can take the key of its account from here.',
+  plainFields: ['kid'],
   key: 'name',
   uniqueTogether: [['set', 'kid']],
   secrets: ['pem'],

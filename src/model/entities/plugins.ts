@@ -1,5 +1,6 @@
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import { Fault, RecordFaults } from '../fault.ts'
+import type { PluginTraits } from '../plugin-traits.ts'
 import type { References } from '../references.ts'
 import type { Entity, Fields, Shape } from '../schema.ts'
 import {
@@ -13,10 +14,6 @@ import {
 import { isGroupEntity } from './consumer-groups.ts'
 import { pluginFields } from './plugin-fields.ts'
 
-/**
- * A plugin as its own schema document describes it: `config`, and what it changes of the fields of all
- * plugins.
- */
 /** Says how the Admin UI presents a plugin. */
 export interface PluginAbout {
   /** The purpose of the plugin, in one sentence. */
@@ -29,11 +26,16 @@ export interface PluginAbout {
   readonly usualFields?: readonly string[]
 }
 
+/**
+ * A plugin as its own schema document describes it: `config`, and what it changes of the fields of all
+ * plugins.
+ */
 export interface PluginType extends Shape {
   readonly name: string
   readonly about?: PluginAbout
   readonly priority?: number
   readonly streams?: StreamRole
+  readonly traits?: PluginTraits | undefined
   /** The entities that the plugin adds to the model, in the order that references need. */
   readonly entities?: readonly Entity[]
   /** Brings a valid `config` into the form that is stored. */
@@ -46,25 +48,25 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
   const { consumer_group: _, ...withoutGroup } = pluginFields
   const fields = hasGroups(types) ? pluginFields : withoutGroup
   const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type, fields)]))
-  const normalizers = new Map<Json | undefined, PluginType['normalize']>(
-    types.map(({ name, normalize }) => [name, normalize]),
-  )
+  const byName = new Map<Json | undefined, PluginType>(types.map((type) => [type.name, type]))
   const checkFiles = async ({ name, enabled, config }: JsonObject) => {
     // A plugin whose file is gone can still be switched off.
     if (enabled === false || !isObject(config)) return undefined
-    const faults = await types.find((type) => type.name === name)?.checkFiles?.(config)
+    const faults = await byName.get(name)?.checkFiles?.(config)
     return faults && RecordFaults.of({ config: faults })
   }
   return {
     name: 'plugins',
     description:
       'A configuration switches a plugin on for all requests, or for those of a route, a service, a consumer, a consumer group or several of these.',
+    plainFields: ['instance_name'],
     key: 'instance_name',
     // The client hears of the first group that is taken.
     uniqueTogether: [['name', 'route', 'service', 'consumer', 'consumer_group']],
     whole: { unset: 'consumer' },
     lookups: ['consumer'],
     fields,
+    traitsOf: ({ name }) => byName.get(name)?.traits,
     variants: {
       by: 'name',
       names: types.map(({ name }) => name),
@@ -73,12 +75,12 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     checkOthers: async (given, references) =>
       (await checkProtocols(given, references)) ?? (await checkFiles(given)),
     async warnOfOthers(row, references) {
-      const role = types.find(({ name }) => name === row.name)?.streams
+      const role = byName.get(row.name)?.streams
       const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]
       return messages.flatMap((message) => (message ? { path: ['protocols'], message } : []))
     },
     normalize(row) {
-      const normalize = normalizers.get(row.name)
+      const normalize = byName.get(row.name)?.normalize
       return normalize ? { ...row, config: normalize(row.config as JsonObject) } : row
     },
   }

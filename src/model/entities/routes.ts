@@ -223,6 +223,9 @@ export const routes: Entity = {
   name: 'routes',
   description:
     'A route says which requests go to a service. It needs at least one condition, such as `paths` or `hosts`, and takes the requests that meet all of its conditions.',
+  // The manual says that the conditions of a route are no place for a secret. With masks there, decK would
+  // find a difference in most rows.
+  plainFields: ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression'],
   whole: true,
   key: 'name',
   fields: routeFields,

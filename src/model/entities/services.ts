@@ -21,6 +21,9 @@ export const services = {
   name: 'services',
   description:
     'A service is an application that Troop passes requests to. When you write one, `url` can stand for `protocol`, `host`, `port` and `path` together.',
+  // The manual says that the path of a service is no place for a secret. With masks there, decK would
+  // find a difference in most rows.
+  plainFields: ['host', 'path', 'ca_certificates'],
   whole: true,
   key: 'name',
   fields: {

@@ -6,6 +6,7 @@ import { acmeTag } from './certificates.ts'
 export const snis: Entity = {
   name: 'snis',
   description: 'A server name, with the certificate that TLS clients get when they ask for it.',
+  plainFields: [],
   whole: true,
   issuedTag: acmeTag,
   key: 'name',

@@ -12,6 +12,7 @@ const time = { type: 'number', auto: true, timestamp: true } as const
 export const targets = {
   name: 'targets',
   description: 'A target is one of the servers of an upstream.',
+  plainFields: ['target'],
   key: 'target',
   whole: true,
   isPart: true,

@@ -117,6 +117,19 @@ export const upstreams = {
   name: 'upstreams',
   description:
     'An upstream is a name for several servers, its targets. Troop balances the requests of each service with this `host` between them, and can check their health.',
+  plainFields: [
+    'hash_on_header',
+    'hash_on_cookie',
+    'hash_on_cookie_path',
+    'hash_on_query_arg',
+    'hash_on_uri_capture',
+    'hash_fallback_header',
+    'hash_fallback_query_arg',
+    'hash_fallback_uri_capture',
+    'host_header',
+    'healthchecks.active.http_path',
+    'healthchecks.active.https_sni',
+  ],
   whole: true,
   key: 'name',
   fields: {

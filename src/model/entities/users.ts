@@ -10,6 +10,7 @@ const { tags: _, ...untagged } = identity
 
 export const users: Entity = {
   name: 'rbac_users',
+  plainFields: ['roles', 'comment', 'issuer', 'subject'],
   key: 'name',
   expires: true,
   secrets: ['token_hash'],

@@ -66,6 +66,7 @@ export const vaults: Entity = {
   name: 'vaults',
   description:
     'A vault is a source of secrets that Troop does not store. Fields refer to its values as `{vault://<prefix>/<name>}`.',
+  plainFields: ['prefix', 'description', 'config.prefix'],
   whole: true,
   key: 'prefix',
   fields,

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, mapObject, type Row } from '../../base/json.ts'
 import { RecordFaults } from '../fault.ts'
 import { chooseShape } from '../model.ts'
+import type { PluginTraits } from '../plugin-traits.ts'
 import type { Entity, Field, Fields } from '../schema.ts'
-import { mask, maskAll, maskStraySecrets, maskWithNames } from '../tables/masks.ts'
-import { namingColumns, plainEntityFields, plainFields } from './plain-fields.ts'
+import { mask, maskAll, maskStraySecrets, maskWithNames, namingColumns } from '../tables/masks.ts'
 
 /** Rows that expire have one of these, which are no fields. */
 const expiryNames = ['ttl', 'expires_at']
@@ -33,7 +33,7 @@ export function maskRow(entity: Entity, row: Row, isReader = true): Row {
       return plain?.showsNames === false ? maskWithNames(value) : maskAll(value)
     const declared = fields[name]
     if (entity.name === 'plugins' && name === 'config' && declared?.fields && isObject(value))
-      return maskConfig(String(row.name), declared.fields, value, isReader)
+      return maskConfig(entity.traitsOf?.(row), declared.fields, value, isReader)
     const field = declared && hiding(declared, name, plain)
     // Certificates can come from a vault, and are public all the same.
     return field?.referenceable && !field.redact ? maskStraySecrets(value) : maskField(field, value)
@@ -58,12 +58,18 @@ export function asShown(entity: Entity, name: string, field: Field): Field {
 }
 
 /** @param isReader  as for `maskRow` */
-export function maskConfig(plugin: string, fields: Fields, config: JsonObject, isReader = true): JsonObject {
-  return maskRecord(hidingAll(fields, '', plainTexts(plainFields.get(plugin), [], isReader)), config)
+export function maskConfig(
+  traits: PluginTraits | undefined,
+  fields: Fields,
+  config: JsonObject,
+  isReader = true,
+): JsonObject {
+  const listed = traits && (traits.plainFields ?? [])
+  return maskRecord(hidingAll(fields, '', plainTexts(listed, [], isReader)), config)
 }
 
-function plainTextsOf({ name, table }: Entity, isReader: boolean): PlainTexts | undefined {
-  return plainTexts(table ? undefined : plainEntityFields.get(name), namingColumns, isReader)
+function plainTextsOf({ plainFields }: Entity, isReader: boolean): PlainTexts | undefined {
+  return plainTexts(plainFields && [...namingColumns, ...plainFields], namingColumns, isReader)
 }
 
 /** @param listed  undefined for the parts of custom plugins, of which the paths `usual` are plain */

@@ -1,16 +1,27 @@
 // Field tables as a token that can only read sees them, for Kong 0.8 and for custom plugins. masked-row.ts
 // has the same rule for the fields of Kong 3's model.
 import { isDeepStrictEqual } from 'node:util'
+import type { PluginTraits } from '../plugin-traits.ts'
 import type { Table, TableField, TableFields } from '../tables/define.ts'
-import { holdsSecret, maskWithNames } from '../tables/masks.ts'
-import { namingColumns, plainApiColumns, plainApiFields } from './plain-fields.ts'
+import { holdsSecret, maskWithNames, namingColumns } from '../tables/masks.ts'
+
+/** The columns of Kong 0.8's tables that are no secrets, besides `namingColumns`. */
+const plainApiColumns = new Map(
+  Object.entries({
+    apis: ['request_host', 'request_path'],
+    jwt_secrets: ['key'],
+    oauth2_authorization_codes: ['authenticated_userid', 'scope', 'redirect_uri'],
+    oauth2_credentials: ['client_id', 'redirect_uri'],
+    oauth2_tokens: ['authenticated_userid', 'scope'],
+  }),
+)
 
 export function readersColumns({ name, fields }: Pick<Table, 'name' | 'fields'>): TableFields {
-  return hidingTexts(fields, plainApiColumns.get(name) ?? namingColumns)
+  return hidingTexts(fields, [...namingColumns, ...(plainApiColumns.get(name) ?? [])])
 }
 
-export function readersConfig(plugin: string, fields: TableFields): TableFields {
-  return hidingTexts(fields, plainApiFields.get(plugin) ?? [])
+export function readersConfig(traits: PluginTraits | undefined, fields: TableFields): TableFields {
+  return hidingTexts(fields, traits?.plainFields ?? [])
 }
 
 /**

@@ -15,11 +15,6 @@ export interface PlaceholderSecret {
   readonly isCertain: boolean
 }
 
-/**
- * Whoever knows these secrets gets past the plugin. Those of other plugins are for servers that Troop calls.
- */
-const admittingPlugins: readonly unknown[] = ['session', 'oauth2', 'standard-webhooks']
-
 /** @param row  with its defaults */
 export function findPlaceholderSecrets(entity: Entity, row: Row): PlaceholderSecret[] {
   if (!admits(entity, row)) return []
@@ -44,7 +39,7 @@ function findInRecord(
 
 /** Whether the secrets of a row let callers in. */
 export function admits(entity: Entity, row: Row): boolean {
-  if (entity.name === 'plugins') return admittingPlugins.includes(row.name)
+  if (entity.name === 'plugins') return entity.traitsOf?.(row)?.admitsBySecret === true
   // The fields of a custom plugin's table do not mean what those of jwt and oauth2 mean.
   if (entity.table) return true
   return ('consumer' in entity.fields || entity.name === 'oauth2_tokens') && needsSecret(row)

@@ -5,6 +5,12 @@ import type { TableField, TableFields } from './define.ts'
 /** Independent of the length of the secret. */
 export const mask = '******'
 
+/**
+ * These columns identify or name a row in every table, also in that of a custom plugin, unless it declares
+ * them as secret.
+ */
+export const namingColumns: readonly string[] = ['id', 'name', 'username', 'custom_id', 'group', 'tags']
+
 /** Differs for each row. It contains a vault reference, so that 0.5.0 also refuses it as a secret. */
 export function maskOfRow(id: string): string {
   return `${mask}{vault://${id}}`

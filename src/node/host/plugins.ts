@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { Store } from '../../datastore/rows/store.ts'
 import { coreEntities } from '../../kong08/entities/entities.ts'
 import { plugin } from '../../kong08/entities/plugin.ts'
@@ -19,6 +20,7 @@ import {
   versionsOf,
 } from '../../plugins/api/plugin-loader.ts'
 import { pluginTypeOf } from '../../plugins/api/plugin-type.ts'
+import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import { loadLuaPlugin } from '../../plugins/lua/lua.ts'
 import { gatewayPlugins, storedEntities } from '../../plugins/shipped/plugins.ts'
 import { PluginMissing } from './errors.ts'
@@ -41,7 +43,20 @@ const reservedForRoutes: ReadonlySet<string> = new Set([
   'standard-webhooks',
 ])
 
-export const shippedParts: Shipped = { plugins: kong08Plugins, tables: storedEntities, loadLuaPlugin }
+export const shippedParts: Shipped = {
+  plugins: kong08Plugins,
+  tables: storedEntities,
+  loadLuaPlugin: (folder, version) => loadLuaPlugin(folder, version).then(withShippedTraits),
+}
+
+/**
+ * A Lua plugin with the name of a shipped one is usually its original from Kong, or a fork. It has the same
+ * secrets, often undeclared, and the same defaults of other editions. Its code can do anything, though.
+ */
+const withShippedTraits = memoize((plugin: Plugin): ShippedPlugin => {
+  const traits = gatewayPlugins.find(({ name }) => name === plugin.name)?.[traitsKey]
+  return traits ? { ...plugin, [traitsKey]: { ...traits, role: 'unknown' } } : plugin
+})
 
 /** Relative paths in `custom_plugins` start at the configuration file. */
 export function pluginDirOf(configPath: string | undefined): string {

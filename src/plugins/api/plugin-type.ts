@@ -9,7 +9,7 @@ import { isForRoutes, refersToApis } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { validate } from '../../model/tables/validate.ts'
 import { declaredAbout } from './declared-parts.ts'
-import type { ShippedPlugin } from './shipped.ts'
+import { type ShippedPlugin, traitsKey } from './shipped.ts'
 import { entitiesOfTables } from './table-entities.ts'
 import { fieldsOf, toRecordFaults } from './table-fields.ts'
 
@@ -24,6 +24,7 @@ export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
     entities,
     ...(checkFiles && { checkFiles }),
     ...(schema ?? derivedSchema(plugin)),
+    traits: plugin[traitsKey],
   }
 }
 

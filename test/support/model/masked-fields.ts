@@ -13,6 +13,7 @@ import { tableOf } from '../../../src/model/stored.ts'
 import type { TableFields } from '../../../src/model/tables/define.ts'
 import { maskTable } from '../../../src/model/tables/masks.ts'
 import { entitiesOf, pluginTypes } from '../../../src/node/host/plugins.ts'
+import { type ShippedPlugin, traitsKey } from '../../../src/plugins/api/shipped.ts'
 
 export interface MaskedField {
   readonly table: string
@@ -47,16 +48,16 @@ export function maskedFields(): MaskedField[] {
         path,
       })),
     ),
-    ...types.flatMap(({ name, fields: { config: { fields = {} } = {} } }) =>
-      maskedPaths(probesOf(fields), (row) => maskConfig(name, fields, row)).map(
+    ...types.flatMap(({ name, traits, fields: { config: { fields = {} } = {} } }) =>
+      maskedPaths(probesOf(fields), (row) => maskConfig(traits, fields, row)).map(
         ofConfig('gateway_plugins', name),
       ),
     ),
     ...apiTables.flatMap((table) =>
       maskedColumns(readersColumns(table)).map((path) => ({ table: table.name, path })),
     ),
-    ...kong08Plugins.flatMap(({ name, config }) =>
-      maskedColumns(readersConfig(name, config)).map(ofConfig('plugins', name)),
+    ...kong08Plugins.flatMap(({ name, config, [traitsKey]: traits }: ShippedPlugin) =>
+      maskedColumns(readersConfig(traits, config)).map(ofConfig('plugins', name)),
     ),
   ]
 }

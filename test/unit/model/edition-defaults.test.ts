@@ -6,6 +6,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { flag, record } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypeOf } from '../../../src/plugins/api/plugin-type.ts'
+import { cors } from '../../../src/plugins/shipped/cors/cors.ts'
 import { gatewayPlugins } from '../../../src/plugins/shipped/plugins.ts'
 import { enterpriseDefaults } from '../../support/node/kong-enterprise.ts'
 import { kongConfigs, kongId } from '../../support/node/kong-rows.ts'
@@ -65,7 +66,7 @@ describe("the defaults of Kong's other editions in a file", () => {
   }
 
   it('stay if a custom plugin declares their field', async () => {
-    const custom = { name: 'cors', fields: { config: record({ allow_origin_absent: flag(false) }) } }
+    const custom = { ...pluginTypeOf(cors), fields: { config: record({ allow_origin_absent: flag(false) }) } }
     const { entries } = await read({ plugins: [plugin('cors', { allow_origin_absent: true })] }, [custom])
     expect(entries[0]?.fields.config).to.deep.equal({ allow_origin_absent: true })
   })

@@ -5,6 +5,7 @@ export const aclGroups: Entity = {
   name: 'acls',
   description:
     'An entry puts a consumer into a group. The acl plugin allows or refuses callers by their groups.',
+  plainFields: [],
   keyWithin: 'group',
   uniqueTogether: [['consumer', 'group']],
   lookups: ['consumer'],

@@ -5,6 +5,7 @@ export const sessionEntity: Entity = {
   name: 'sessions',
   description:
     'A session of openid-connect, or of the session plugin if its `storage` is `kong`. Deleting it ends the session on all nodes.',
+  plainFields: [],
   key: 'session_id',
   isIssued: true,
   expires: true,

@@ -1,6 +1,7 @@
 // The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { onlyUnset } from '../../../model/edition-defaults.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   described,
@@ -36,6 +37,15 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
     name,
     about: { group: 'Run Lua', purpose, usualFields: ['access', 'header_filter'] },
     priority,
+    traits: {
+      role: 'unknown',
+      harmlessValues: {
+        'config.ws_handshake': onlyUnset,
+        'config.ws_client_frame': onlyUnset,
+        'config.ws_upstream_frame': onlyUnset,
+        'config.ws_close': onlyUnset,
+      },
+    },
     checkStored: ({ certificate }) =>
       Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
     rewritesFirst: ({ rewrite }) => Array.isArray(rewrite) && rewrite.length > 0,

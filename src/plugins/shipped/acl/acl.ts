@@ -18,6 +18,7 @@ export const acl = defineShippedPlugin({
     usualFields: ['allow', 'deny', 'include_consumer_groups'],
   },
   priority: 950,
+  traits: { role: 'refuses', plainFields: ['allow', 'deny'] },
   foresees: true,
   gatewayEntities: [aclGroups],
   schema: {

@@ -7,6 +7,7 @@ const host = described(text({ ...required, unique: true }), 'The name that the c
 export const acmeAccounts: Entity = {
   name: 'acme_accounts',
   description: 'The account that the acme plugin has at an issuer.',
+  plainFields: ['api_uri'],
   isIssued: true,
   isLogged: false,
   secrets: ['key'],
@@ -23,6 +24,7 @@ export const acmeAccounts: Entity = {
 export const acmeOrders: Entity = {
   name: 'acme_orders',
   description: 'How far the acme plugin is with the certificate for a name.',
+  plainFields: ['host', 'holder', 'basis', 'url', 'issued_by', 'error'],
   isIssued: true,
   isLogged: false,
   secrets: ['key'],
@@ -58,6 +60,7 @@ export const acmeChallenges: Entity = {
   name: 'acme_challenges',
   description:
     'A challenge of an issuer, which every node answers while the acme plugin orders a certificate.',
+  plainFields: ['host', 'token', 'answer'],
   isIssued: true,
   expires: true,
   lookups: ['token'],

@@ -1,6 +1,8 @@
 // Gets certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers only
 // answer the challenges. The main threads order and renew (keeper.ts), and load that code once the plugin is
 // configured.
+
+import { withoutCloud } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record, required, to, when } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
@@ -23,6 +25,11 @@ export const acme = defineShippedPlugin({
     usualFields: ['account_email', 'tos_accepted', 'domains'],
   },
   priority: 1705,
+  traits: {
+    role: 'refuses',
+    plainFields: ['domains', 'account_key', 'preferred_chain', 'storage_config'],
+    harmlessValues: { 'config.storage_config.redis.cloud_authentication': withoutCloud },
+  },
   streams: 'skips',
   gatewayEntities: [acmeAccounts, acmeOrders, acmeChallenges],
   schema: {

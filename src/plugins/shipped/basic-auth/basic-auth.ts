@@ -1,5 +1,6 @@
 // Authenticates a consumer by user name and password.
 
+import { whileMemberIs } from '../../../model/edition-defaults.ts'
 import { described, notForConsumers, record, required, text } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { hashDigest } from '../../../model/tables/password-hash.ts'
@@ -16,6 +17,11 @@ export const basicAuth = defineShippedPlugin({
   name: 'basic-auth',
   about: { group: 'Authenticate callers', purpose: 'Asks for the name and password of a consumer.' },
   priority: 1100,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm'],
+    harmlessValues: { 'config.brute_force_protection': whileMemberIs('strategy', 'off') },
+  },
   foresees: true,
   authenticates: 'password',
   gatewayEntities: [basicauthCredentials],

@@ -13,6 +13,7 @@ import {
 export const basicauthCredentials: Entity = {
   name: 'basicauth_credentials',
   description: 'A user name and a password, by which the basic-auth plugin knows a consumer.',
+  plainFields: [],
   key: 'username',
   paths: { all: 'basic-auths', owned: 'basic-auth' },
   lookups: ['username', 'id'],

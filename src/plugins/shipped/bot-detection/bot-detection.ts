@@ -15,6 +15,7 @@ export const botDetection = defineShippedPlugin({
   name: 'bot-detection',
   about: { group: 'Allow or refuse', purpose: 'Refuses known bots by their User-Agent.' },
   priority: 2500,
+  traits: { role: 'refuses', plainFields: ['allow', 'deny'] },
   foresees: true,
   schema: {
     fields: {

@@ -17,6 +17,7 @@ export const correlationId = defineShippedPlugin({
   about: { group: 'Change requests and responses', purpose: 'Gives each request an ID in a header.' },
   // Runs before authentication, so that refused requests have an ID, too.
   priority: 100_001,
+  traits: { role: 'harmless', plainFields: ['header_name'] },
   streams: 'skips',
   foresees: true,
   addsToRecord: true,

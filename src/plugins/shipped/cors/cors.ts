@@ -1,5 +1,6 @@
 // Implements cross-origin resource sharing (https://fetch.spec.whatwg.org/#http-cors-protocol).
 import { memoize } from '../../../base/memoize.ts'
+import { equals } from '../../../model/edition-defaults.ts'
 import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import type { Format } from '../../../model/schema.ts'
 import type { PluginHeaders, PluginRequest } from '../../api/request.ts'
@@ -21,6 +22,11 @@ export const cors = defineShippedPlugin({
   // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS
   // headers.
   priority: 2000,
+  traits: {
+    role: 'harmless',
+    plainFields: ['origins', 'headers', 'exposed_headers'],
+    harmlessValues: { 'config.allow_origin_absent': equals(true) },
+  },
   streams: 'skips',
   foresees: true,
   schema: {

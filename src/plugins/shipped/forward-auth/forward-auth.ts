@@ -40,6 +40,7 @@ export const forwardAuth = defineShippedPlugin({
     usualFields: ['uri', 'request_headers', 'upstream_headers'],
   },
   priority: 1020,
+  traits: { role: 'identifies', plainFields: ['request_headers', 'upstream_headers', 'client_headers'] },
   schema: {
     fields: {
       ...forHttp,

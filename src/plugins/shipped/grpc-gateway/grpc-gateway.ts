@@ -21,6 +21,7 @@ export const grpcGateway = defineShippedPlugin({
   name: 'grpc-gateway',
   about: { group: 'Change requests and responses', purpose: 'Offers a gRPC service as JSON over HTTP.' },
   priority: 998,
+  traits: { role: 'harmless', plainFields: ['proto'] },
   streams: 'skips',
   foresees: true,
   schema: {

@@ -18,6 +18,7 @@ export const grpcWeb = defineShippedPlugin({
   name: 'grpc-web',
   about: { group: 'Change requests and responses', purpose: 'Lets browsers call a gRPC service.' },
   priority: 3,
+  traits: { role: 'harmless', plainFields: ['proto', 'allow_origin_header'] },
   streams: 'skips',
   foresees: true,
   schema: {

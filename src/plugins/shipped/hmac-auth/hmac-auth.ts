@@ -22,6 +22,16 @@ export const hmacAuth = defineShippedPlugin({
     usualFields: ['algorithms', 'enforce_headers', 'validate_request_body'],
   },
   priority: 1030,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm', 'enforce_headers'],
+    spareElements: {
+      'config.algorithms': {
+        isSpare: (name, list) => name === 'hmac-sha224' && list.some((other) => other !== name),
+        effect: 'Troop refuses signatures with',
+      },
+    },
+  },
   foresees: true,
   authenticates: 'signature',
   gatewayEntities: [hmacauthCredentials],

@@ -4,6 +4,7 @@ import type { Entity } from '../../../model/schema.ts'
 export const hmacauthCredentials: Entity = {
   name: 'hmacauth_credentials',
   description: 'A name and a secret, by which the hmac-auth plugin checks the signatures of a consumer.',
+  plainFields: [],
   key: 'username',
   paths: { all: 'hmac-auths', owned: 'hmac-auth' },
   secrets: ['secret'],

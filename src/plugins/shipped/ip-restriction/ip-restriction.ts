@@ -21,6 +21,7 @@ export const ipRestriction = defineShippedPlugin({
     usualFields: ['allow', 'deny'],
   },
   priority: 990,
+  traits: { role: 'refuses', plainFields: ['allow', 'deny', 'message'] },
   streams: 'guards',
   foresees: true,
   schema: {

@@ -25,6 +25,7 @@ const needKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
 export const jwtSecrets: Entity = {
   name: 'jwt_secrets',
   description: 'A secret or a public key, by which the jwt plugin verifies the tokens of a consumer.',
+  plainFields: ['key', 'rsa_public_key'],
   key: 'key',
   paths: { all: 'jwts', owned: 'jwt' },
   secrets: ['secret'],

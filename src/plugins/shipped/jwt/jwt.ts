@@ -36,6 +36,10 @@ export const jwt = defineShippedPlugin({
     usualFields: ['key_claim_name', 'claims_to_verify', 'header_names'],
   },
   priority: 1450,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm', 'uri_param_names', 'cookie_names', 'header_names', 'key_claim_name'],
+  },
   foresees: true,
   authenticates: 'token',
   gatewayEntities: [jwtSecrets],

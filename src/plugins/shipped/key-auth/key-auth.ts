@@ -1,5 +1,6 @@
 // Authenticates a consumer by an API key in a header, in the query string or in the body.
 
+import { isObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { described, flag, header, list, notForConsumers, record, required } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
@@ -29,6 +30,15 @@ export const keyAuth = defineShippedPlugin({
     usualFields: ['key_names', 'hide_credentials'],
   },
   priority: 1250,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm', 'key_names'],
+    harmlessValues: {
+      // The scope `cp` stands for the gateway's own consumers.
+      'config.identity_realms': (realms) =>
+        Array.isArray(realms) && realms.every((realm) => isObject(realm) && realm.scope === 'cp'),
+    },
+  },
   foresees: true,
   authenticates: 'key',
   gatewayEntities: [keyauthCredentials],

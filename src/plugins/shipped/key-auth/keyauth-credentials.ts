@@ -5,6 +5,7 @@ import type { Entity } from '../../../model/schema.ts'
 export const keyauthCredentials: Entity = {
   name: 'keyauth_credentials',
   description: 'An API key, by which the key-auth plugin knows a consumer.',
+  plainFields: [],
   key: 'key',
   paths: { all: 'key-auths', owned: 'key-auth' },
   expires: true,

@@ -33,6 +33,10 @@ export const ldapAuth = defineShippedPlugin({
     usualFields: ['ldap_host', 'ldap_port', 'ldaps', 'start_tls', 'verify_ldap_host', 'base_dn', 'attribute'],
   },
   priority: 1200,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm', 'ldap_host', 'base_dn', 'attribute', 'header_type'],
+  },
   authenticates: 'password',
   schema: {
     fields: {

@@ -28,6 +28,11 @@ export const limitConn = defineShippedPlugin({
     usualFields: ['conn', 'burst', 'limit_by', 'policy'],
   },
   priority: 905,
+  traits: {
+    // A row without this field is that of a custom plugin with the same name.
+    role: (config) => ('queue_timeout' in config ? 'refuses' : 'unknown'),
+    plainFields: ['header_name', 'rejected_msg'],
+  },
   foresees: true,
   followsVariant: ({ limit_by }) => limit_by === 'service',
   keptBeside: serviceLimitBeside,

@@ -4,6 +4,7 @@ import type { Entity } from '../../../model/schema.ts'
 export const mtlsAuthCredentials: Entity = {
   name: 'mtls_auth_credentials',
   description: 'A name in client certificates, by which the mtls-auth plugin knows a consumer.',
+  plainFields: ['subject_name'],
   paths: { all: 'mtls-auths', owned: 'mtls-auth' },
   uniqueTogether: [['subject_name', 'ca_certificate']],
   lookups: ['subject_name', 'id'],

@@ -1,4 +1,6 @@
 // Authenticates clients by their TLS certificates.
+
+import { onlyUnset } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
@@ -14,6 +16,11 @@ export const mtlsAuth = defineShippedPlugin({
     usualFields: ['ca_certificates', 'consumer_by', 'skip_consumer_lookup'],
   },
   priority: 1600,
+  traits: {
+    role: ({ skip_consumer_lookup }) => (skip_consumer_lookup === true ? 'identifies' : 'finds-consumers'),
+    plainFields: ['ca_certificates', 'default_consumer', 'anonymous'],
+    harmlessValues: { 'config.ssl_verify': onlyUnset },
+  },
   foresees: true,
   authenticates: 'certificate',
   example: { ca_certificates: ['322dce96-d434-4e0d-9038-311b3520f0a3'] },

@@ -6,6 +6,7 @@ export const oauth2AuthorizationCodes: Entity = {
   name: 'oauth2_authorization_codes',
   description:
     'A code that the oauth2 plugin has issued, and that an application can exchange for a token once.',
+  plainFields: ['authenticated_userid', 'scope', 'challenge', 'redirect_uri'],
   isIssued: true,
   // No node caches codes, so they create no events.
   isLogged: false,

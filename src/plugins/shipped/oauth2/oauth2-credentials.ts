@@ -8,6 +8,7 @@ import { hashSecret, isSecret, isSecretHash } from '../../../model/tables/secret
 export const oauth2Credentials: Entity = {
   name: 'oauth2_credentials',
   description: 'An application of a consumer, which can get tokens from the oauth2 plugin.',
+  plainFields: ['client_id', 'redirect_uris'],
   key: 'client_id',
   paths: { all: 'oauth2', owned: 'oauth2' },
   // Tokens refer to the id.

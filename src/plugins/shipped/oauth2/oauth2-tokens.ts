@@ -7,6 +7,7 @@ export const oauth2Tokens: Entity = {
   name: 'oauth2_tokens',
   description:
     'An access token that an application got from the oauth2 plugin, usually with a refresh token. Deleting it revokes both.',
+  plainFields: ['authenticated_userid', 'scope'],
   key: 'access_token',
   isIssued: true,
   expires: true,

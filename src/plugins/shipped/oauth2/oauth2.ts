@@ -3,6 +3,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
+import { equals } from '../../../model/edition-defaults.ts'
 import { notForConsumers } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
@@ -44,6 +45,12 @@ export const oauth2 = defineShippedPlugin({
     usualFields: ['enable_client_credentials', 'enable_authorization_code', 'scopes', 'token_expiration'],
   },
   priority: 1400,
+  traits: {
+    role: 'identifies',
+    plainFields: ['anonymous', 'realm', 'scopes', 'auth_header_name'],
+    admitsBySecret: true,
+    harmlessValues: { 'config.persistent_refresh_token': equals(false) },
+  },
   authenticates: 'token',
   gatewayEntities: [oauth2Credentials, oauth2AuthorizationCodes, oauth2Tokens],
   schema: {

@@ -9,6 +9,7 @@ import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
 import { type OpenidConfig, openidFields } from './openid-fields.ts'
+import { openidTraits } from './openid-traits.ts'
 import { openPhases } from './phases.ts'
 import { requirements, settingsOf, uses } from './settings.ts'
 import { clientClaims } from './token-kinds.ts'
@@ -35,6 +36,7 @@ export const openidConnect = defineShippedPlugin({
     usualFields: ['issuer', 'client_id', 'client_secret', 'auth_methods', 'scopes', 'audience_required'],
   },
   priority: 1050,
+  traits: openidTraits,
   foresees: true,
   authenticates: 'token',
   checkStored(config) {

@@ -2,6 +2,7 @@
 
 import type { Json } from '../../../base/json.ts'
 import { packageVersion } from '../../../base/os/version.ts'
+import { onlyUnset, whileMemberIs } from '../../../model/edition-defaults.ts'
 import { described, number, record, required, text, withoutEffect } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -69,6 +70,15 @@ export const opentelemetry = defineShippedPlugin({
     usualFields: ['traces_endpoint', 'sampling_rate', 'headers'],
   },
   priority: 14,
+  traits: {
+    role: 'harmless',
+    plainFields: ['http_response_header_for_traceid', 'propagation.clear'],
+    harmlessValues: {
+      'config.access_logs': whileMemberIs('endpoint', null),
+      'config.access_logs_endpoint': onlyUnset,
+      'config.metrics': whileMemberIs('endpoint', null),
+    },
+  },
   streams: 'skips',
   foresees: true,
   schema: {

@@ -39,6 +39,10 @@ export const proxyCache = defineShippedPlugin({
   },
   // Runs after authentication, limits and transformers.
   priority: 100,
+  traits: {
+    role: 'intercepts',
+    plainFields: ['content_type', 'vary_query_params', 'vary_headers', 'memory.dictionary_name'],
+  },
   streams: 'skips',
   foresees: true,
   needsVariant: true,

@@ -19,6 +19,11 @@ export const rateLimitingAdvanced = defineShippedPlugin({
     usualFields: ['limit', 'window_size', 'identifier', 'strategy'],
   },
   priority: 910,
+  traits: {
+    // A row without this field is that of a custom plugin with the same name.
+    role: (config) => ('disable_penalty' in config ? 'refuses' : 'unknown'),
+    plainFields: ['redis.host', 'redis.server_name', 'header_name', 'path', 'error_message', 'namespace'],
+  },
   foresees: true,
   example: { limit: [100], window_size: [60] },
   schema: { fields: { ...forHttp, config: windowConfig }, entity_checks: [groupCheck] },

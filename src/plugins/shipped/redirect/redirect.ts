@@ -18,6 +18,7 @@ export const redirect = defineShippedPlugin({
   },
   // Runs after authentication and limits.
   priority: 779,
+  traits: { role: 'harmless' },
   foresees: true,
   schema: {
     fields: {

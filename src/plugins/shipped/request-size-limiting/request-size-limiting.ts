@@ -13,6 +13,7 @@ export const requestSizeLimiting = defineShippedPlugin({
   name: 'request-size-limiting',
   about: { group: 'Limit', purpose: 'Refuses requests with a large body.' },
   priority: 951,
+  traits: { role: 'refuses' },
   foresees: true,
   schema: {
     fields: {

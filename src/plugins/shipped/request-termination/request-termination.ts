@@ -24,6 +24,7 @@ export const requestTermination = defineShippedPlugin({
   },
   // Runs after almost all others, so that authentication and limits apply.
   priority: 2,
+  traits: { role: 'refuses', plainFields: ['message', 'content_type', 'body', 'trigger'] },
   foresees: true,
   schema: {
     fields: {

@@ -40,6 +40,7 @@ export const requestTransformer = defineShippedPlugin({
     usualFields: ['add.headers', 'replace.headers', 'remove.headers', 'replace.uri'],
   },
   priority: 801,
+  traits: { role: 'intercepts', plainFields: ['http_method', 'remove', 'rename'] },
   streams: 'skips',
   foresees: true,
   schema: {

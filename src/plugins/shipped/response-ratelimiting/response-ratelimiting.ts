@@ -1,6 +1,7 @@
 // Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream
 // reports it.
 import type { JsonObject } from '../../../base/json.ts'
+import { withoutCloud } from '../../../model/edition-defaults.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, flag, record, required, text } from '../../../model/fields.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -29,6 +30,11 @@ export const responseRatelimiting = defineShippedPlugin({
     usualFields: ['limits', 'limit_by', 'policy'],
   },
   priority: 900,
+  traits: {
+    role: 'refuses',
+    plainFields: ['redis.host', 'redis.server_name', 'header_name'],
+    harmlessValues: { 'config.redis.cloud_authentication': withoutCloud },
+  },
   foresees: true,
   schema: {
     fields: {

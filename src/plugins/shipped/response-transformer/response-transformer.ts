@@ -52,6 +52,7 @@ export const responseTransformer = defineShippedPlugin({
     usualFields: ['add.headers', 'replace.headers', 'remove.headers', 'remove.json'],
   },
   priority: 800,
+  traits: { role: 'harmless', plainFields: ['remove', 'rename'] },
   streams: 'skips',
   foresees: true,
   schema: {

@@ -1,6 +1,7 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication
 // plugins that follow need `anonymous`.
 
+import { equals, onlyUnset } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
@@ -17,6 +18,24 @@ export const session = defineShippedPlugin({
     usualFields: ['secret', 'storage', 'cookie_name', 'idling_timeout'],
   },
   priority: 1900,
+  traits: {
+    role: 'finds-consumers',
+    plainFields: [
+      'audience',
+      'cookie_name',
+      'cookie_path',
+      'cookie_domain',
+      'remember_cookie_name',
+      'logout_query_arg',
+      'logout_post_arg',
+    ],
+    admitsBySecret: true,
+    harmlessValues: {
+      'config.bind': onlyUnset,
+      'config.hash_subject': equals(false),
+      'config.store_metadata': equals(false),
+    },
+  },
   streams: 'skips',
   foresees: true,
   // A stored placeholder arrives here as null.

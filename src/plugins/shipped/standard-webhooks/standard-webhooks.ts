@@ -15,6 +15,7 @@ export const standardWebhooks = defineShippedPlugin({
   name: 'standard-webhooks',
   about: { group: 'Allow or refuse', purpose: 'Verifies the signature of a webhook.' },
   priority: 760,
+  traits: { role: 'refuses', admitsBySecret: true },
   foresees: true,
   checkStored: ({ secret_v1: secret }) =>
     lacksKey(String(secret)) ? `secret_v1 has no key after ${prefix}` : undefined,

@@ -20,6 +20,17 @@ export const zipkin = defineShippedPlugin({
     usualFields: ['http_endpoint', 'sample_ratio', 'local_service_name'],
   },
   priority: 100_000,
+  traits: {
+    role: 'harmless',
+    plainFields: [
+      'http_response_header_for_traceid',
+      'propagation.clear',
+      'local_service_name',
+      'default_service_name',
+      'static_tags.name',
+      'tags_header',
+    ],
+  },
   streams: 'logs',
   foresees: true,
   schema: { fields: { ...forAllProtocols, config: record(zipkinFields) } },

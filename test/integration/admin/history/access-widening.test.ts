@@ -9,7 +9,7 @@ import type { StoredRows } from '../../../../src/admin/declarative/planning/matc
 import { entityRules, findOpenings } from '../../../../src/admin/history/access-widening.ts'
 import type { TableEvent } from '../../../../src/admin/history/change-search.ts'
 import { invert } from '../../../../src/admin/history/inverse.ts'
-import { isGuard, pluginRoles, roleOf } from '../../../../src/admin/history/plugin-roles.ts'
+import { pluginRoles } from '../../../../src/admin/history/plugin-roles.ts'
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
@@ -18,6 +18,8 @@ import { GatewayModel } from '../../../../src/model/model.ts'
 import type { Entity } from '../../../../src/model/schema.ts'
 import { configuredKinds } from '../../../../src/model/stored.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
+import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
+import { traitsKey } from '../../../../src/plugins/api/shipped.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import {
@@ -50,7 +52,11 @@ const modelOf = (plugins = pluginTypes([])) =>
   new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
 const model = modelOf()
 const kinds = configuredKinds(model.entities)
-const guardNames = gatewayPlugins.map(({ name }) => name).filter((name) => isGuard({ name } as PluginRow))
+const { roleOf, isGuard } = pluginRoles(model)
+/** Without these fields, canary and compression count as custom plugins. */
+const ownFields = { canary_by_header_name: null, types: [], min_length: 0, encodings: [] }
+const pluginRow = (name: string, config: JsonObject = ownFields) => ({ name, config }) as PluginRow
+const guardNames = gatewayPlugins.map(({ name }) => name).filter((name) => isGuard(pluginRow(name)))
 
 type Target = (typeof targets)[number]
 type Request = readonly [Target, Caller]
@@ -93,11 +99,18 @@ function openingsOfUndo(former: StoredRows, stored: StoredRows, known = model): 
 
 describe('the openings of an undo', () => {
   it('know every shipped plugin and entity', () => {
-    expect(roleOf({ name: 'limit-conn', config: { of: 'a custom plugin' } })).equal('unknown')
-    expect([...pluginRoles.keys()]).to.have.members(gatewayPlugins.map(({ name }) => name))
     expect([...entityRules.keys()]).to.have.members([...kinds])
-    for (const { name, authenticates } of gatewayPlugins)
-      if (authenticates) expect(pluginRoles.get(name), name).to.be.oneOf(['identifies', 'finds-consumers'])
+    for (const { name, authenticates, [traitsKey]: traits } of gatewayPlugins) {
+      expect(traits, name).to.have.property('role')
+      if (authenticates) expect(roleOf(pluginRow(name)), name).to.be.oneOf(['identifies', 'finds-consumers'])
+    }
+  })
+
+  it('expect anything of a custom plugin, loaded or not, even under the name of a shipped one', () => {
+    const replaced = modelOf(pluginTypes([definePlugin({ name: 'zipkin', phases: {} })]))
+    expect(pluginRoles(replaced).roleOf(pluginRow('zipkin'))).equal('unknown')
+    for (const name of ['absent', 'limit-conn', 'canary', 'compression', 'rate-limiting-advanced'])
+      expect(roleOf(pluginRow(name, { of: 'a custom plugin' })), name).equal('unknown')
   })
 
   it('include every change of an entity that nobody has classified', () => {

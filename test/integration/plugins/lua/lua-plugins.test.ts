@@ -5,9 +5,12 @@ import { dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { describeError } from '../../../../src/base/errors.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
+import { mask } from '../../../../src/model/tables/masks.ts'
 import { loadPlugins } from '../../../../src/node/host/plugins.ts'
 import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { pluginTypeOf } from '../../../../src/plugins/api/plugin-type.ts'
 import { checkLuaPlugin } from '../../../../src/plugins/lua/lua.ts'
+import { maskedConfig } from '../../../../src/proxy/masked-config.ts'
 import { shownLine } from '../../../../src/testing/captured-lines.ts'
 import { type Bench, startBench } from '../../../../src/testing/testing.ts'
 
@@ -273,6 +276,16 @@ describe('a plugin in Lua', () => {
       expect(error.code).to.equal('plugin-broken')
       expect(describeError(error)).to.match(new RegExp(message))
     })
+
+  it('keeps the masks of the shipped plugin that it replaces, but not its role @slow', async () => {
+    const schema = schemaOf('{ realm = { type = "string" } }, { client_secret = { type = "string" } }')
+    const folder = await write({ ...plain, 'schema.lua': schema.replace('mine', 'oidc') })
+    const plugin = await load(folder)
+    const shown = maskedConfig(plugin, { realm: 'shop', client_secret: 'hush' }, false)
+    expect(shown).to.deep.equal({ realm: 'shop', client_secret: mask })
+    expect(pluginTypeOf(plugin).traits?.role).to.equal('unknown')
+    expect(await load(folder)).to.equal(plugin)
+  })
 
   describe('that is checked', () => {
     async function findingsOf(files: Files): Promise<string[]> {

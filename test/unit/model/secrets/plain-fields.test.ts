@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
+import { pluginsOf } from '../../../../src/model/entities/plugins.ts'
 import { integer, list, record, text } from '../../../../src/model/fields.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import type { Entity } from '../../../../src/model/schema.ts'
@@ -11,11 +12,10 @@ import {
   maskConfig,
   maskRow,
 } from '../../../../src/model/secrets/masked-row.ts'
-import { plainEntityFields, plainFields } from '../../../../src/model/secrets/plain-fields.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { mask, maskTable } from '../../../../src/model/tables/masks.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
-import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
+import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { maskedConfig } from '../../../../src/proxy/masked-config.ts'
 
@@ -23,12 +23,21 @@ const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, r
 const plugins = model.entities.get('plugins') as Entity
 
 describe('plain fields', () => {
-  it('are listed for each shipped plugin', () => {
-    expect([...plainFields.keys()]).to.have.members(gatewayPlugins.map(({ name }) => name))
+  it('do not apply to a custom plugin, whatever its name and its members', () => {
+    const own = { traits: { plainFields: ['types'] } }
+    const custom = definePlugin({
+      ...own,
+      name: 'compression',
+      config: { types: { type: 'string' } },
+      phases: {},
+    })
+    const row = { name: 'compression', config: { types: 'hush' } }
+    expect(maskRow(pluginsOf(pluginTypes([custom])), row).config).to.deep.equal({ types: mask })
+    expect(maskedConfig(custom, row.config)).to.deep.equal({ types: mask })
   })
 
   it('are listed for each shipped entity, so that only its secrets are masked', () => {
-    expect([...plainEntityFields.keys()]).to.have.members([...model.entities.keys(), 'rbac_users'])
+    for (const { name, plainFields } of model.entities.values()) expect(plainFields, name).to.be.an('array')
     const undeclared = [...model.entities.values()].flatMap((entity) =>
       Object.keys(entity.fields)
         .filter((name) => isHiddenField(entity, name) && !isSecretField(entity, name))
@@ -69,7 +78,7 @@ describe('plain fields', () => {
     }
     const shown = { usual: 'a', known: ['a'], count: 1 }
     const added = (word: string) => ({ word, words: [word], anything: { name: word } })
-    expect(maskConfig('cors', fields, { ...shown, added: added('hush') })).to.deep.equal({
+    expect(maskConfig({}, fields, { ...shown, added: added('hush') })).to.deep.equal({
       ...shown,
       added: added(mask),
     })

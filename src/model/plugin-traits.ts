@@ -1,0 +1,53 @@
+// The facts that a shipped plugin declares for masks, undo, files and the import from Kong. Custom plugins
+// get the defaults.
+import type { Json, JsonObject } from '../base/json.ts'
+
+export interface PluginTraits extends EditionDefaults {
+  /**
+   * Default: `unknown`. If a custom plugin may have had the name before Troop shipped it, use a function that
+   * returns `unknown` for a configuration with other fields.
+   */
+  readonly role?: PluginRole | ((config: JsonObject) => PluginRole)
+  /**
+   * The texts of `config` that are no secrets. All other free texts are masked, so a new field stays hidden
+   * until it is listed. Paths have dots between records, and the path of a record stands for all its fields.
+   *
+   * A text is plain if it names something, such as a header or a host, or if the gateway sends it to clients.
+   * A text that goes only to another service can be a key for that service.
+   */
+  readonly plainFields?: readonly string[]
+  /** True if the secrets of `config` let callers in. Default: they are for servers that Troop calls. */
+  readonly admitsBySecret?: boolean
+}
+
+/** Says how a plugin bears on who is let in. */
+export type PluginRole =
+  /** The plugin decides about no request. */
+  | 'harmless'
+  /** The plugin refuses nothing, but edits or answers a request before guards of a lower priority see it. */
+  | 'intercepts'
+  /** The guard can only refuse, so adding it admits no further request. */
+  | 'refuses'
+  /** The guard identifies the caller. It reads only credentials and the rows that its settings name. */
+  | 'identifies'
+  /** The guard identifies the caller, and can take it for a consumer that has no credential. */
+  | 'finds-consumers'
+  /** The plugin can do anything, as the code of users can. */
+  | 'unknown'
+
+/** The values of Kong's other editions that edition-defaults.ts drops, by their path in the row. */
+export interface EditionDefaults {
+  /** Each of these fields is also dropped while it is null or empty. */
+  readonly harmlessValues?: Readonly<Record<string, IsHarmless>>
+  readonly spareElements?: Readonly<Record<string, SpareElements>>
+}
+
+/** Tells whether a value that is set has no effect. `record` holds the value. */
+export type IsHarmless = (value: Json, record: JsonObject) => boolean
+
+interface SpareElements {
+  /** Tells whether a list can do without one of its elements. */
+  readonly isSpare: (name: Json, list: readonly Json[]) => boolean
+  /** With an effect, the element is dropped with a warning. */
+  readonly effect?: string
+}
