@@ -46,3 +46,30 @@ export function setMember(object: Record<string, Json>, name: string, value: Jso
   if (name !== '__proto__') object[name] = value
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true })
 }
+
+export function isEmptyList(value: Json | undefined): boolean {
+  return Array.isArray(value) && value.length === 0
+}
+
+/** Follows the names through nested objects. Returns undefined where one is missing or only inherited. */
+export function memberAt(value: Json | undefined, path: readonly string[]): Json | undefined {
+  return path.reduce(
+    (inner, name) => (isObject(inner) && Object.hasOwn(inner, name) ? inner[name] : undefined),
+    value,
+  )
+}
+
+/** Returns undefined for a text that is no JSON. The parser's error is dropped, as it can quote a secret. */
+export function tryParseJson(text: string): Json | undefined {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns undefined for a text that is no JSON object. */
+export function tryParseObject(text: string): JsonObject | undefined {
+  const value = tryParseJson(text)
+  return isObject(value) ? value : undefined
+}

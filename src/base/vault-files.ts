@@ -1,7 +1,7 @@
 // The files of the vault `fs` as one value in memory, and what a reference finds in them. No file is read
 // here.
 import { isAbsolute, relative, resolve, sep } from 'node:path'
-import { isObject, type Json } from './json.ts'
+import { memberAt, tryParseJson } from './json.ts'
 
 export interface VaultFiles {
   /** The setting `vault_fs_prefix`. */
@@ -62,14 +62,8 @@ export function pathBelow(folder: string, path: string): string | undefined {
 
 /** Returns undefined unless `json` is an object in which that member is a text. */
 export function memberOf(json: string, name: string): string | undefined {
-  try {
-    const parsed: Json = JSON.parse(json)
-    const member = isObject(parsed) && Object.hasOwn(parsed, name) ? parsed[name] : undefined
-    return typeof member === 'string' ? member : undefined
-  } catch {
-    // The error of the parser would quote the secret.
-    return undefined
-  }
+  const member = memberAt(tryParseJson(json), [name])
+  return typeof member === 'string' ? member : undefined
 }
 
 function whyNoFile({ folder, faults }: VaultFiles, path: string): string {

@@ -4,7 +4,7 @@ import { parseAdminToken } from '../base/admin-token.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { serverEvents } from '../base/http/server-events.ts'
-import { isObject } from '../base/json.ts'
+import { isObject, tryParseJson } from '../base/json.ts'
 import { NeedsPostgres } from '../cluster/errors.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import { allTokens } from '../settings/admin-tokens.ts'
@@ -74,7 +74,7 @@ export async function adminOf(node: NodeClient, config: Config): Promise<AdminAc
 export async function askAdmin(admin: AdminAccess, path: string, question: Question = {}): Promise<Reply> {
   const response = await openAdmin(admin, path, question)
   const { status, headers } = response
-  const body = status === 204 ? null : parseJson(await overNetwork(admin, () => response.text()))
+  const body = status === 204 ? null : tryParseJson(await overNetwork(admin, () => response.text()))
   if (body === undefined) throw new AdminFailed(admin.url, 'its answer is not JSON', 404)
   return { status, headers, body }
 }
@@ -133,7 +133,7 @@ async function openAdmin(admin: AdminAccess, path: string, question: Question): 
   const text = await overNetwork(admin, () => response.text())
   if (status === 400 || status === 404) requireVersion(url, response.headers, question)
   const hint = status === 401 ? tokenHint : undefined
-  throw absenceIn(text) ?? failureOf(url, { status, body: parseJson(text) ?? text.trim() }, hint)
+  throw absenceIn(text) ?? failureOf(url, { status, body: tryParseJson(text) ?? text.trim() }, hint)
 }
 
 /** @throws {AdminFailed} if the node is older than the question */
@@ -165,14 +165,6 @@ export function failureOf(
     status,
     hint,
   )
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /**

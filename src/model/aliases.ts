@@ -1,7 +1,7 @@
 // Former names of fields: accepted in place of the present ones, and shown beside them. Rows have the present
 // ones alone.
 import { isDeepStrictEqual } from 'node:util'
-import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, memberAt, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import { Fault, type RecordFaults } from './fault.ts'
 import type { Field, Fields } from './schema.ts'
@@ -16,7 +16,7 @@ export function replaceAliases(fields: Fields, input: JsonObject, faults: Record
     for (const [alias, path] of aliasesOf(field)) {
       if (!Object.hasOwn(moved, alias)) continue
       const { [alias]: former = null, ...others } = moved
-      const present = valueAt(others, path)
+      const present = memberAt(others, path)
       // Clients send back both names of a reply, unset ones as null. Only two different values contradict
       // each other.
       const areBothSet = former !== null && present !== null && present !== undefined
@@ -37,7 +37,7 @@ export function replaceAliases(fields: Fields, input: JsonObject, faults: Record
 export function showAliases(fields: Fields, row: Row): Row {
   return changeRecords(fields, row, (field, record) => ({
     ...showAliases(field.fields ?? {}, record),
-    ...Object.fromEntries(aliasesOf(field).map(([alias, path]) => [alias, valueAt(record, path) ?? null])),
+    ...Object.fromEntries(aliasesOf(field).map(([alias, path]) => [alias, memberAt(record, path) ?? null])),
   }))
 }
 
@@ -62,10 +62,6 @@ function changeRecords(
     if (field.type === 'record') changed = { ...changed, [name]: change(field, value) }
   }
   return changed
-}
-
-function valueAt(object: JsonObject, path: readonly string[]): Json | undefined {
-  return path.reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), object)
 }
 
 function withValueAt(object: JsonObject, [name = '', ...rest]: readonly string[], value: Json): JsonObject {

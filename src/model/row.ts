@@ -2,6 +2,7 @@
 
 import {
   blankObject,
+  isEmptyList,
   isObject,
   type Json,
   type JsonObject,
@@ -136,8 +137,4 @@ function fillValue(field: Field, value: Json, generate: Generate): Json {
 
 function fillerOf(field: Field | undefined, generate: Generate): (value: Json) => Json {
   return (value) => (field ? fillValue(field, value, generate) : value)
-}
-
-function isEmptyList(value: Json): boolean {
-  return Array.isArray(value) && value.length === 0
 }

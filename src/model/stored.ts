@@ -116,3 +116,7 @@ function columnOf(entity: Entity, name: string, field: Field): TableField {
     ...((shown.fields || shown.redact) && { redact: (value) => maskField(shown, value) }),
   }
 }
+
+export function hasAllTags({ tags }: Row, wanted: readonly string[]): boolean {
+  return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
+}

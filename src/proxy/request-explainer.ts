@@ -3,7 +3,7 @@
 
 import { Readable } from 'node:stream'
 import { http } from '../base/http/http.ts'
-import { isObject, type Json, type JsonObject, type Row } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row, tryParseJson } from '../base/json.ts'
 import { formatAddress } from '../base/net/address.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ConsumerRow, NamedRow, PluginRow, Unchecked } from '../model/entity-rows.ts'
@@ -275,17 +275,9 @@ function outcomeOf(
 }
 
 function messageOf({ status, body }: GatewayResponse): string {
-  const value = typeof body === 'string' ? parseJson(body) : body
+  const value = typeof body === 'string' ? tryParseJson(body) : body
   const message = isObject(value as Json) ? (value as { message?: unknown }).message : undefined
   return typeof message === 'string' ? message : (http.STATUS_CODES[status] ?? '')
-}
-
-function parseJson(text: string): Json | undefined {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 function apiReason({ request_host: host, request_path: path }: Row): string {

@@ -1,7 +1,7 @@
 // Parses `admin_gui_auth_conf`, also in the forms that Kong's users write. The value holds a secret, so
 // reasons quote only the names of members.
 import { isUrl } from '../base/http/url.ts'
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { isObject, type Json, type JsonObject, tryParseJson } from '../base/json.ts'
 import { misspelt } from '../base/text.ts'
 import { isRole, type Role, roleNames } from '../reports/users.ts'
 
@@ -61,12 +61,7 @@ export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason:
 
 /** `docker run --env-file` keeps the quotes around a value. */
 export function parseSignInJson(text: string): unknown {
-  try {
-    return JSON.parse(text.trim().replace(/^'(.*)'$/s, '$1'))
-  } catch {
-    // The parser's message would quote the secret.
-    return undefined
-  }
+  return tryParseJson(text.trim().replace(/^'(.*)'$/s, '$1'))
 }
 
 function unknownMembers(given: JsonObject): string[] {

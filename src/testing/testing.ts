@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { CleanupStack } from '../base/cleanup-stack.ts'
 import { systemClock } from '../base/clock.ts'
 import { http } from '../base/http/http.ts'
-import type { Json, JsonObject, Row } from '../base/json.ts'
+import { type Json, type JsonObject, type Row, tryParseJson } from '../base/json.ts'
 import { Keyring } from '../base/keyring.ts'
 import { systemRandom } from '../base/random.ts'
 import { entitiesOf, shippedParts } from '../node/host/plugins.ts'
@@ -174,7 +174,7 @@ export class Bench {
     const init = body === undefined ? {} : { body: JSON.stringify(body), headers: jsonHeaders }
     const response = await fetch(`${this.adminUrl}${path}`, { method, ...init })
     const text = await response.text()
-    return { status: response.status, headers: response.headers, text, body: parsed(text) }
+    return { status: response.status, headers: response.headers, text, body: tryParseJson(text) }
   }
 
   /**
@@ -254,11 +254,3 @@ function toStandardError(text: string): void {
 }
 
 const jsonHeaders = { 'content-type': 'application/json' }
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}

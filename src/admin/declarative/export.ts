@@ -7,7 +7,7 @@ import { loadYaml } from '../../base/packages.ts'
 import { refuseSealed } from '../../base/sealed-row.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
-import { configuredKinds, isIssuedRow } from '../../model/stored.ts'
+import { configuredKinds, hasAllTags, isIssuedRow } from '../../model/stored.ts'
 import { isCredential } from './entry.ts'
 import { fieldsOf, withoutDefaults } from './planning/comparison.ts'
 import { deriveId, keepExistingId } from './planning/entity-ids.ts'
@@ -74,7 +74,7 @@ export function exportGateway(options: ExportOptions): string {
     if (tags.length === 0) return isBackup || !isIssuedRow(entity, row)
     // Kong's tools cannot give tags to a link, so it goes with its consumer.
     const owner = entity.links && !row.tags ? byId.get('consumers')?.get(row.consumer) : undefined
-    return hasTags(owner ?? row, tags)
+    return hasAllTags(owner ?? row, tags)
   }
   const chosen = new Map(
     kinds.map((kind) => [kind, (stored.get(kind) ?? []).filter((row) => isChosen(kind, row))]),
@@ -220,10 +220,6 @@ function withUrl(fields: JsonObject, { protocol, host, port, path }: Row): JsonO
 function expiryOf({ expires_at = null, created_at }: Row): JsonObject {
   if (expires_at === null) return {}
   return { created_at: created_at as number, ttl: Math.round(Number(expires_at) / 1000 - Number(created_at)) }
-}
-
-function hasTags({ tags }: Row, wanted: readonly string[]): boolean {
-  return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
 }
 
 function byPlace([a]: readonly [string, Row], [b]: readonly [string, Row]): number {

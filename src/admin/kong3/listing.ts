@@ -1,6 +1,6 @@
 // Pages of rows: `size`, `offset` and `tags`, and the address of the next page.
 import type { Context } from 'koa'
-import type { Json, JsonObject } from '../../base/json.ts'
+import { type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import type { IdPage } from '../../datastore/rows/store.ts'
 import { invalidOption } from '../../model/errors.ts'
 import { refuse } from './refusal.ts'
@@ -76,10 +76,6 @@ export function parseOffset(
 }
 
 function parseList(offset: string): readonly Json[] | undefined {
-  try {
-    const json = JSON.parse(Buffer.from(offset, 'base64url').toString())
-    return Array.isArray(json) ? json : undefined
-  } catch {
-    return undefined
-  }
+  const json = tryParseJson(Buffer.from(offset, 'base64url').toString())
+  return Array.isArray(json) ? json : undefined
 }

@@ -1,7 +1,7 @@
 // Reads the parameters of a request: its query string and its body, which is parsed by Content-Type.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
-import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { isObject, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { decodeText } from '../../base/text.ts'
 import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
 import { checkFieldCount, type Parameter, parseForm } from './form.ts'
@@ -35,11 +35,6 @@ export async function readParameters(
   const { form = [], json = {} } = await parse(body, type)
   checkFieldCount(form.length)
   return { query, form, json }
-}
-
-/** True for every chunked request, although its body can be empty. */
-export function hasBody({ headers }: IncomingMessage): boolean {
-  return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
 }
 
 /** Checks Content-Length, before the body is read. */
@@ -83,12 +78,8 @@ const parsers: readonly (readonly [RegExp, Parser])[] = [
 ]
 
 function parseJson(body: Buffer): ParsedBody {
-  let json: Json
-  try {
-    json = JSON.parse(decodeText(body) ?? '')
-  } catch {
-    throw badRequest('Cannot parse JSON body')
-  }
+  const json = tryParseJson(decodeText(body) ?? '')
+  if (json === undefined) throw badRequest('Cannot parse JSON body')
   if (!isObject(json)) throw badRequest('JSON body is not an object')
   return { json }
 }

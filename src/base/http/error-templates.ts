@@ -1,5 +1,7 @@
 // The operator's own bodies for the errors of the gateway (docs/reference/error-pages.md). Templates have the
 // syntax of Kong 3.9.
+
+import { tryParseJson } from '../json.ts'
 import { formatError, preferredType } from './error-formats.ts'
 
 export interface ErrorTemplateOptions {
@@ -58,12 +60,8 @@ export function findTemplateFault(text: string, type: string): string | undefine
   if (count > 2)
     return `the file has %s ${count} times, but the only values are the message and the request id`
   if (type !== json) return undefined
-  try {
-    JSON.parse(fill(text, type, ['message', 'id']))
-    return undefined
-  } catch {
-    return 'the file must be JSON, with each %s inside quotes'
-  }
+  const isJson = tryParseJson(fill(text, type, ['message', 'id'])) !== undefined
+  return isJson ? undefined : 'the file must be JSON, with each %s inside quotes'
 }
 
 /**

@@ -73,3 +73,8 @@ function readCertificate(pem: string): X509Certificate | undefined {
     return undefined
   }
 }
+
+/** Checks the signature too, since a new authority may have the name of the old one. */
+export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+}

@@ -4,6 +4,7 @@ import { constants } from 'node:fs'
 import { open, opendir, realpath, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../errors.ts'
+import { tryParseJson } from '../json.ts'
 import { decodeText } from '../text.ts'
 import { pathBelow, type VaultFiles } from '../vault-files.ts'
 
@@ -135,12 +136,7 @@ function parseText(path: string, bytes: Uint8Array): string | PathFault {
 }
 
 function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
+  return tryParseJson(text) !== undefined
 }
 
 function faultOf(error: unknown): PathFault {

@@ -1,4 +1,6 @@
 // The newest rumour about each member, this node included.
+
+import { mixBits } from '../../base/mix-bits.ts'
 import { isFinal, isPresent, type Member, type MemberStatus, type Rumour, supersedes } from './member.ts'
 
 export interface MemberEntry extends Omit<Rumour, 'ageMs'> {
@@ -139,10 +141,4 @@ function hashText(text: string): Lanes {
     two = Math.imul(two ^ text.charCodeAt(i), 0x85ebca6b)
   }
   return [mixBits(one), mixBits(two)]
-}
-
-function mixBits(lane: number): number {
-  const mixed = Math.imul(lane ^ (lane >>> 16), 0x85ebca6b)
-  const again = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
-  return again ^ (again >>> 16)
 }

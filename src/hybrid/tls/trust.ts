@@ -5,7 +5,7 @@
 import { constants, type X509Certificate } from 'node:crypto'
 import type { SecureContextOptions, TLSSocket } from 'node:tls'
 import { codeOf } from '../../base/errors.ts'
-import { certificateOfDer } from '../../base/net/certificate.ts'
+import { certificateOfDer, isIssuedBy } from '../../base/net/certificate.ts'
 
 export interface TrustOptions {
   /** The certificate is in PEM, and may be followed by intermediate ones. */
@@ -81,17 +81,12 @@ export class Trust {
     // Node 24 drops the intermediate certificates of a client. So once an authority is removed, a link stays
     // only if a remaining one has signed its certificate directly. Any other needs a new handshake.
     const hasLostAuthority = by !== this && !by.#options.accepted.every(isAccepted)
-    if (hasLostAuthority && !accepted.some((authority) => isSignedBy(certificate, authority)))
+    if (hasLostAuthority && !accepted.some((authority) => isIssuedBy(certificate, authority)))
       return 'may be of an authority that was removed from cluster_ca_cert'
     const name = commonNameOf(certificate)?.toLowerCase()
     if (!names || names.some((allowed) => allowed.toLowerCase() === name)) return undefined
     return 'has a common name that is not in cluster_allowed_common_names'
   }
-}
-
-/** A new authority may have the name of the old one. */
-function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
 }
 
 function whyInvalid(

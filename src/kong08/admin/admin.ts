@@ -13,7 +13,6 @@ import {
   routerOf,
   serveRobots,
 } from '../../admin/server/admin-server.ts'
-import { hasBody } from '../../admin/server/body.ts'
 import { type CopyReadOptions, withCopyReads } from '../../admin/server/copy-reads.ts'
 import { AdminError, noContentType } from '../../admin/server/errors.ts'
 import { needsToken } from '../../admin/server/guard.ts'
@@ -26,6 +25,7 @@ import { type ClusterView, clusterRoutes } from '../../admin/server/routes/clust
 import { type EventSources, eventRoutes } from '../../admin/server/routes/events.ts'
 import { type Information, probeRoutes } from '../../admin/server/routes/information.ts'
 import { metricsRoute } from '../../admin/server/routes/metrics.ts'
+import { hasBody } from '../../base/http/request-body.ts'
 import { isForRoutes } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { storedEntities } from '../../plugins/shipped/plugins.ts'

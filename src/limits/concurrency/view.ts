@@ -2,6 +2,7 @@
 // Ravishankar, 1998). All versions must compute the same owners and ids.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
+import { mixBits } from '../../base/mix-bits.ts'
 
 export class View {
   readonly self: string
@@ -34,17 +35,8 @@ export class View {
 
   #ownerIndex(key: string): number {
     const keySeed = crc32(key)
-    const scores = this.#seeds.map((seed) => mix(seed ^ keySeed))
+    // CRC-32 alone is linear, and would give some members far more keys than others.
+    const scores = this.#seeds.map((seed) => mixBits(seed ^ keySeed))
     return scores.indexOf(Math.max(...scores))
   }
-}
-
-/**
- * The finalizer of MurmurHash3. CRC-32 alone is linear, and would give some members far more keys than
- * others.
- */
-function mix(value: number): number {
-  const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b)
-  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35)
-  return twice ^ (twice >>> 16)
 }

@@ -1,5 +1,5 @@
 // Rules over several fields. They run after the checks of the fields, see their faults and add to them.
-import { isObject, type Json, type Row } from '../../base/json.ts'
+import { type Json, memberAt, type Row } from '../../base/json.ts'
 import { Fault, type RecordFaults } from '../fault.ts'
 import type { Constraints, EntityCheck } from '../schema.ts'
 import { checkConstraints } from './constraints.ts'
@@ -102,8 +102,5 @@ export function isEmpty(value: Json): boolean {
 /** @param path  dots between records; null where one of them is missing */
 export function valueAt(row: Row, path: string): Json {
   if (!path.includes('.')) return row[path] ?? null
-  const value = path
-    .split('.')
-    .reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), row)
-  return value ?? null
+  return memberAt(row, path.split('.')) ?? null
 }

@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto'
-import { isObject, type Json, type Row } from '../../base/json.ts'
+import { type Json, type Row, tryParseObject } from '../../base/json.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, record, required, text, to } from '../fields.ts'
@@ -51,7 +51,7 @@ export const keys: Entity = {
     {
       custom_entity_check: { field_sources: ['jwk', 'pem', 'kid'] },
       check: ({ jwk = null, kid }) =>
-        jwk === null || isVaultReference(jwk) || parseJwk(jwk as string)?.kid === kid
+        jwk === null || isVaultReference(jwk) || tryParseObject(jwk as string)?.kid === kid
           ? undefined
           : new Fault('jwk-kid'),
     },
@@ -59,18 +59,9 @@ export const keys: Entity = {
 }
 
 function validateJwk(text: string): Fault | undefined {
-  const jwk = parseJwk(text)
+  const jwk = tryParseObject(text)
   const key = jwk && keyOr(() => createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' }))
   return key ? undefined : new Fault('jwk')
-}
-
-function parseJwk(text: string): Row | undefined {
-  try {
-    const jwk: Json = JSON.parse(text)
-    return isObject(jwk) ? jwk : undefined
-  } catch {
-    return undefined
-  }
 }
 
 function validatePair({ public_key, private_key }: Row): Fault | undefined {

@@ -2,6 +2,7 @@
 // the headers (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
 import { grpcCodes, unknownCode } from '../../base/http/grpc-codes.ts'
 import { http } from '../../base/http/http.ts'
+import { tryParseObject } from '../../base/json.ts'
 import { flagsOf, headerFlags } from '../http/field-names.ts'
 import type { Headers } from '../http/headers.ts'
 
@@ -67,13 +68,8 @@ export function grpcStatusFields(status: number, message = http.STATUS_CODES[sta
 function messageOf(body: Uint8Array | undefined): string | undefined {
   const text = body === undefined ? '' : Buffer.from(body).toString().trim()
   if (text === '' || text.length > messageCharsMax || text.startsWith('<')) return undefined
-  try {
-    const json: unknown = JSON.parse(text)
-    const hasMessage = typeof json === 'object' && json !== null && 'message' in json
-    return hasMessage && typeof json.message === 'string' ? json.message : text
-  } catch {
-    return text
-  }
+  const message = tryParseObject(text)?.message
+  return typeof message === 'string' ? message : text
 }
 
 /** Longer texts are pages, not messages. */

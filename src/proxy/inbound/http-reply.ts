@@ -1,6 +1,7 @@
 // The reply to a client whose requests node:http parses.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { hasBody } from '../../base/http/request-body.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import { headerFlags } from '../http/field-names.ts'
@@ -193,10 +194,6 @@ export class HttpReply extends SocketReply implements Reply {
     this.#isClosed = true
     this.observer.onClose(isComplete)
   }
-}
-
-export function hasBody({ headers }: IncomingMessage): boolean {
-  return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
 }
 
 /** All trailers in one call, since each call of `addTrailers` replaces the earlier ones. */

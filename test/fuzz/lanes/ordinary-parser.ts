@@ -3,8 +3,8 @@
 import http, { type IncomingMessage, type Server } from 'node:http'
 import { Duplex } from 'node:stream'
 import { codeOf } from '../../../src/base/errors.ts'
+import { hasBody } from '../../../src/base/http/request-body.ts'
 import { strictOptions } from '../../../src/proxy/inbound/head-validation.ts'
-import { hasBody } from '../../../src/proxy/inbound/http-reply.ts'
 import { defaultLimits } from '../../../src/proxy/inbound/limits.ts'
 
 export interface OrdinaryRequest {

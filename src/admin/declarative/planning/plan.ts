@@ -6,7 +6,7 @@ import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field, Fields } from '../../../model/schema.ts'
-import { configuredKinds, isIssuedRow, tableOf } from '../../../model/stored.ts'
+import { configuredKinds, hasAllTags, isIssuedRow, tableOf } from '../../../model/stored.ts'
 import {
   describeOutside,
   type Entry,
@@ -259,7 +259,7 @@ class Planner {
     // Expired rows are removed automatically, so a plan does not delete them.
     if (this.#isExpired(row)) return false
     if (created) return this.#createdBefore.has(`${kind} ${row.id}`)
-    return tags?.length ? hasAll(row, tags) : prune === true && !isIssuedRow(this.#entity(kind), row)
+    return tags?.length ? hasAllTags(row, tags) : prune === true && !isIssuedRow(this.#entity(kind), row)
   }
 
   /**
@@ -287,7 +287,7 @@ class Planner {
   #checkOwner(entry: Entry, row: Row): void {
     const { tags } = this.#options.scope
     const own = (row.tags ?? []) as readonly string[]
-    if (!tags?.length || own.length === 0 || hasAll(row, tags)) return
+    if (!tags?.length || own.length === 0 || hasAllTags(row, tags)) return
     const message = `the gateway has it with other tags: ${own.join(', ')}`
     this.#conflicts.push({ entry, field: 'tags', message })
   }
@@ -371,10 +371,6 @@ function expiryOf(createdAt: number, ttl: Json | undefined, stored: Json | undef
   // The Admin API stores expiries to the millisecond, and files have seconds. A smaller difference is not a
   // change.
   return stored && Math.abs(Number(stored) - expiry) < 1000 ? Number(stored) : expiry
-}
-
-function hasAll({ tags }: Row, wanted: readonly string[]): boolean {
-  return wanted.every((tag) => ((tags ?? []) as readonly string[]).includes(tag))
 }
 
 export const blankRow = memoize((entity: Entity) => blankObject(Object.keys(tableOf(entity).fields)))

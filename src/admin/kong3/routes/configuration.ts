@@ -2,7 +2,7 @@
 // dialect.
 
 import type { RouterContext } from '@koa/router'
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
 import type { CopiedFile } from '../../declarative/configuration.ts'
@@ -239,17 +239,8 @@ async function readFile(ctx: RouterContext): Promise<string> {
   }
   const body = decodeText(await readBody(ctx.req, bodyBytesMax))
   if (body === undefined) throw badRequest('The body is not UTF-8')
-  const config = configOf(body)
+  const config = tryParseObject(body)?.config
   return typeof config === 'string' ? config : body
-}
-
-function configOf(body: string): Json | undefined {
-  try {
-    const json: Json = JSON.parse(body)
-    return isObject(json) ? json.config : undefined
-  } catch {
-    return undefined
-  }
 }
 
 function lengthOf({ files, api_tokens, at }: ConfigurationRequest): number {

@@ -1,7 +1,7 @@
 // Parses JSON Web Tokens (RFC 7519, compact form of RFC 7515) strictly, so that a later reader can't
 // interpret them differently.
 import { isUtf8 } from 'node:buffer'
-import { isObject, type JsonObject } from '../../../base/json.ts'
+import { isObject, type JsonObject, tryParseJson } from '../../../base/json.ts'
 import { type Algorithm, isAlgorithm, type Verify } from './token-algorithms.ts'
 
 export interface Token {
@@ -56,12 +56,7 @@ function parseHeader(
 
 function parseObject(part: string, name: string): JsonObject {
   const bytes = decode(part, name)
-  let value: unknown
-  try {
-    value = isUtf8(bytes) ? JSON.parse(bytes.toString()) : undefined
-  } catch {
-    // Reported below.
-  }
+  const value = isUtf8(bytes) ? tryParseJson(bytes.toString()) : undefined
   if (!isObject(value)) throw new BadToken(`${name} is not a JSON object`)
   return value
 }

@@ -1,6 +1,6 @@
 // Asks issuers for their discovery documents and keys, and verifies their signatures.
 import QuickLRU from 'quick-lru'
-import { isObject, type JsonObject } from '../../../base/json.ts'
+import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
@@ -193,12 +193,8 @@ export class Issuers {
       headers: { accept: 'application/json' },
     })
     if (status !== 200) throw this.away(url, `status ${status}`)
-    try {
-      const value = JSON.parse(body.toString())
-      if (isObject(value)) return value
-    } catch {
-      // Reported below.
-    }
+    const value = tryParseObject(body.toString())
+    if (value) return value
     throw this.away(url, 'the response is no JSON object')
   }
 }

@@ -1,6 +1,6 @@
 // `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log
 // record.
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject, memberAt } from '../../../base/json.ts'
 import type { LogLevel } from '../../../base/logs/logger.ts'
 import type { LogRecord } from '../../api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
@@ -127,10 +127,6 @@ export function setSerializeValue(
   }
   if (record) edit(record)
   else request.recordEdits = [...(request.recordEdits ?? []), edit]
-}
-
-function memberAt(record: JsonObject, path: readonly string[]): Json | undefined {
-  return path.reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), record)
 }
 
 /** Copies the inner objects on the way, since records of other requests can share them. */

@@ -2,7 +2,7 @@
 import type { KeyObject } from 'node:crypto'
 import type { Clock } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
-import { isObject, type JsonObject } from '../../../base/json.ts'
+import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import type { HttpCall, HttpClient, HttpResult } from '../../kit/http-client.ts'
 import { retryAfterMs } from '../../kit/retry-after.ts'
 import type { AcmeConfig } from './acme-fields.ts'
@@ -189,12 +189,7 @@ export class Issuer {
 
 /** Returns an empty object for any other body than a JSON object. */
 export function jsonOf({ body }: HttpResult): JsonObject {
-  try {
-    const value = JSON.parse(body.toString())
-    return isObject(value) ? value : {}
-  } catch {
-    return {}
-  }
+  return tryParseObject(body.toString()) ?? {}
 }
 
 function locationOf({ headers }: HttpResult): string {

@@ -1,18 +1,11 @@
 // Verifies a client's certificates (RFC 5280, 6). The handshake cannot do that: the authorities depend on the
 // route, and can change while a connection is open.
 import type { X509Certificate } from 'node:crypto'
+import { isIssuedBy } from '../../../base/net/certificate.ts'
 import { limitOf, partsOf, tags } from '../../../base/net/der.ts'
 import { meetsConstraints } from './name-constraints.ts'
 import { meetsPolicies } from './policies.ts'
-import {
-  extensionIds,
-  extensionOf,
-  fieldsOf,
-  hasStrongSignature,
-  isIssuedBy,
-  isSelfIssued,
-  isValidAt,
-} from './x509.ts'
+import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isSelfIssued, isValidAt } from './x509.ts'
 
 export interface Trust {
   readonly authorities: readonly X509Certificate[]

@@ -1,5 +1,6 @@
 // Writes the requests of the Online Certificate Status Protocol, and reads its responses (RFC 6960).
 import { createHash, X509Certificate } from 'node:crypto'
+import { isIssuedBy } from '../../../base/net/certificate.ts'
 import {
   type Element,
   element,
@@ -12,7 +13,7 @@ import {
   timeOf,
 } from '../../../base/net/der.ts'
 import type { Chain } from './chain.ts'
-import { extensionOf, fieldsOf, isIssuedBy, isSignedBy, isValidAt } from './x509.ts'
+import { extensionOf, fieldsOf, isSignedBy, isValidAt } from './x509.ts'
 
 const ocspAccess = '2b06010505073001'
 const ocspSigning = '1.3.6.1.5.5.7.3.9'

@@ -94,10 +94,6 @@ export function isSignedBy(signed: Element, signer: X509Certificate): boolean {
   return hash !== undefined && verify(hash, partAt(signed, 0).bytes, signer.publicKey, signature)
 }
 
-export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
-}
-
 /** An authority that has signed its own new key does not count twice in a chain (RFC 5280, 6.1.4). */
 export function isSelfIssued({ subject, issuer }: X509Certificate): boolean {
   return subject === issuer

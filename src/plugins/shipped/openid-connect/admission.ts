@@ -1,5 +1,5 @@
 // Decides by the claims of a caller whether it may pass, and tells the service and later plugins about it.
-import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
+import { type JsonObject, memberAt, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow } from '../../../model/entity-rows.ts'
@@ -40,7 +40,7 @@ const admissionsOf = memoize((settings: Settings) =>
     const groupsPath = settings.authenticated_groups_claim ?? []
     const areLeftOut =
       isLeftOut(claims, groupsPath) ||
-      (lacksUserInfo(caller, settings) && claimAt(claims, groupsPath) === undefined)
+      (lacksUserInfo(caller, settings) && memberAt(claims, groupsPath) === undefined)
     const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
     const headers = settings.headers.flatMap(([name, valueFor]) => {
       const value = valueFor(caller) ?? null
@@ -133,18 +133,11 @@ function meets(words: readonly string[], required: readonly string[] | null): bo
   return !required?.length || required.some((entry) => has(entry) || entry.split(' ').every(has))
 }
 
-function claimAt(claims: JsonObject, path: readonly string[]): Json | undefined {
-  return path.reduce<Json | undefined>(
-    (inner, name) => (isObject(inner) && Object.hasOwn(inner, name) ? inner[name] : undefined),
-    claims,
-  )
-}
-
 /** Entra ID does this for users with many groups (OpenID Connect Core, 5.6.2). */
 function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
   if (name === undefined || Object.hasOwn(claims, name)) return false
   return (
-    claimAt(claims, ['_claim_names', name]) !== undefined || (name === 'groups' && claims.hasgroups === true)
+    memberAt(claims, ['_claim_names', name]) !== undefined || (name === 'groups' && claims.hasgroups === true)
   )
 }
 
@@ -154,14 +147,14 @@ function lacksUserInfo({ idToken, userInfo, hasAllClaims }: Caller, settings: Se
 }
 
 function nameAt(claims: JsonObject, path: readonly string[]): string | undefined {
-  const value = claimAt(claims, path)
+  const value = memberAt(claims, path)
   return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
 }
 
 /** Only scopes are lists with spaces (RFC 6749, 3.3). The group `Former Admins` is one name. */
 function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false): string[] {
   const hasSpaces = areScopes || ['scope', 'scp'].includes(path.at(-1) ?? '')
-  const value = claimAt(claims, path)
+  const value = memberAt(claims, path)
   const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()
   return parts.flatMap((part) =>
     part === undefined || part === '' || typeof part === 'object' ? [] : String(part),

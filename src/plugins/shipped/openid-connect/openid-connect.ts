@@ -1,6 +1,6 @@
 // Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a
 // session.
-import type { Json } from '../../../base/json.ts'
+import { isEmptyList, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
@@ -64,10 +64,6 @@ export const openidConnect = defineShippedPlugin({
 function listOf(value: Json): Json {
   if (typeof value === 'string') return [value]
   return isEmptyList(value) ? null : value
-}
-
-function isEmptyList(value: Json | undefined): boolean {
-  return Array.isArray(value) && value.length === 0
 }
 
 const pairs = [
