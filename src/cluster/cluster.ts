@@ -501,12 +501,12 @@ export class Cluster {
 
   /** See `KeyRotation.rotate`. */
   rotateKey(): Promise<KeyHolders> {
-    return this.#mesh.rotateKey()
+    return this.#mesh.keys.rotate()
   }
 
   /** Applies a change of `cluster.encrypt` to the open connections. */
   onKeysChanged(): void {
-    this.#peers.mesh?.onKeysChanged()
+    void this.#peers.mesh?.transport.renewConnections()
   }
 
   /**
@@ -557,7 +557,7 @@ export class Cluster {
    */
   async announceLeave(): Promise<void> {
     if ((await this.depart()) === 'paused') return
-    this.#peers.mesh?.announceLeave()
+    this.#peers.mesh?.membership.announceLeave()
     await this.#recordLeave('leaving')
   }
 
@@ -732,8 +732,8 @@ export class Cluster {
       self: () => this.name,
       members: () => this.members(),
       statusOf: (name) => this.#peers.statusOf(name),
-      isGone: (node) => this.#peers.mesh?.isGone(node) ?? false,
-      onRead: () => this.#peers.mesh?.onRegistryRead(),
+      isGone: (node) => this.#peers.mesh?.registrySync.isGone(node) ?? false,
+      onRead: () => this.#peers.mesh?.relay.update(),
       uptimeMs: () => clock.monotonic() - this.#startedAtMs,
       clock,
     })

@@ -6,7 +6,6 @@ import type { Logger } from '../base/logs/logger.ts'
 import type { Address } from '../base/net/address.ts'
 import type { Random } from '../base/random.ts'
 import type { EventLog } from '../event-log/event-log.ts'
-import type { KeyHolders } from '../reports/node-reports.ts'
 import type { Answers } from './cluster-query.ts'
 import { announceMethod } from './delivery/announced-pushes.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
@@ -60,14 +59,14 @@ const joinTimeoutMs = 5000
 export class Mesh implements Attachment, MeshDuties {
   readonly mesh = this
   readonly ownerRuns: Attachment['ownerRuns']
+  readonly transport: Transport
+  readonly membership: Membership
+  readonly relay: Relay
+  readonly keys: KeyRotation
+  readonly registrySync: RegistrySync
   readonly #options: MeshOptions
   readonly #host: PeerHost
-  readonly #transport: Transport
-  readonly #membership: Membership
-  readonly #relay: Relay
-  readonly #pruned = new PrunedDataPlanes(() => this.#relay.list())
-  readonly #keys: KeyRotation
-  readonly #registrySync: RegistrySync
+  readonly #pruned = new PrunedDataPlanes(() => this.relay.list())
   readonly #returns: ReturnRecorder
   /** See `Registry.instance`. */
   #instance: string | undefined
@@ -76,90 +75,90 @@ export class Mesh implements Attachment, MeshDuties {
     const { registry, links, clock, logger } = options
     this.#options = options
     this.#host = host
-    this.#transport = options.makeTransport(new Set([membershipMethod]))
-    this.ownerRuns = (identity, row) => dialOwner(this.#transport, identity, row)
-    this.#membership = this.#makeMembership()
-    this.#relay = new Relay({
-      mesh: this.#membership,
+    this.transport = options.makeTransport(new Set([membershipMethod]))
+    this.ownerRuns = (identity, row) => dialOwner(this.transport, identity, row)
+    this.membership = this.#makeMembership()
+    this.relay = new Relay({
+      mesh: this.membership,
       links,
       registered: () => host.roster.dataPlanes(),
       onStatus: (member) => host.onStatus(member),
       clock,
       logger,
     })
-    this.#keys = this.#makeKeyRotation()
-    this.#registrySync = this.#makeRegistrySync()
+    this.keys = this.#makeKeyRotation()
+    this.registrySync = this.#makeRegistrySync()
     const self = () => host.self()?.name ?? ''
-    const place = () => memberRankOf(self(), this.#membership.list())
+    const place = () => memberRankOf(self(), this.membership.list())
     this.#returns = new ReturnRecorder({ registry, self, place, clock, logger })
   }
 
   get credentials(): Credentials | undefined {
-    return this.#keys.credentials
+    return this.keys.credentials
   }
 
   get answers(): Answers {
-    return { ...this.#keys.answers, ...this.#pruned.answers }
+    return { ...this.keys.answers, ...this.#pruned.answers }
   }
 
   list(): readonly Member[] {
-    const [members, dataPlanes] = [this.#membership.list(), this.#pruned.rest()]
+    const [members, dataPlanes] = [this.membership.list(), this.#pruned.rest()]
     if (dataPlanes.length === 0) return members
     return [...members, ...dataPlanes].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   peer(name: string): PushTarget | undefined {
-    return (isDataPlane(name) ? this.#relay : this.#membership).peer(name)
+    return (isDataPlane(name) ? this.relay : this.membership).peer(name)
   }
 
   connectedNames(): readonly string[] {
-    return this.#membership.connectedNames()
+    return this.membership.connectedNames()
   }
 
   statusOf(name: string): MemberStatus | undefined {
-    return (isDataPlane(name) ? this.#relay : this.#membership).statusOf(name)
+    return (isDataPlane(name) ? this.relay : this.membership).statusOf(name)
   }
 
   async prepare(): Promise<void> {
     const { registry, random } = this.#options
     await separateCopy(this.#options)
     this.#instance = await registry.instance()
-    this.#keys.start(await registry.credentials(makeKey(random)))
+    this.keys.start(await registry.credentials(makeKey(random)))
   }
 
   resume(credentials: Credentials): void {
-    this.#keys.start(credentials)
+    this.keys.start(credentials)
   }
 
   async listen(resources: CleanupStack): Promise<Address> {
     const host = this.#host
-    const bound = await this.#transport.start({
+    const bound = await this.transport.start({
       instance: () => (host.isAway() ? undefined : this.#instance),
       onMismatch: () => host.onFenced(false),
-      onConnected: (peer) => this.#membership.onConnected(peer),
+      onConnected: (peer) => this.membership.onConnected(peer),
       handle: (peer, method, params) => host.handle(peer.name, method, params),
       receive: (peer, method, params) => {
-        if (method === membershipMethod) this.#membership.receive(peer, params)
+        if (method === membershipMethod) this.membership.receive(peer, params)
         else if (method === announceMethod) host.onAnnounced(peer.name)
-        else this.#relay.receive(peer, method, params)
+        else this.relay.receive(peer, method, params)
       },
     })
-    resources.use('transport', this.#transport)
+    resources.use('transport', this.transport)
     return bound
   }
 
   enter(self: PeerAddress): void {
-    this.#membership.enter(self)
+    this.membership.enter(self)
   }
 
   discover(saved: readonly PeerAddress[], signal: AbortSignal): void {
-    void this.#registrySync.run(signal)
+    void this.registrySync.run(signal)
     const rows = saved.map((peer) => ({ ...peer, status: 'alive' as const, expired: false, silentMs: 0 }))
-    if (rows.length > 0) this.#membership.reconcile(rows, 0)
+    if (rows.length > 0) this.membership.reconcile(rows, 0)
   }
 
   saved(): readonly PeerAddress[] {
-    const others = this.#membership.list().filter(({ name }) => name !== this.#host.self()?.name)
+    const others = this.membership.list().filter(({ name }) => name !== this.#host.self()?.name)
     return (['alive', 'failed'] as const)
       .flatMap((status) => others.filter((member) => member.status === status))
       .map(({ name, address, life }) => ({ name, address, life }))
@@ -167,24 +166,12 @@ export class Mesh implements Attachment, MeshDuties {
 
   onHeartbeat(result: HeartbeatResult): void {
     this.#instance = result.instance
-    this.#keys.onHeartbeat(result)
+    this.keys.onHeartbeat(result)
   }
 
   onApplied(changes: readonly NodeChange[]): void {
     this.#returns.onApplied(changes)
-    if (changes.length > 0) this.#relay.update()
-  }
-
-  onRegistryRead(): void {
-    this.#relay.update()
-  }
-
-  onKeysChanged(): void {
-    void this.#transport.renewConnections()
-  }
-
-  isGone(node: Pick<PeerAddress, 'name' | 'life'>): boolean {
-    return this.#registrySync.isGone(node)
+    if (changes.length > 0) this.relay.update()
   }
 
   /**
@@ -192,44 +179,36 @@ export class Mesh implements Attachment, MeshDuties {
    */
   announcePush(): void {
     if (this.#options.profile === 'wan') return
-    for (const name of this.connectedNames()) this.#membership.peer(name)?.notify(announceMethod, null)
+    for (const name of this.connectedNames()) this.membership.peer(name)?.notify(announceMethod, null)
   }
 
   /** @throws the errors of `Transport.dial` */
   async joinAt(address: Address): Promise<void> {
-    await this.#transport.dial(address, joinTimeoutMs)
-  }
-
-  rotateKey(): Promise<KeyHolders> {
-    return this.#keys.rotate()
+    await this.transport.dial(address, joinTimeoutMs)
   }
 
   async forceLeave(name: string, prune: boolean): Promise<boolean> {
     if (prune && isDataPlane(name)) await this.#pruned.prune(name, this.#host.ask)
-    return this.#membership.forceLeave(name, prune)
+    return this.membership.forceLeave(name, prune)
   }
 
   counts(): MeshStats {
-    const { counters, roundTrips } = this.#membership
-    return { membership: counters.all(), roundTrips, transport: this.#transport.counts() }
-  }
-
-  announceLeave(): void {
-    this.#membership.announceLeave()
+    const { counters, roundTrips } = this.membership
+    return { membership: counters.all(), roundTrips, transport: this.transport.counts() }
   }
 
   stop(departure: Departure): void {
-    this.#membership.stop(departure)
-    this.#relay.stop()
+    this.membership.stop(departure)
+    this.relay.stop()
     this.#returns.stop()
-    this.#keys.stop()
+    this.keys.stop()
   }
 
   #makeMembership(): Membership {
     const { profile, timing, recordsReturns, clock, random, logger } = this.#options
     const host = this.#host
     return new Membership({
-      transport: this.#transport,
+      transport: this.transport,
       profile: profileOf(profile, timing),
       clock,
       random,
@@ -239,11 +218,11 @@ export class Mesh implements Attachment, MeshDuties {
       onFenced: host.onFenced,
       onStatus: (member) => {
         host.onStatus(member)
-        this.#relay.update()
+        this.relay.update()
       },
       onPeer: (name) => {
         host.onPeer(name)
-        this.#relay.onPeer(name)
+        this.relay.onPeer(name)
       },
       onReturned: (member) => {
         if (recordsReturns) this.#returns.onReturned(member)
@@ -257,7 +236,7 @@ export class Mesh implements Attachment, MeshDuties {
     const host = this.#host
     return new KeyRotation({
       registry,
-      transport: this.#transport,
+      transport: this.transport,
       ask: (method, params, options) => host.ask(method, params, { ...options, only: isInMesh }),
       mayAnswer: (name) => host.roster.mayAnswer(name),
       onChanged: host.onCredentialsChanged,
@@ -278,9 +257,9 @@ export class Mesh implements Attachment, MeshDuties {
       log,
       self: this.#host.self,
       statusOf: (name) => this.statusOf(name),
-      findDeparted: (name) => this.#membership.findDeparted(name),
+      findDeparted: (name) => this.membership.findDeparted(name),
       reconcile: (rows, asOf) => {
-        if (autoJoin) this.#membership.reconcile(rows.filter(isInMesh), asOf)
+        if (autoJoin) this.membership.reconcile(rows.filter(isInMesh), asOf)
       },
       clock,
       logger,

@@ -4,18 +4,21 @@ import type { CleanupStack } from '../base/cleanup-stack.ts'
 import type { ClockReading } from '../base/clock.ts'
 import type { Histogram } from '../base/histogram.ts'
 import type { Address } from '../base/net/address.ts'
-import type { KeyHolders } from '../reports/node-reports.ts'
 import type { Answers, ClusterQuery } from './cluster-query.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
+import type { KeyRotation } from './key-rotation.ts'
 import type { Departure } from './membership/departure.ts'
 import type { NodeChange } from './membership/joins.ts'
 import type { Member, MemberStatus, PeerAddress } from './membership/member.ts'
+import type { Membership } from './membership/membership.ts'
 import type { MembershipCounters } from './membership/membership-state.ts'
 import type { Progress } from './membership/message.ts'
 import type { NodeRegistrarDeps } from './membership/node-registrar.ts'
 import type { Credentials, HeartbeatResult, NodeIdentity } from './membership/registry.ts'
+import type { RegistrySync } from './membership/registry-sync.ts'
 import type { Roster } from './membership/roster.ts'
-import type { TransportStats } from './transport/transport.ts'
+import type { Relay } from './relay/relay.ts'
+import type { Transport, TransportStats } from './transport/transport.ts'
 
 /** All that writes and questions need to know of other nodes. */
 export interface Peers {
@@ -54,26 +57,23 @@ export interface Attachment extends Peers {
 
 /** What only a node in the mesh does. */
 export interface MeshDuties {
+  readonly transport: Pick<Transport, 'renewConnections'>
+  readonly membership: Pick<Membership, 'announceLeave'>
+  readonly relay: Pick<Relay, 'update'>
+  readonly keys: Pick<KeyRotation, 'rotate'>
+  readonly registrySync: Pick<RegistrySync, 'isGone'>
   /** Looks for other nodes until `signal` is aborted, beginning with those that the last run has saved. */
   discover(saved: readonly PeerAddress[], signal: AbortSignal): void
   /** Returns the members that the next run should dial. */
   saved(): readonly PeerAddress[]
   onApplied(changes: readonly NodeChange[]): void
-  /** The roster has read the registry. */
-  onRegistryRead(): void
-  /** Applies a change of `cluster.encrypt` to the open connections. */
-  onKeysChanged(): void
-  /** See `RegistrySync.isGone`. */
-  isGone(node: Pick<PeerAddress, 'name' | 'life'>): boolean
   /** Tells the connected nodes that this one is about to commit a change and push it. */
   announcePush(): void
   /** Connects to the node at `address`, which then introduces the others. */
   joinAt(address: Address): Promise<void>
-  rotateKey(): Promise<KeyHolders>
   /** Returns false if the member does not exist. */
   forceLeave(name: string, prune: boolean): Promise<boolean>
   counts(): MeshStats
-  announceLeave(): void
   stop(departure: Departure): void
 }
 
