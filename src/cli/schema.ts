@@ -13,9 +13,9 @@ import {
   requirePostgres15,
   resetDatabase,
 } from '../datastore/postgres/migrate.ts'
+import { importIfDue, isImportDue, reportKongTables } from '../features/kong-import/kong-tables.ts'
 import { agreeToDatastore, migrateDatastore, migrationModules, openPostgres } from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
-import { importIfDue, isImportDue, reportKongTables } from '../node/kong-import/kong-tables.ts'
 import type { LoadedConfig } from '../settings/config.ts'
 
 /** Dropping tables waits for locks of running nodes. */

@@ -85,7 +85,7 @@ export type EventCount = Pick<ShownEvent, 'entity' | 'operation'> & { readonly c
 /** Writes the users of sign-ins and sign-outs. The blank keeps a token from having this name. */
 export const signInActor = 'single sign-on'
 
-/** The first two are the actors of node/workers/row-writer.ts and node/agent/sweeper.ts. */
+/** The first two are the actors of node/workers/row-writer.ts and features/upkeep/sweeper.ts. */
 export const automaticActors = ['plugins', 'expiry', signInActor]
 
 export type ChangeList = Unanswered & {

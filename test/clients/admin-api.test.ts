@@ -1,6 +1,6 @@
 // The Admin API over HTTPS, for clients that prefer HTTP/2 and get HTTP/1.1, and behind nginx.
 import { expect } from 'chai'
-import { AdminServer } from '../../src/node/admin/admin-server.ts'
+import { AdminServer } from '../../src/admin/listeners/admin-server.ts'
 import { MemoryStore } from '../../src/testing/memory-store.ts'
 import { adminSetup, startAdmin, type TestAdmin } from '../support/admin/admin.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'

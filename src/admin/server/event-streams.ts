@@ -2,11 +2,11 @@
 import type { Clock } from '../../base/clock.ts'
 import { heartbeatMs } from '../../base/http/server-events.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { RequestStream, type RequestStreamOptions } from '../../features/requests/request-stream.ts'
 import { tooManyStreams } from './errors.ts'
 import type { StreamDeps, StreamTimes } from './event-response.ts'
 import { EventStream, type StreamOptions } from './event-stream.ts'
 import type { LogView } from './log-view.ts'
-import { RequestStream, type RequestStreamOptions } from './request-stream.ts'
 
 export interface StreamLimits extends StreamTimes {
   /** Each stream costs the main thread some 30 µs per change (measured). */

@@ -1,10 +1,10 @@
 // Opens the Admin APIs on the ports that the waiting room gives up.
 
 import type { Database } from '../../datastore/postgres/database.ts'
+import { KeyringOperator } from '../../features/keyring/keyring-operator.ts'
+import { SignInIssuer } from '../../features/users/sign-in-issuer.ts'
 import { CacheView } from '../../kong08/admin/cache-view.ts'
-import { AdminApis } from '../admin/admin-apis.ts'
-import { KeyringOperator } from '../admin/keyring-operator.ts'
-import { SignInIssuer } from '../admin/sign-in-issuer.ts'
+import { AdminApis } from '../listeners/admin-apis.ts'
 import { adminOptionsOf } from './admin-options.ts'
 import type { WithMetrics } from './metrics.ts'
 

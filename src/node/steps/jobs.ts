@@ -1,6 +1,6 @@
 // Starts the background jobs of plugins, such as the orders of acme.
 import type { Database } from '../../datastore/postgres/database.ts'
-import { PluginJobs } from '../admin/plugin-jobs.ts'
+import { PluginJobs } from '../../features/plugins/plugin-jobs.ts'
 import type { WithProxy } from './proxy.ts'
 
 export function startJobs(node: WithProxy, database: Database): void {

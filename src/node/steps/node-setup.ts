@@ -5,12 +5,12 @@ import type { Retention } from '../../event-log/log-pruner.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { appliedNames, type Config, withoutSecrets } from '../../settings/config.ts'
 import { readTemplateFiles } from '../../settings/template-files.ts'
-import { adminListeners } from '../admin/admin-apis.ts'
 import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { kongConfigurationOf } from '../host/kong-configuration.ts'
 import { type LoadedPlugins, pluginDirOf, pluginVersions } from '../host/plugins.ts'
 import type { WorkingDir } from '../host/working-dir.ts'
+import { adminListeners } from '../listeners/admin-apis.ts'
 import type { ProxySetup } from '../workers/worker-protocol.ts'
 
 /** A reload assigns all members, so parts read them at each use. */

@@ -1,15 +1,15 @@
 // Starts to watch the stored rows for problems, which `troop status` and the page list.
 
 import { withTimeout } from '../../base/clock.ts'
+import { KeyringProblems } from '../../features/keyring/keyring-problems.ts'
+import { ExpectedConfiguration } from '../../features/problems/expected-configuration.ts'
+import { IdlePlugins } from '../../features/problems/idle-plugins.ts'
+import { lagProblems } from '../../features/problems/lag-problems.ts'
+import { ProblemMonitor, type ProblemSources } from '../../features/problems/problem-monitor.ts'
+import { loginProblems, problemSources } from '../../features/problems/problem-sources.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
-import { ExpectedConfiguration } from '../problems/expected-configuration.ts'
-import { IdlePlugins } from '../problems/idle-plugins.ts'
-import { KeyringProblems } from '../problems/keyring-problems.ts'
-import { lagProblems } from '../problems/lag-problems.ts'
-import { ProblemMonitor, type ProblemSources } from '../problems/problem-monitor.ts'
-import { loginProblems, problemSources } from '../problems/problem-sources.ts'
 import type { WithFiles } from './files.ts'
 import type { NodeSetup } from './node-setup.ts'
 

@@ -1,11 +1,11 @@
 // Opens the ports of the proxy. From here on the node takes traffic.
 import { nameListeners } from '../../base/net/listener.ts'
+import { NodeActivity } from '../../features/activity/node-activity.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { listenerSettings } from '../../settings/listeners.ts'
 import { takesTraffic } from '../../settings/roles.ts'
-import { pageUrl } from '../admin/admin-apis.ts'
 import { nodeIdOf } from '../host/node-id.ts'
-import { NodeActivity } from '../metrics/node-activity.ts'
+import { pageUrl } from '../listeners/admin-apis.ts'
 import type { WithProblems } from './problems.ts'
 
 export interface WithProxy extends WithProblems {

@@ -1,5 +1,6 @@
 // Reads the settings, certificates and plugins again, and hands them to the parts of a node that serves.
 import { isDeepStrictEqual } from 'node:util'
+import { announcementOf } from '../../features/abilities/cluster-abilities.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   type Config,
@@ -10,7 +11,6 @@ import {
 } from '../../settings/config.ts'
 import type { SettingName } from '../../settings/settings.ts'
 import { templateSettings } from '../../settings/template-files.ts'
-import { announcementOf } from '../admin/cluster-abilities.ts'
 import type { Reloaded } from '../control/control.ts'
 import { migrateDatastore } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'

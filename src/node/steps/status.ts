@@ -1,5 +1,5 @@
 // Opens `status_listen` before anything that can take long, so that probes learn why the node is not ready.
-import { StatusListener } from '../admin/status-listener.ts'
+import { StatusListener } from '../listeners/status-listener.ts'
 import type { Host } from './host.ts'
 import type { ListenerSetup } from './node-setup.ts'
 

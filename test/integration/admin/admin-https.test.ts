@@ -1,7 +1,7 @@
 // The Admin API over TLS: real sockets, and clients that check the certificate.
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { AdminServer } from '../../../src/node/admin/admin-server.ts'
+import { AdminServer } from '../../../src/admin/listeners/admin-server.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'

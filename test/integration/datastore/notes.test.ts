@@ -10,7 +10,7 @@ import {
   readExpectations,
   waitForOtherCluster,
 } from '../../../src/datastore/postgres/notes.ts'
-import { ExpectedConfiguration } from '../../../src/node/problems/expected-configuration.ts'
+import { ExpectedConfiguration } from '../../../src/features/problems/expected-configuration.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
 import { until } from '../../support/wait.ts'

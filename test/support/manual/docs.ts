@@ -1,8 +1,8 @@
 // Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is outdated.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { familyGroups } from '../../../src/node/metrics/metric-families.ts'
-import type { Family } from '../../../src/node/metrics/metrics-snapshot.ts'
+import { familyGroups } from '../../../src/features/metrics/metric-families.ts'
+import type { Family } from '../../../src/features/metrics/metrics-snapshot.ts'
 import type { Setting } from '../../../src/settings/setting.ts'
 import { settingsList } from '../../../src/settings/settings.ts'
 import { hostileAnswers } from '../../integration/proxy/protocols/hostile/hostile-answers.ts'
@@ -179,7 +179,7 @@ function metricsPage(): string {
   })
   return `# Metrics
 
-<!-- Made from src/node/metrics/metric-families.ts by "npm run docs". -->
+<!-- Made from src/features/metrics/metric-families.ts by "npm run docs". -->
 
 \`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It needs neither Postgres nor other
 nodes. [The guide](../guides/monitoring.md) has a scrape configuration, and [\`deploy/alerts.yml\`](../deploy/alerts.yml) has alerts.

@@ -1,4 +1,4 @@
-// Nodes and commands that take over a database of Kong. integration/node/kong-import.test.ts has the rows and
+// Nodes and commands that take over a database of Kong. integration/features/kong-import.test.ts has the rows and
 // the conditions.
 
 import { execFile } from 'node:child_process'

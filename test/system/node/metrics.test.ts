@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { familyGroups } from '../../../src/node/metrics/metric-families.ts'
+import { familyGroups } from '../../../src/features/metrics/metric-families.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'

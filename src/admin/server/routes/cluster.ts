@@ -2,6 +2,7 @@
 import type { RouterContext } from '@koa/router'
 import { describeError } from '../../../base/errors.ts'
 import { isStorable } from '../../../base/text.ts'
+import type { ActivityView } from '../../../features/activity/routes.ts'
 import { findNodes, type ListedNode } from '../../../reports/node-lookup.ts'
 import type { ClusterPositions, FailedNodes } from '../../../reports/node-reports.ts'
 import {
@@ -18,7 +19,6 @@ import {
 import { AdminError, badRequest, notFound } from '../errors.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'
-import type { ActivityView } from './activity.ts'
 
 const states = ['alive', 'leaving', 'left', 'failed']
 

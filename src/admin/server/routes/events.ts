@@ -1,5 +1,6 @@
 // /cluster/events: the change log, as pages or as a stream.
 import type { RouterContext } from '@koa/router'
+import type { ActivityView } from '../../../features/activity/routes.ts'
 import {
   type AdminOperation,
   booleanSchema,
@@ -25,7 +26,6 @@ import { nodesTable, type Redaction } from '../redaction.ts'
 import { send, sendNothing } from '../reply.ts'
 import { addressOf, parametersOf } from '../request.ts'
 import { rightOfCaller } from '../rights.ts'
-import type { ActivityView } from './activity.ts'
 
 export interface EventSources {
   readonly log: LogView

@@ -1,7 +1,7 @@
 // What a worker keeps and logs of the requests that fail.
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
-import { fitMessage, requestRecord } from '../../../../src/node/requests/record-messages.ts'
+import { fitMessage, requestRecord } from '../../../../src/features/requests/record-messages.ts'
 import { recordOf } from '../../../../src/proxy/stats/ended-request.ts'
 import { FailureLog } from '../../../../src/proxy/stats/failure-log.ts'
 import { RecentRefusals } from '../../../../src/proxy/stats/recent-refusals.ts'

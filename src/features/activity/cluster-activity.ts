@@ -1,0 +1,294 @@
+// Asks all nodes about their activity, and merges the replies for the Admin API.
+
+import {
+  searchedColumns,
+  type Transaction,
+  type TransactionPage,
+  type TransactionRequest,
+} from '../../admin/history/transaction-search.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { Member } from '../../cluster/membership/member.ts'
+import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
+import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
+import {
+  errorShareMax,
+  forEachVariant,
+  type MemberList,
+  type MemberState,
+  type ProblemList,
+  type RecentTraffic,
+  type RefusalList,
+  type ResponseList,
+  type RouteTraffic,
+  type RouteTrafficList,
+  type TargetList,
+  type TargetState,
+  type Traffic,
+  type Unanswered,
+  type UpstreamList,
+} from '../../reports/cluster-activity.ts'
+import { fitsFilter } from '../../reports/request-filter.ts'
+import { describeProblem } from '../../reports/row-problem.ts'
+import type { RequestSelection } from '../requests/request-stream.ts'
+import {
+  type ActivityMethod,
+  type ActivityQuestion,
+  type ActivityReply,
+  activityReplies,
+  noProxy,
+} from './node-activity.ts'
+import { responsesOfNode } from './node-responses.ts'
+import type { ActivityView, ChangePage } from './routes.ts'
+import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
+
+export interface ClusterActivityDeps {
+  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask' | 'nodeNames'>
+  readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
+  /** Those of this node. */
+  readonly upstreams: () => ActivityReply<'upstreams'>
+  readonly clock: Clock
+}
+
+interface Replies<Reply> extends Unanswered {
+  /** This node's comes first. */
+  readonly replies: readonly (readonly [node: string, reply: Reply])[]
+}
+
+export class ClusterActivity implements ActivityView {
+  readonly searchedColumns = searchedColumns
+  readonly #deps: ClusterActivityDeps
+
+  constructor(deps: ClusterActivityDeps) {
+    this.#deps = deps
+  }
+
+  async members(): Promise<MemberList> {
+    const { cluster } = this.#deps
+    const { head, members: positions } = await cluster.positions({ isReport: true })
+    const byName = new Map(positions.map((position) => [position.name, position]))
+    const data = cluster.members().map((member) => {
+      const { role, version, uptimeMs, applied, lag, freshnessMs, load, copy } = byName.get(member.name) ?? {}
+      // Version 0.1.0 reports no uptime.
+      const answers = (uptimeMs ?? freshnessMs) != null
+      return {
+        ...this.#stateOf(member),
+        answers,
+        role: role ?? null,
+        version: version ?? null,
+        uptime_ms: uptimeMs ?? null,
+        applied: applied ?? null,
+        lag: lag ?? null,
+        open_requests: load?.openRequests ?? null,
+        requests: load?.requests ?? null,
+        errors: load?.errors ?? null,
+        admin_url: load?.adminUrl ?? null,
+        proxy_port: load?.proxyPort || null,
+        confirmed_at: this.#timeAgo(freshnessMs),
+        copy: copy?.state ?? null,
+        copy_error: copy?.reason ?? null,
+        resumed_at: this.#timeAgo(copy?.resumedMs),
+      }
+    })
+    return { data, total: data.length, node: cluster.name, head }
+  }
+
+  nodeNames(): readonly string[] {
+    return this.#deps.cluster.nodeNames()
+  }
+
+  watchMembers(onChange: (member: MemberState) => void): { end(): void } {
+    return this.#deps.cluster.watchMembers((member) => onChange(this.#stateOf(member)))
+  }
+
+  async changes(request: TransactionRequest): Promise<ChangePage> {
+    const { transactions, before } = await this.#deps.transactions(request)
+    const { replies, unanswered } = await this.#ask('arrivals')
+    const data = transactions.map((transaction) => ({ ...transaction, ...timesOf(transaction, replies) }))
+    return { data, before, unanswered }
+  }
+
+  async traffic(route: string | undefined): Promise<Traffic> {
+    const { replies, unanswered } = await this.#ask('traffic', route === undefined ? {} : { id: route })
+    const all = replies.map(([, reply]) => reply)
+    const bounds = route === undefined ? latencyBoundsMs : routeBoundsMs
+    const split = all.flatMap(({ variants }) => variants ?? [])
+    const byMinute = Map.groupBy(
+      all.flatMap(({ minutes }) => minutes),
+      ({ at }) => at,
+    )
+    const minutes = [...byMinute].map(([at, samples]) => ({
+      at,
+      seconds: Math.max(...samples.map(({ seconds }) => seconds)),
+      ...figuresOf(sumCounts(samples.map(({ counts }) => counts)), bounds),
+    }))
+    const recent = sumRecent(
+      all.map(({ recent }) => recent),
+      bounds,
+    )
+    const gatewayMs = quantileOf(sumCounts(all.map((one) => one.gatewayBuckets)), latencyBoundsMs, 0.99)
+    return {
+      minutes: minutes.sort((one, other) => one.at - other.at),
+      recent,
+      // The gateway's histogram lacks refused requests and has open ones, so its p99 can exceed the total.
+      gateway_p99_ms: gatewayMs && recent.p99_ms && Math.min(gatewayMs, recent.p99_ms),
+      ...(split.length > 0 && {
+        variants: forEachVariant((variant) => figuresOf(sumCounts(split.map((one) => one[variant])), bounds)),
+      }),
+      unanswered,
+    }
+  }
+
+  async routeTraffic(): Promise<RouteTrafficList> {
+    const { replies, unanswered } = await this.#ask('route-traffic')
+    const byRoute = Map.groupBy(
+      replies.flatMap(([, routes]) => routes),
+      ({ id }) => id,
+    )
+    const data = [...byRoute].map(([id, parts]) => ({ id, ...sumRecent(parts, routeBoundsMs) }))
+    return { data: data.sort(byUrgency), unanswered }
+  }
+
+  async responses(sinceMs: number | undefined, openMs: number | undefined): Promise<ResponseList> {
+    const since = sinceMs ?? this.#deps.clock.now() - (recentMinutes - 1) * minuteMs
+    const { replies, unanswered } = await this.#ask('responses', {
+      sinceMs: since,
+      ...(openMs !== undefined && { openMs }),
+    })
+    const data = replies.map(([node, reply]) => ({ node, ...responsesOfNode(reply) }))
+    return { since, data, unanswered }
+  }
+
+  async refusals(selection: RequestSelection, withServiceErrors: boolean): Promise<RefusalList> {
+    const { filter } = selection
+    const { replies, unanswered } = await this.#ask('refusals', { withServiceErrors, filter }, selection.node)
+    // Nodes before 0.5.0 do not filter.
+    const data = replies.flatMap(([node, records]) =>
+      records.filter((record) => fitsFilter(filter, record)).map((record) => ({ ...record, node })),
+    )
+    return { data: data.reverse().sort((one, other) => other.at - one.at), unanswered }
+  }
+
+  async problems(): Promise<ProblemList> {
+    const { replies, unanswered } = await this.#ask('problems')
+    const merged = new Map<string, ProblemList['data'][number]>()
+    for (const [node, problems] of replies) {
+      for (const problem of problems) {
+        const key = describeProblem(problem)
+        merged.set(key, { ...problem, nodes: [...(merged.get(key)?.nodes ?? []), node] })
+      }
+    }
+    return { data: [...merged.values()].sort((a, b) => Number(b.closes) - Number(a.closes)), unanswered }
+  }
+
+  async upstreams(): Promise<UpstreamList> {
+    const { replies, unanswered } = await this.#ask('upstreams')
+    const views = Map.groupBy(
+      replies.flatMap(([, upstreams]) => upstreams),
+      ({ id }) => id,
+    )
+    const data = this.#deps.upstreams().map((upstream) => {
+      const unhealthy = new Set(views.get(upstream.id)?.flatMap(({ unhealthy }) => unhealthy))
+      const failing = new Set(views.get(upstream.id)?.flatMap(({ failing }) => failing))
+      return { ...upstream, unhealthy: [...unhealthy], failing: [...failing.difference(unhealthy)] }
+    })
+    return { data, unanswered }
+  }
+
+  async targets(upstream: string): Promise<TargetList> {
+    const { replies, unanswered } = await this.#ask('targets', { id: upstream })
+    const views = replies.flatMap(([node, addresses]) => (addresses === noProxy ? [] : { node, addresses }))
+    const all = views.flatMap(({ node, addresses }) => addresses.map((address) => ({ ...address, node })))
+    const data = [...Map.groupBy(all, ({ target, address }) => `${target} ${address}`).values()].map(
+      mergeViews,
+    )
+    return { data, nodes: views.length, unanswered }
+  }
+
+  /** @param onlyNode  default: all nodes are asked */
+  async #ask<Method extends ActivityMethod>(
+    method: Method,
+    question: ActivityQuestion = {},
+    onlyNode?: string,
+  ): Promise<Replies<ActivityReply<Method>>> {
+    const { cluster } = this.#deps
+    const replies: [string, ActivityReply<Method>][] = []
+    const unanswered: string[] = []
+    const only = ({ name }: { readonly name: string }) => name === (onlyNode ?? name)
+    for (const [node, reply] of await cluster.ask(method, question, { isReport: true, only })) {
+      const parsed = 'value' in reply ? activityReplies[method].safeParse(reply.value).data : undefined
+      if (!parsed) unanswered.push(node)
+      else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
+    }
+    return { replies, unanswered }
+  }
+
+  #timeAgo(ageMs: number | null | undefined): number | null {
+    return ageMs == null ? null : Math.round(this.#deps.clock.now() - ageMs)
+  }
+
+  #stateOf({ name, address, status, sinceMs }: Member): MemberState {
+    const { clock } = this.#deps
+    return { name, address, status, since: Math.round(clock.now() - clock.monotonic() + sinceMs) }
+  }
+}
+
+/**
+ * A node's own time counts. The writer's time of its acknowledgement stands in for a node that has lost it.
+ */
+function timesOf({ position, event }: Transaction, replies: Replies<readonly Arrival[]>['replies']) {
+  const own = replies.flatMap(([node, arrivals]) => {
+    const found = arrivals.find((arrival) => arrival.after < position && position <= arrival.position)
+    return found ? [{ node, ...found }] : []
+  })
+  const written = own.find((arrival) => arrival.position === position && arrival.acknowledged)
+  const times = [
+    ...Object.entries(written?.acknowledged ?? {}),
+    ...own.map(({ node, at }) => [node, at] as const),
+  ]
+  const nodes = Object.fromEntries(times.map(([node, at]) => [node, Math.max(0, Math.round(at - event.at))]))
+  return { writer: written?.node ?? null, nodes }
+}
+
+type AddressView = Exclude<ActivityReply<'targets'>, typeof noProxy>[number] & { readonly node: string }
+
+/** @param views  of one address, by each node that has it */
+function mergeViews(views: readonly AddressView[]): TargetState {
+  const unhealthy = views.filter(({ isHealthy }) => !isHealthy)
+  const { id, target, address, weight, since, outages } = (unhealthy[0] ?? views[0]) as AddressView
+  const standby = (views.find((view) => view.standby === 'serving') ?? views[0])?.standby
+  const counts = views.map(({ recent }) => recent)
+  return {
+    id,
+    target,
+    address,
+    weight,
+    ...(standby && { standby }),
+    open_requests: views.reduce((sum, { open }) => sum + open, 0),
+    since,
+    unhealthy_on: unhealthy.map(({ node }) => node),
+    outages,
+    recent: sumRecent(counts, routeBoundsMs),
+    ...lastFailureOf(unhealthy.length > 0 ? unhealthy : views),
+  }
+}
+
+function lastFailureOf(views: readonly AddressView[]): Pick<TargetState, 'last_failure'> {
+  const failures = views.flatMap(({ node, lastFailure }) => (lastFailure ? { ...lastFailure, node } : []))
+  const [newest] = failures.sort((one, other) => other.at - one.at)
+  return newest ? { last_failure: newest } : {}
+}
+
+function sumRecent(parts: readonly RecentCounts[], boundsMs: readonly number[]): RecentTraffic {
+  const perSecond = parts.reduce((sum, { perSecond }) => sum + perSecond, 0)
+  const figures = figuresOf(sumCounts(parts.map(({ counts }) => counts)), boundsMs)
+  return { ...figures, requests_per_s: Number(perSecond.toPrecision(4)) }
+}
+
+function byUrgency(one: RouteTraffic, other: RouteTraffic): number {
+  const excess = ({ errors, requests }: RouteTraffic) => Math.max(errors / requests, errorShareMax)
+  return (
+    excess(other) - excess(one) || other.requests_per_s - one.requests_per_s || other.requests - one.requests
+  )
+}

@@ -1,0 +1,241 @@
+// This node's answers when another one asks about its traffic, refused requests, changes and targets.
+
+import { z } from 'zod'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import type { WorkerPool } from '../../node/workers/worker-pool.ts'
+import type { WorkerActivity } from '../../node/workers/worker-protocol.ts'
+import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
+import type { AddressReport } from '../../proxy/balancing/monitored-upstream.ts'
+import { type OpenCounts, sumOpen } from '../../proxy/stats/open-counts.ts'
+import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
+import { countsOf, figuresOf } from '../../proxy/stats/traffic-counts.ts'
+import { hasManyErrors, standbyUses } from '../../reports/cluster-activity.ts'
+import type { NodeLoad } from '../../reports/node-reports.ts'
+import { fitsFilter, type RequestFilter } from '../../reports/request-filter.ts'
+import { listedMax, type RequestRecord, serviceError } from '../../reports/request-record.ts'
+import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
+import { readinessDetails } from '../problems/problem-sources.ts'
+import { fitMessage, requestFilter, requestRecord } from '../requests/record-messages.ts'
+import {
+  minuteMs,
+  nodeResponses,
+  nodeTraffic,
+  recentCounts,
+  routeTraffic,
+  type Totals,
+  TrafficSamples,
+} from './traffic-samples.ts'
+
+/** The reply about targets of a node that takes no traffic, and so does not check them. */
+export const noProxy = 'no-proxy'
+
+const name = z.string().nullable()
+
+/**
+ * The replies by method. Wire format: fields may only be added, with a default for the replies of older
+ * nodes.
+ */
+export const activityReplies = {
+  arrivals: z.array(arrival).readonly(),
+  problems: z.array(rowProblem).readonly(),
+  traffic: nodeTraffic,
+  'route-traffic': routeTraffic,
+  responses: nodeResponses,
+  refusals: z.array(requestRecord),
+  upstreams: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      targets: z.int(),
+      unhealthy: z.array(z.string()),
+      failing: z.array(z.string()).default([]),
+    }),
+  ),
+  targets: z
+    .array(
+      z.object({
+        id: z.string(),
+        target: z.string(),
+        address: name,
+        weight: z.number(),
+        standby: z.enum(standbyUses).exactOptional(),
+        open: z.int(),
+        since: z.number(),
+        isHealthy: z.boolean(),
+        outages: z
+          .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
+          .readonly(),
+        lastFailure: z
+          .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
+          .exactOptional(),
+        recent: recentCounts.default({ counts: [], perSecond: 0 }),
+      }),
+    )
+    .or(z.literal(noProxy)),
+}
+export type ActivityMethod = keyof typeof activityReplies
+export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activityReplies)[Method]>
+
+const question = z.object({
+  /** Names a route or an upstream. */
+  id: z.string().exactOptional(),
+  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
+  withServiceErrors: z.boolean().exactOptional(),
+  /** Selects refusals. Nodes before 0.5.0 ignore it. */
+  filter: requestFilter.exactOptional(),
+  /** The start of the period in which responses are counted. */
+  sinceMs: z.number().exactOptional(),
+  /** Older open requests do not count. It is an age, since the clocks of nodes can differ. */
+  openMs: z.number().exactOptional(),
+})
+export type ActivityQuestion = z.infer<typeof question>
+
+export interface NodeActivityDeps {
+  readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
+  readonly upstreams: Pick<HealthMonitor, 'upstreams' | 'find'>
+  readonly takesTraffic: boolean
+  readonly arrivals: () => readonly Arrival[]
+  readonly problems: () => readonly RowProblem[]
+  readonly addresses: () => Pick<NodeLoad, 'adminUrl' | 'proxyPort'>
+  readonly clock: Clock
+}
+
+/** @param activity  returns undefined while the node starts; it then counts as not answering */
+export function activityAnswers(activity: () => NodeActivity | undefined): Answers {
+  const methods = Object.keys(activityReplies) as ActivityMethod[]
+  return Object.fromEntries(
+    methods.map((method) => [method, (params) => activity()?.answer(method, params) ?? null]),
+  )
+}
+
+export class NodeActivity {
+  readonly #deps: NodeActivityDeps
+  readonly #samples: TrafficSamples
+  #refusals: RequestRecord[] = []
+  #timer: Timer | undefined
+
+  constructor(deps: NodeActivityDeps) {
+    this.#deps = deps
+    this.#samples = new TrafficSamples(deps.clock.now(), this.#totals())
+  }
+
+  /** Collects at the end of each minute. */
+  start(): void {
+    const { clock } = this.#deps
+    this.#timer = clock.after(minuteMs - (clock.now() % minuteMs), () => {
+      this.start()
+      void this.#collect()
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Asks no worker, so a hanging one does not delay it. */
+  load(): NodeLoad {
+    const { workers, addresses, problems, takesTraffic, clock } = this.#deps
+    this.#samples.update(clock.now(), this.#totals())
+    const { requests, errors } = figuresOf(this.#samples.read().recent.counts, [])
+    const load = { ...addresses(), openRequests: workers.count('open'), requests, errors }
+    const { closed_rows: rows, missing_plugins: missingPlugins = [] } = readinessDetails(problems())
+    return rows && takesTraffic ? { ...load, closed: { rows, missingPlugins } } : load
+  }
+
+  async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
+    const { id, withServiceErrors = false, filter = {}, sinceMs = 0, openMs } = question.parse(params)
+    if (method === 'arrivals') return this.#deps.arrivals()
+    if (method === 'problems') return this.#deps.problems()
+    const openSinceMs = openMs === undefined ? sinceMs : this.#deps.clock.now() - openMs
+    const open = await this.#collect(method === 'responses' ? openSinceMs : undefined)
+    switch (method) {
+      case 'upstreams':
+        // All of 10,000 upstreams would exceed a frame.
+        return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
+      case 'targets':
+        return this.#deps.takesTraffic ? this.#targets(id ?? '') : noProxy
+      case 'refusals':
+        return this.#findRefusals(filter, withServiceErrors)
+      case 'traffic':
+        return this.#samples.read(id)
+      case 'route-traffic':
+        return this.#samples.readRoutes()
+      case 'responses':
+        return { ...this.#samples.readSince(sinceMs), open }
+    }
+  }
+
+  upstreams(): ActivityReply<'upstreams'> {
+    const trafficOf = this.#samples.readTargets()
+    const isFailing = ({ addressId, weight }: AddressReport) =>
+      weight > 0 && hasManyErrors(figuresOf(trafficOf(addressId).counts, []))
+    return [...this.#deps.upstreams.upstreams].map(({ id, name, state, addressReports }) => ({
+      id,
+      name,
+      targets: state.targets,
+      unhealthy: targetsOf(addressReports.filter(({ isHealthy }) => !isHealthy)),
+      failing: targetsOf(addressReports.filter(isFailing)),
+    }))
+  }
+
+  /** Returns the records that fit the filter, oldest first. */
+  #findRefusals(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
+    const found = this.#refusals.filter(
+      (record) => (withServiceErrors || record.reason !== serviceError) && fitsFilter(filter, record),
+    )
+    // If the message is too small, the failures and then the newest requests get its room.
+    const isFailure = ({ status }: RequestRecord) => Number(status >= 500)
+    const urgentFirst = keepRecent(found, { failures: listedMax, refusals: listedMax })
+      .reverse()
+      .sort((a, b) => isFailure(b) - isFailure(a))
+    const fitting = new Set(fitMessage(urgentFirst))
+    return found.filter((record) => fitting.has(record))
+  }
+
+  #targets(upstream: string): ActivityReply<'targets'> {
+    const trafficOf = this.#samples.readTargets()
+    const reports = this.#deps.upstreams.find(upstream)?.addressReports ?? []
+    return reports.map(({ addressId, ...report }) => ({ ...report, recent: trafficOf(addressId) }))
+  }
+
+  /**
+   * The part of a worker that does not respond is added once it continues.
+   * @returns  the open requests that came after `openSinceMs`, if that is given
+   */
+  async #collect(openSinceMs?: number): Promise<OpenCounts[]> {
+    const open: OpenCounts[] = []
+    await this.#deps.workers.collectActivity((activity) => {
+      this.#add(activity)
+      open.push(...activity.open)
+    }, openSinceMs)
+    this.#samples.update(this.#deps.clock.now(), this.#totals())
+    return sumOpen(open)
+  }
+
+  #add({ routes, variants, diverted, targets, refusals }: WorkerActivity): void {
+    this.#samples.addDiverted(diverted)
+    this.#samples.addRoutes(routes)
+    if (variants) this.#samples.addVariants(variants)
+    this.#samples.addTargets(targets)
+    this.#refusals = keepRecent([...this.#refusals, ...refusals].sort((a, b) => a.at - b.at))
+  }
+
+  #totals(): Totals {
+    const counters = this.#deps.workers.counters()
+    const responses = [...counters.responses]
+    const between = (least: number, most: number) =>
+      responses.reduce((sum, [status, count]) => sum + (+status >= least && +status <= most ? count : 0), 0)
+    return {
+      counts: countsOf(between(500, 599), between(400, 499), counters.latency('request').counts),
+      gatewayBuckets: counters.latency('proxy').counts,
+      unrouted: counters.get('unrouted'),
+    }
+  }
+}
+
+/** A target can have several addresses. */
+function targetsOf(reports: readonly AddressReport[]): string[] {
+  return [...new Set(reports.map(({ target }) => target))]
+}

@@ -1,0 +1,75 @@
+// The process of configuration-processes.ts. It has a connection of its own to the datastore.
+
+import { flushCompileCache } from 'node:module'
+import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
+import {
+  type Ask,
+  type ConfigurationService,
+  serviceOf,
+} from '../../admin/declarative/configuration-service.ts'
+import { ChangeLog } from '../../admin/history/change-log.ts'
+import { rewindBy } from '../../admin/history/past.ts'
+import { UndoPlanner } from '../../admin/history/undo-planner.ts'
+import { systemClock as clock } from '../../base/clock.ts'
+import { silentLogger } from '../../base/logs/logger.ts'
+import { systemRandom as random } from '../../base/random.ts'
+import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import { activateKey } from '../../datastore/keyring/keyring.ts'
+import { Database } from '../../datastore/postgres/database.ts'
+import { neededMigrations, ownModules } from '../../datastore/postgres/migrate.ts'
+import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
+import { convertApis } from '../../kong08/conversion/conversion.ts'
+import { copyTokens } from '../../kong08/conversion/tokens.ts'
+import { GatewayModel } from '../../model/model.ts'
+import { readConfiguredRows } from '../../node/host/copy-export.ts'
+import { pluginTypes, shippedParts } from '../../node/host/plugins.ts'
+import { workingDirAt } from '../../node/host/working-dir.ts'
+import { loadPlugins } from '../../plugins/api/plugin-loader.ts'
+import { decodeError, encodeError } from './child-errors.ts'
+import type { ChildMethods, ConfigurationSetup, ParentMethods } from './configuration-processes.ts'
+
+async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
+  const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts, streamListeners } = setup
+  const plugins = await loadPlugins(shippedParts, customPlugins, pluginDir, pluginVersions)
+  const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random, streamListeners })
+  const needed = () => neededMigrations(ownModules)
+  const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger, needed })
+  connection.waitForRoom()
+  const store = new PostgresStore(connection)
+  const changeLog = new ChangeLog(connection, setup.retention)
+  const rewind = rewindBy({ changeLog, model })
+  const undoPlanner = new UndoPlanner({ changeLog, model, clock })
+  const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
+  const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
+  const readCopy = () =>
+    readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities, connection.keyring)
+  const abilities = node.forward(['findUnmet'])
+  return serviceOf(new GatewayConfiguration({ ...options, abilities, readCopy }))
+}
+
+// Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
+// flags.
+flushCompileCache()
+
+const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()
+const ask = <T>(call: Ask<T>) => opened.then(call).catch((error) => Promise.reject(encodeError(error)))
+const methods: ChildMethods = {
+  open: (setup) => resolve(open(setup)),
+  plan: (...args) => ask((service) => service.plan(...args)),
+  apply: (...args) => ask((service) => service.apply(...args)),
+  load: (...args) => ask((service) => service.load(...args)),
+  undo: (...args) => ask((service) => service.undo(...args)),
+  export: (...args) => ask((service) => service.export(...args)),
+  exportCopy: (...args) => ask((service) => service.exportCopy(...args)),
+  exportApis: () => ask((service) => service.exportApis()),
+  errorFields: (...args) => ask((service) => service.errorFields(...args)),
+  activateKey: (...args) =>
+    ask(() => activateKey(...args, (progress) => node.notify('onProgress', progress))),
+}
+const node = new ThreadRpc<ParentMethods>(portOf(process), methods, decodeError)
+
+// Terminals and systemd signal all processes of a node. The node decides whether this one may finish.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {})
+// The node may have ended already, while the modules were loading.
+if (!process.connected) process.exit()
+process.on('disconnect', () => process.exit())

@@ -1,0 +1,163 @@
+// Starts a process for a request about a large configuration, which takes seconds of computing. The node
+// serves meanwhile, and the memory is gone with the process. A thread would share the node's flags, so V8
+// would use all cores for its garbage.
+
+import { type ChildProcess, fork } from 'node:child_process'
+import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
+import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import type { ActivationProgress, ActivationRequest } from '../../datastore/keyring/keyring.ts'
+import type { Committed, DatabaseOptions } from '../../datastore/postgres/database.ts'
+import { OutcomeUnknown } from '../../datastore/postgres/errors.ts'
+import type { Retention } from '../../event-log/log-pruner.ts'
+import type { Timeouts } from '../../kong08/conversion/api-routes.ts'
+import type { ModelOptions } from '../../model/model.ts'
+import type { NodeAbilities } from '../../model/row-needs.ts'
+import { WorkerFailed } from '../../node/host/errors.ts'
+import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
+import { decodeError, encodeError } from './child-errors.ts'
+
+export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'> {
+  readonly database: DatabaseOptions
+  readonly customPlugins: readonly string[]
+  readonly pluginDir: string
+  readonly pluginVersions: PluginVersions
+  readonly apiTimeouts: Timeouts
+  readonly retention?: Retention
+  readonly workingDir: string
+}
+
+/** The RPC methods of the child process, configuration-child.ts. */
+export interface ChildMethods extends ConfigurationService {
+  /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
+  open(setup: ConfigurationSetup): void
+  activateKey(database: DatabaseOptions, request: ActivationRequest): Promise<Committed<number>>
+}
+
+/** The RPC methods of the node, which the child process calls. */
+export interface ParentMethods extends Pick<NodeAbilities, 'findUnmet'> {
+  onProgress(progress: ActivationProgress): void
+}
+
+const flags = [
+  // One core, so that requests find another.
+  '--single-threaded',
+  // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
+  '--no-turbofan',
+  // In MB. 20,000 entities that all change take 300, and little of that is garbage.
+  '--initial-old-space-size=300',
+  // With a high limit, V8 would let the heap quadruple between two collections.
+  '--heap-growing-percent=50',
+  '--max-semi-space-size=8',
+]
+
+/**
+ * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a
+ * node.
+ */
+const heapMbMax = { writer: 4096, reader: 1024 }
+
+export class ConfigurationProcesses {
+  readonly #setup: () => ConfigurationSetup
+  readonly #abilities: NodeAbilities
+  /**
+   * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
+   * their own queue.
+   */
+  readonly #limiters = { writer: new ConcurrencyLimiter(1), reader: new ConcurrencyLimiter(1) }
+  readonly #children = new Set<ConfigurationProcess>()
+
+  /** @param setup  that of the last reload */
+  constructor(setup: () => ConfigurationSetup, abilities: NodeAbilities) {
+    this.#setup = setup
+    this.#abilities = abilities
+  }
+
+  readonly run: RunApart = (ask, isForReader) =>
+    this.#run(isForReader ? 'reader' : 'writer', ({ service }) => ask(service), {
+      findUnmet: (needs) =>
+        this.#abilities.findUnmet(needs).catch((error) => Promise.reject(encodeError(error))),
+    })
+
+  /** Sealing a million rows takes a minute of computing. */
+  activateKey(
+    request: ActivationRequest,
+    onProgress: ParentMethods['onProgress'],
+  ): Promise<Committed<number>> {
+    return this.#run('writer', (child) => child.activateKey(this.#setup().database, request), { onProgress })
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#children].map((child) => child.stop()))
+  }
+
+  #run<T>(
+    asker: keyof typeof heapMbMax,
+    ask: (child: ConfigurationProcess) => Promise<T>,
+    methods: Partial<ParentMethods>,
+  ): Promise<T> {
+    return this.#limiters[asker].run(async () => {
+      const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker], methods)
+      this.#children.add(child)
+      try {
+        return await ask(child)
+      } finally {
+        this.#children.delete(child)
+        // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
+        void child.stop()
+      }
+    })
+  }
+}
+
+class ConfigurationProcess {
+  readonly service: ConfigurationService
+  readonly activateKey: ChildMethods['activateKey']
+  readonly #process: ChildProcess
+  readonly #ended = Promise.withResolvers<unknown>()
+
+  constructor(setup: ConfigurationSetup, heapMb: number, methods: Partial<ParentMethods>) {
+    // The file is .ts in a checkout and .js in the package, like this one.
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
+      execArgv: [...flags, `--max-old-space-size=${heapMb}`],
+      serialization: 'advanced',
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    })
+    this.#process = child
+    child.on('error', this.#ended.resolve)
+    child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), methods, decodeError)
+    // Calls after the end fail as well, which `rpc.abort` would not see to.
+    const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
+    rpc.notify('open', setup)
+    const remote = rpc.forward(
+      ['plan', 'apply', 'load', 'undo', 'export', 'exportCopy', 'exportApis', 'errorFields'],
+      untilEnd,
+    )
+    this.activateKey = (...args) => untilEnd(rpc.call('activateKey', ...args)).catch(doubtOutcome)
+    this.service = {
+      ...remote,
+      apply: (...args) => remote.apply(...args).catch(doubtOutcome),
+      load: (...args) => remote.load(...args).catch(doubtOutcome),
+      undo: (request, actor) => {
+        const result = remote.undo(request, actor)
+        return actor === undefined ? result : result.catch(doubtOutcome)
+      },
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#process.kill('SIGKILL')
+    await this.#ended.promise
+  }
+}
+
+/** The process may have ended after its commit. */
+function doubtOutcome(error: unknown): never {
+  throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
+}
+
+function refuse(cause: unknown): never {
+  throw new WorkerFailed('the process for the configuration ended', { cause })
+}

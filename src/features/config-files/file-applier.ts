@@ -1,0 +1,246 @@
+// Makes the gateway what files say (`troop start --apply`): before the node serves, and whenever the files
+// change.
+import { createHash } from 'node:crypto'
+import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
+import { charactersOf, createRun, type RunApart } from '../../admin/declarative/configuration-service.ts'
+import { describeFault } from '../../admin/declarative/errors.ts'
+import { contentsOf, inlineFiles, type NamedFile } from '../../admin/declarative/reading/input-files.ts'
+import type { LogView } from '../../admin/server/log-view.ts'
+import { codeOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
+import { ServerFull } from '../../datastore/postgres/errors.ts'
+import { asOutage } from '../../datastore/postgres/outage.ts'
+import type { Store, WriteResult } from '../../datastore/rows/store.ts'
+import type { PluginType } from '../../model/entities/plugins.ts'
+import { GatewayModel, type ModelOptions } from '../../model/model.ts'
+import { type NodeAbilities, PluginUnavailable } from '../../model/row-needs.ts'
+import type { SystemServices } from '../../node/host/datastore.ts'
+import { FilesRefused } from '../../node/host/errors.ts'
+import {
+  type ConfigurationRequest,
+  configurationRequest,
+  type ReportedError,
+} from '../../reports/configuration-change.ts'
+import { FileWatch } from './file-watch.ts'
+
+export interface FileApplierOptions extends Pick<ModelOptions, 'streamListeners'> {
+  /** Files and folders. */
+  readonly names: readonly string[]
+  /** The text of one more file. */
+  readonly text?: string | undefined
+  /** How to read them. */
+  readonly reading: Pick<ConfigurationRequest, 'env' | 'skip_unknown'>
+  /** Those of the last reload. */
+  readonly plugins: () => readonly PluginType[]
+  readonly abilities: NodeAbilities
+  readonly store: Store
+  /** Compares large files with the stored rows, so that this node answers others meanwhile. */
+  readonly runApart?: RunApart
+  readonly publish: (written: WriteResult) => Promise<DeliveryReport>
+  readonly log: Pick<LogView, 'watch'>
+  /** Name of this node. */
+  readonly node: string
+  readonly services: SystemServices
+}
+
+/** Of several nodes that apply files at once, one succeeds each time. */
+const attemptsMax = 50
+const attemptDelayMs = 200
+
+/** Limit of attempts that the datastore refuses: one may be in a deadlock, or wait too long for a lock. */
+const refusalsMax = 5
+
+/** Limit of waits until this node has what it wrote. Each takes 5 s: a large file makes it load all rows. */
+const publicationsMax = 12
+
+/** Interval while the datastore is away. */
+const retryMs = 2000
+
+export class FileApplier {
+  readonly #options: FileApplierOptions
+  readonly #watch: FileWatch
+  readonly #logger: Logger
+  readonly #stopping = new AbortController()
+  /** Of the files as this node has them. */
+  #digest: string | undefined
+  /** Of the other files that the log names already. */
+  #reported: string | null = null
+  #isRefused = false
+
+  constructor(options: FileApplierOptions) {
+    const { names, services } = options
+    this.#options = options
+    this.#logger = services.logger.scope('node')
+    this.#watch = new FileWatch(names, services.clock, this.#logger)
+  }
+
+  /**
+   * Applies the files, and goes on doing so when they change.
+   * @param onOutage  called after each attempt that found the datastore away or busy; the start ends if it
+   *   throws
+   * @returns  what was left out, for whoever starts the node
+   * @throws {FilesRefused} with all errors
+   * @throws {DatastoreAway} without `onOutage`
+   */
+  async start(onOutage?: (error: unknown) => Promise<void>): Promise<readonly string[]> {
+    const { signal } = this.#stopping
+    const files = await this.#watch.next(signal)
+    while (files && !signal.aborted) {
+      try {
+        const omitted = await this.#apply(files, true)
+        this.follow()
+        return omitted
+      } catch (error) {
+        if (error instanceof PluginUnavailable) return this.#postpone(error)
+        const outage = asOutage(error)
+        if (!outage || !onOutage || signal.aborted) throw error
+        await onOutage(outage)
+        await this.#options.services.clock.sleep(retryMs, signal)
+      }
+    }
+    return []
+  }
+
+  /** Takes the place of `start` in a node that serves already: errors in the files are only logged. */
+  follow(): void {
+    const { signal } = this.#stopping
+    if (signal.aborted) return
+    const compare = () =>
+      void this.#compare().catch((error) => this.#logger.debug('files not compared', { error }))
+    const watcher = this.#options.log.watch({
+      apply: (changes) => {
+        if (changes.some((change) => change.actor === fileActor)) compare()
+      },
+      onGap: compare,
+    })
+    signal.addEventListener('abort', () => watcher.end())
+    void this.#follow()
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  /** Applies refused files again: a reload may have brought a plugin that they need. */
+  retry(): void {
+    if (this.#isRefused) this.#watch.repeat()
+  }
+
+  /** The start goes on, since data planes need a running control plane to announce their new plugin. */
+  #postpone({ message }: PluginUnavailable): string[] {
+    this.#watch.repeat()
+    this.follow()
+    return [`The files are not applied yet, because ${message}`]
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#stopping
+    let isDelayed = false
+    while (!signal.aborted) {
+      try {
+        const files = await this.#watch.next(signal)
+        if (files) await this.#apply(files)
+        isDelayed = false
+        this.#isRefused = false
+      } catch (error) {
+        this.#isRefused = error instanceof FilesRefused
+        if (error instanceof FilesRefused) {
+          this.#logger.error('files refused, nothing was changed', { errors: error.errors.map(describe) })
+          continue
+        }
+        if (!isDelayed) this.#logger.warn('files not applied yet, trying again', { error })
+        isDelayed = true
+        this.#watch.repeat()
+        await this.#options.services.clock.sleep(retryMs, signal)
+      }
+    }
+  }
+
+  /**
+   * @param isStart  the node serves nobody yet, so it does the work itself if Postgres has no connection for
+   *   a process
+   * @returns  what was left out
+   * @throws {FilesRefused} {DatastoreAway}
+   */
+  async #apply(watched: readonly NamedFile[], isStart = false): Promise<readonly string[]> {
+    const { plugins, store, node, reading, services, runApart, streamListeners, abilities } = this.#options
+    const { clock, random } = services
+    const files = [...watched, ...inlineFiles(this.#options.text)]
+    const request = configurationRequest.parse({ ...readContents(files, reading.env), ...reading })
+    const texts = request.files.map(({ text }) => text)
+    const digest = createHash('sha256')
+      .update(JSON.stringify([texts, request.environment]))
+      .digest('hex')
+    this.#digest = digest
+    const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners })
+    const inThisThread = { model, clock, random, store, abilities }
+    let run = createRun({ ...inThisThread, runApart })
+    const characters = charactersOf(request.files)
+    for (let attempt = 1; ; attempt++) {
+      const before = await readAppliedFile(store)
+      const apply = run(characters, (service) => service.apply(request, fileActor, { before, digest, node }))
+      const applied = await apply.catch((error) => {
+        if (codeOf(error) !== 'datastore-error' || attempt >= refusalsMax) throw error
+        if (isStart && error instanceof ServerFull) run = createRun(inThisThread)
+      })
+      if (applied?.written) {
+        const { report, written } = applied
+        const { lagging } = await this.#publish(written)
+        const { create, update, delete: removed } = report
+        const fields = { files: this.#options.names, create, update, delete: removed, lagging }
+        const isOther = before.digest !== digest && before.node !== null && before.node !== node
+        this.#logger.info('files applied', isOther ? { ...fields, replaced: before.node } : fields)
+        this.#reported = null
+        return this.#logWarnings(report.warnings)
+      }
+      const errors = applied?.report.errors ?? []
+      if (errors[0]?.code === 'plugin-unavailable') throw new PluginUnavailable(errors[0].message)
+      const isOver = !errors.every(({ code }) => code === 'rows-changed' || code === 'outcome-unknown')
+      if (isOver || attempt === attemptsMax) throw new FilesRefused(errors)
+      await clock.sleep(attemptDelayMs * random.fraction(), this.#stopping.signal)
+    }
+  }
+
+  /** @returns  those about what was left out */
+  #logWarnings(all: readonly ReportedError[]): readonly string[] {
+    const omitted = all.filter(({ code }) => code === 'not-supported').map(describe)
+    const warnings = all.filter(({ code }) => code !== 'not-supported').map(describe)
+    if (omitted.length > 0) this.#logger.warn('parts of the files were left out', { omitted })
+    if (warnings.length > 0) this.#logger.warn('applied files may have mistakes', { warnings })
+    return omitted
+  }
+
+  async #publish(written: WriteResult): Promise<DeliveryReport> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#options.publish(written)
+      } catch (error) {
+        const isOver = attempt === publicationsMax || this.#stopping.signal.aborted
+        if (codeOf(error) !== 'not-reached' || isOver) throw error
+      }
+    }
+  }
+
+  /** Warns once of other files that another node has applied. */
+  async #compare(): Promise<void> {
+    const { digest, node } = await readAppliedFile(this.#options.store)
+    if (digest === this.#digest || digest === this.#reported) return
+    this.#reported = digest
+    const { names } = this.#options
+    this.#logger.warn('another node has applied other files, which count now', { files: names, node })
+  }
+}
+
+function describe(fault: ReportedError): string {
+  return describeFault(fault) + (fault.hint === null ? '' : ` (${fault.hint})`)
+}
+
+/** @throws {FilesRefused} */
+function readContents(files: readonly NamedFile[], env: boolean): ReturnType<typeof contentsOf> {
+  try {
+    return contentsOf(files, env)
+  } catch (error) {
+    throw FilesRefused.unreadable(error)
+  }
+}

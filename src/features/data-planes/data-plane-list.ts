@@ -1,0 +1,102 @@
+// The data planes of the cluster, for Kong's `/clustering` routes and metrics.
+import { sql } from 'kysely'
+import { z } from 'zod'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { configHashOf, nodeIdOf } from '../../node/host/node-id.ts'
+import { nodeLoad } from '../../reports/node-reports.ts'
+import type { DataPlaneSource, ListedDataPlane } from './routes.ts'
+
+export interface DataPlaneListDeps {
+  readonly database: Pick<Database, 'primary'>
+  readonly cluster: Pick<Cluster, 'members' | 'ask'>
+  readonly isAway: () => boolean
+  readonly clock: Clock
+}
+
+interface NodeRow {
+  readonly name: string
+  readonly address: string
+  readonly version: string
+  readonly seenAt: number
+  readonly ttl: number
+  /** Null before the first heartbeat, or if the log no longer has that position. */
+  readonly digest: string | null
+}
+
+const report = z.object({ digest: z.string().regex(/^[\da-f]{32,}$/), load: nodeLoad.optional() })
+
+/** After this time a scrape shows the rows of the last read, since a slow Postgres must not fail it. */
+const scrapeWaitMs = 500
+
+export class DataPlaneList implements DataPlaneSource {
+  readonly #deps: DataPlaneListDeps
+  #rows: readonly NodeRow[] = []
+  #reading: Promise<void> | undefined
+
+  constructor(deps: DataPlaneListDeps) {
+    this.#deps = deps
+  }
+
+  async list(): Promise<ListedDataPlane[]> {
+    await this.#read()
+    return this.#listed()
+  }
+
+  /** Calls no data plane, and never throws. */
+  async listForScrape(): Promise<ListedDataPlane[]> {
+    const { isAway, clock } = this.#deps
+    if (!isAway()) {
+      this.#reading ??= this.#read()
+        .catch(() => {})
+        .finally(() => {
+          this.#reading = undefined
+        })
+      await waitAtMost(clock, scrapeWaitMs, this.#reading)
+    }
+    return this.#listed()
+  }
+
+  async refresh(some: readonly ListedDataPlane[]): Promise<ListedDataPlane[]> {
+    const { cluster, clock } = this.#deps
+    const names = new Set(some.map(({ name }) => name))
+    const replies = await cluster.ask('report', undefined, {
+      isReport: true,
+      only: ({ name }) => names.has(name),
+    })
+    return some.map((one) => {
+      const reply = replies.get(one.name)
+      const reported = reply && 'value' in reply ? report.safeParse(reply.value).data : undefined
+      if (!reported) return { ...one, isLinked: false }
+      return {
+        ...one,
+        isLinked: true,
+        lacksPlugins: Boolean(reported.load?.closed?.missingPlugins.length),
+        configHash: configHashOf(reported.digest),
+        seenAt: Math.floor(clock.now() / 1000),
+      }
+    })
+  }
+
+  async #read(): Promise<void> {
+    const query = sql<NodeRow>`
+      select name, cluster_listening_address as address, version, encode(events.digest, 'hex') as digest,
+        floor(extract(epoch from last_seen))::bigint as "seenAt",
+        greatest(0, ttl_on_failure - extract(epoch from clock_timestamp() - last_seen))::bigint as ttl
+      from nodes left join events on events.position = nodes.applied
+      where role = 'data_plane' and status <> 'left'`
+    this.#rows = (await query.execute(this.#deps.database.primary)).rows
+  }
+
+  /** A node whose row has expired is listed only while it has a link. */
+  #listed(): ListedDataPlane[] {
+    const statuses = new Map(this.#deps.cluster.members().map(({ name, status }) => [name, status]))
+    return this.#rows.flatMap(({ digest, ...row }) => {
+      const isLinked = statuses.get(row.name) === 'alive'
+      if (!isLinked && row.ttl === 0) return []
+      const hostname = row.name.split('_').slice(0, -2).join('_')
+      return { ...row, id: nodeIdOf(row.name), hostname, isLinked, configHash: configHashOf(digest) }
+    })
+  }
+}

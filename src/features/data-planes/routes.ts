@@ -1,0 +1,140 @@
+// /clustering: the data planes, in the forms that Kong's control planes give them.
+
+import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
+import {
+  type AdminOperation,
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  queryParameter,
+  text,
+} from '../../admin/server/admin-operation.ts'
+import { badRequest } from '../../admin/server/errors.ts'
+import { send } from '../../admin/server/reply.ts'
+import type { JsonObject } from '../../base/json.ts'
+import { kongVersion } from '../../base/os/version.ts'
+
+export interface ListedDataPlane {
+  /** The `node_id` of its metrics. */
+  readonly id: string
+  readonly name: string
+  readonly hostname: string
+  /** The data plane's own IP address, also behind NAT. */
+  readonly address: string
+  /** Troop's version. */
+  readonly version: string
+  /** The last heartbeat, in seconds since 1970. */
+  readonly seenAt: number
+  /** Seconds until its row expires without a heartbeat. */
+  readonly ttl: number
+  readonly configHash: string
+  readonly isLinked: boolean
+  /** True if it lacks a plugin that is in use. Only `refresh` tells. */
+  readonly lacksPlugins?: boolean
+}
+
+export interface DataPlaneSource {
+  /**
+   * Returns the data planes that have not left, as of their last heartbeats.
+   * @throws {DatastoreAway}
+   */
+  list(): Promise<readonly ListedDataPlane[]>
+  /** Asks these data planes for their present state. */
+  refresh(some: readonly ListedDataPlane[]): Promise<readonly ListedDataPlane[]>
+}
+
+const dataPlane = objectOf({
+  id: text,
+  hostname: text,
+  ip: text,
+  last_seen: { ...count, description: 'seconds since 1970' },
+  config_hash: { ...text, description: 'as `configuration_hash` in its `/status`' },
+  updated_at: count,
+  ttl: { ...count, description: 'seconds until a silent one is removed' },
+  version: { ...text, description: 'of Kong' },
+  sync_status: {
+    ...text,
+    enum: ['normal', 'plugin_set_incompatible', 'unknown'],
+    description: '`unknown` if it does not answer',
+  },
+  labels: { type: 'object' },
+  troop: objectOf({ name: text, version: text }),
+})
+const page = objectOf(
+  { data: { type: 'array', items: dataPlane }, next: nullable('string') },
+  { offset: text },
+)
+const failures = { 400: 'This node is no control plane', 503: 'The datastore is away' }
+
+/** @param source  undefined unless this node is a control plane */
+export function clusteringRoutes(source: DataPlaneSource | undefined): readonly AdminOperation[] {
+  return [pageRoute(source), statusRoute(source)]
+}
+
+function pageRoute(given: DataPlaneSource | undefined): AdminOperation {
+  return {
+    method: 'get',
+    path: '/clustering/data-planes',
+    summary: 'The data planes that have not left',
+    right: 'read',
+    parameters: [
+      queryParameter('size', 'data planes per page', { type: 'integer', minimum: 1 }),
+      queryParameter('offset', 'from the page before', text),
+    ],
+    responses: { 200: jsonResponse('A page, in the order of the ids', page), ...failures },
+    async handle(ctx) {
+      const source = requireControlPlane(given)
+      const size = parseSize(ctx)
+      const [after = ''] = parseOffset(ctx, (last) => last.length === 1 && typeof last[0] === 'string') ?? []
+      const rest = (await source.list())
+        .filter(({ id }) => id > String(after))
+        .sort((a, b) => (a.id < b.id ? -1 : 1))
+      const shown = await source.refresh(rest.slice(0, size))
+      const last = rest.length > size ? shown.at(-1) : undefined
+      send(ctx, 200, pageBody(ctx, shown.map(describe), last ? [last.id] : null, ['size']))
+    },
+  }
+}
+
+function statusRoute(given: DataPlaneSource | undefined): AdminOperation {
+  return {
+    method: 'get',
+    path: '/clustering/status',
+    summary: 'The data planes in an older form',
+    right: 'read',
+    responses: { 200: jsonResponse('All at once, by id', { type: 'object' }), ...failures },
+    async handle(ctx) {
+      const source = requireControlPlane(given)
+      const all = await source.refresh(await source.list())
+      ctx.set('Deprecation', 'true')
+      send(ctx, 200, Object.fromEntries(all.map((one) => [one.id, describeBriefly(one)])))
+    },
+  }
+}
+
+function requireControlPlane(source: DataPlaneSource | undefined): DataPlaneSource {
+  if (source) return source
+  throw badRequest(
+    'this endpoint is only available when Kong is configured to run as Control Plane for the cluster',
+  )
+}
+
+function describeBriefly({ hostname, address, seenAt, configHash }: ListedDataPlane): JsonObject {
+  return { hostname, ip: address, last_seen: seenAt, config_hash: configHash }
+}
+
+function describe(one: ListedDataPlane): JsonObject {
+  const { id, name, version, seenAt, ttl, isLinked, lacksPlugins } = one
+  const syncStatus = lacksPlugins ? 'plugin_set_incompatible' : 'normal'
+  return {
+    id,
+    ...describeBriefly(one),
+    updated_at: seenAt,
+    ttl,
+    version: kongVersion,
+    sync_status: isLinked ? syncStatus : 'unknown',
+    labels: {},
+    troop: { name, version },
+  }
+}

@@ -1,0 +1,86 @@
+// Ends the open requests of a consumer or a route on all nodes: the question to the nodes, and the answer of
+// each.
+import { z } from 'zod'
+import { type Clock, withTimeout } from '../../base/clock.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import type { WorkerPool } from '../../node/workers/worker-pool.ts'
+import { sumEnded } from '../../proxy/pipeline/termination.ts'
+import {
+  type EndedReport,
+  endedCounts,
+  type RequestOwner,
+  requestOwner,
+} from '../../reports/ended-requests.ts'
+
+const method = 'end-requests'
+
+/** Wire formats: fields may only be added. */
+const question = z.object({ owner: requestOwner, position: z.int(), limitMs: z.number() })
+const answer = endedCounts.extend({ isComplete: z.boolean() })
+
+/** A node gets this share of the time for each of its two steps. The rest lets a partial answer arrive. */
+const stepShare = 0.45
+
+interface AskingNode {
+  readonly cluster: Pick<Cluster, 'ask' | 'head' | 'headPosition'>
+  isAway(): boolean
+}
+
+export async function endRequests(
+  node: AskingNode,
+  clock: Clock,
+  owner: RequestOwner,
+  limitMs: number,
+): Promise<EndedReport> {
+  const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
+  const replies = [...(await node.cluster.ask(method, params, { limitMs }))].map(([name, reply]) => ({
+    name,
+    ended: 'value' in reply ? answer.safeParse(reply.value).data : undefined,
+  }))
+  const lagging = replies.filter(({ ended }) => !ended?.isComplete).map(({ name }) => name)
+  return {
+    ...owner,
+    ...sumEnded(replies.flatMap(({ ended }) => ended ?? [])),
+    applied: replies.length - lagging.length,
+    nodes: replies.length,
+    lagging,
+  }
+}
+
+/**
+ * A Postgres that hangs must not keep the requests open, so the position that this node knows is the
+ * fallback.
+ */
+async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): Promise<Position> {
+  const readHead = () => withTimeout(clock, limitMs, node.cluster.head(), () => new Error('no head in time'))
+  const head = node.isAway() ? undefined : await readHead().catch(() => undefined)
+  return head?.position ?? node.cluster.headPosition
+}
+
+interface AnsweringNode {
+  /** Rejects after `limitMs`. */
+  readonly waitForPosition: (position: Position, limitMs: number) => Promise<void>
+  /** Undefined before the workers are launched. */
+  readonly workers: () => Pick<WorkerPool, 'endRequests'> | undefined
+}
+
+/**
+ * A node first applies the changes that came before the call. If it still lacked the deletion of a key, a
+ * client could connect again with that key. Such a node ends the requests all the same, but does not confirm.
+ */
+export function endRequestsAnswers({ waitForPosition, workers }: AnsweringNode): Answers {
+  return {
+    async [method](params): Promise<z.infer<typeof answer>> {
+      const { owner, position, limitMs } = question.parse(params)
+      const stepMs = Math.round(limitMs * stepShare)
+      const isCurrent = await waitForPosition(position, stepMs).then(
+        () => true,
+        () => false,
+      )
+      const { counts = [], isComplete = true } = (await workers()?.endRequests(owner, stepMs)) ?? {}
+      return { ...sumEnded(counts), isComplete: isComplete && isCurrent }
+    },
+  }
+}

@@ -1,0 +1,57 @@
+// POST /explain: what would happen to a request, without sending it.
+
+import { readInput } from '../../admin/kong3/input.ts'
+import {
+  type AdminOperation,
+  jsonResponse,
+  objectOf,
+  type Schema,
+  text,
+} from '../../admin/server/admin-operation.ts'
+import { badRequest } from '../../admin/server/errors.ts'
+import { send } from '../../admin/server/reply.ts'
+import { isReader } from '../../admin/server/rights.ts'
+import {
+  type Asker,
+  type RequestExplanation,
+  type RequestQuestion,
+  requestQuestion,
+} from '../../reports/request-explanation.ts'
+
+/** @throws {DoesNotExist} for an unknown consumer */
+export type Explain = (question: RequestQuestion & Asker) => Promise<RequestExplanation>
+
+const question = objectOf(
+  { url: text },
+  {
+    method: text,
+    headers: { type: 'object' },
+    body: text,
+    consumer: { ...text, description: 'name or id; spares its credentials' },
+    from: { ...text, description: 'address of the client' },
+  },
+)
+
+const list: Schema = { type: 'array', items: { type: 'object' } }
+
+export function explainRoute(explain: Explain): AdminOperation {
+  return {
+    method: 'post',
+    path: '/explain',
+    summary: 'Which route takes a request, and why; nothing is sent or counted',
+    right: 'read',
+    body: { json: question, form: question },
+    responses: {
+      200: jsonResponse('What would happen', objectOf({ outcome: text, plugins: list, close: list })),
+      400: 'The question is wrong',
+      404: 'There is no such consumer',
+    },
+    async handle(ctx) {
+      const { input } = await readInput(ctx)
+      const { data, error } = requestQuestion.safeParse(input)
+      if (!data)
+        throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
+      send(ctx, 200, await explain({ ...data, isReader: isReader(ctx) }))
+    },
+  }
+}

@@ -1,0 +1,141 @@
+// What `troop status` says about the keyring: keys that do not fit the datastore, and damaged rows.
+
+import type { LogView } from '../../admin/server/log-view.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import { findSealed, type SealedValue, whyUnopened } from '../../base/sealed-row.ts'
+import type { UnopenedRow } from '../../base/unopened-rows.ts'
+import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import { secretColumns } from '../../model/secrets/unusable-secrets.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { routePlugins } from '../../node/host/plugins.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { mayGuard } from '../../proxy/pipeline/stored-config.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
+
+export interface KeyringProblemsDeps {
+  readonly keyring: Keyring
+  readonly log: Pick<LogView, 'watch'>
+  /** Returns a row as the primary has it now, opened as far as possible. */
+  readonly read: (table: string, id: string) => Promise<Row | undefined>
+  /** While the datastore is away, the node may not know its active key. */
+  readonly isAway: () => boolean
+  /** Returns the plugins for APIs, among which are the custom ones. */
+  readonly plugins: () => readonly Plugin[]
+  readonly onNewProblem: () => void
+  readonly clock: Clock
+}
+
+/** Damaged rows are read again this often, since some tables have no events. */
+const recheckMs = 5000
+
+export class KeyringProblems {
+  readonly #deps: KeyringProblemsDeps
+  #watch: { end(): void } | undefined
+  #timer: Timer | undefined
+
+  constructor(deps: KeyringProblemsDeps) {
+    this.#deps = deps
+  }
+
+  get problems(): RowProblem[] {
+    return [...this.#deps.keyring.unopened.all.map((one) => this.#rowProblem(one)), ...this.#keyProblems()]
+  }
+
+  start(): void {
+    const { keyring, log, onNewProblem } = this.#deps
+    // A node cannot open the event of a damaged row, so it loads all rows when one is replaced or deleted.
+    this.#watch = log.watch({ apply: () => {}, onGap: () => void this.#recheck() })
+    keyring.unopened.onNoted = () => {
+      onNewProblem()
+      this.#recheckLater()
+    }
+    this.#recheckLater()
+  }
+
+  stop(): void {
+    this.#watch?.end()
+    this.#watch = undefined
+    this.#timer?.cancel()
+  }
+
+  #keyProblems(): RowProblem[] {
+    const { keyring } = this.#deps
+    const subject = { entity: 'settings', id: 'keyring_keys', name: null, field: null, closes: false }
+    const weak = keyring.ids
+      .filter((id) => isMadeUp(keyring.find(id)?.reveal() ?? ''))
+      .map(
+        (id) =>
+          `the key ${id} is not random, so it can be guessed; rotate to one of "troop keyring generate"`,
+      )
+    return [this.#findMisfit(), ...weak].flatMap((reason) => (reason ? { ...subject, reason } : []))
+  }
+
+  /** Says how the keys in the settings differ from the active one. */
+  #findMisfit(): string | undefined {
+    const { active, ids } = this.#deps.keyring
+    const [first] = ids
+    if (active && !ids.includes(active.id))
+      return `the active key ${active.id} is missing; this node keeps it in memory, and could not start again without it`
+    if (active?.id === first || this.#deps.isAway()) return undefined
+    return active
+      ? `the key ${active.id} is active, but a new datastore would take ${first}; put the newest key first, and activate it unless it is active`
+      : `no key is active, so secrets are stored in clear; run "troop keyring activate ${first}", or remove the keys`
+  }
+
+  #rowProblem({ table, row }: UnopenedRow): RowProblem {
+    const sealed = findSealed(row) as SealedValue
+    const remedy =
+      table === 'cluster'
+        ? 'run "troop cluster rotate-key", or restart a node'
+        : 'replace the row or delete it'
+    return {
+      entity: entityOf(table),
+      id: String(row.id),
+      name: typeof row.name === 'string' ? row.name : null,
+      field: sealed.column,
+      closes: this.#closes(table, row),
+      reason: `it ${whyUnopened(this.#deps.keyring, sealed)}; ${remedy}`,
+    }
+  }
+
+  /** The plugins of APIs and of consumers come from lookups, which refuse every damaged row. */
+  #closes(table: string, row: Row): boolean {
+    if (table !== gatewayTables.plugins.name || row.consumer) return table !== 'cluster'
+    const plugin = routePlugins(this.#deps.plugins()).find(({ name }) => name === row.name)
+    return row.enabled !== false && (!plugin || mayGuard(plugin, row.config as Row))
+  }
+
+  #recheckLater(): void {
+    const { keyring, clock } = this.#deps
+    if (this.#timer || !this.#watch || keyring.unopened.all.length === 0) return
+    this.#timer = clock.after(recheckMs, async () => {
+      await this.#recheck()
+      this.#timer = undefined
+      this.#recheckLater()
+    })
+  }
+
+  async #recheck(): Promise<void> {
+    const { keyring, read } = this.#deps
+    for (const noted of keyring.unopened.all) {
+      // A row that cannot be read stays noted.
+      const row = await read(noted.table, String(noted.row.id)).catch(() => noted.row)
+      if (!row || !findSealed(row)) keyring.unopened.forget(noted)
+    }
+  }
+}
+
+/** Returns the name that reports have for a table. */
+function entityOf(table: string): string {
+  const isOfApis = table === apiPlugin.name || Object.hasOwn(secretColumns, table)
+  return isOfApis ? `api_${table}` : table.replace(/^gateway_/, '')
+}
+
+/** Finds repeated bytes, an encoded text, and words. Hardly one random key in a million looks like these. */
+function isMadeUp(key: string): boolean {
+  const bytes = Buffer.from(key, 'base64')
+  const isWords = [/[a-z]/g, /[A-Z]/g].some((letter) => (key.match(letter)?.length ?? 0) > 33)
+  return new Set(bytes).size < 20 || bytes.every((byte) => byte < 0x80) || isWords
+}

@@ -1,0 +1,99 @@
+// /keyring: the keys that seal secrets, and the one operation that switches on, rotates and switches off.
+
+import { writeHeaders } from '../../admin/kong3/entity-routes.ts'
+import { readInput } from '../../admin/kong3/input.ts'
+import {
+  type AdminOperation,
+  booleanSchema,
+  count,
+  jsonResponse,
+  nullable,
+  objectOf,
+  text,
+} from '../../admin/server/admin-operation.ts'
+import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
+import { badRequest } from '../../admin/server/errors.ts'
+import { send } from '../../admin/server/reply.ts'
+import { actorOf } from '../../admin/server/request.ts'
+import type { Actor } from '../../base/actor.ts'
+import type { WriteResult } from '../../datastore/rows/store.ts'
+import type { Activated, KeyringReport } from '../../reports/keyring.ts'
+
+export interface KeyringControl {
+  report(): Promise<KeyringReport>
+  /** Throws the code `activation-refused` unless every registered node has the key. Null switches off. */
+  activate(
+    keyId: string | null,
+    actor: Actor,
+  ): Promise<{ readonly rows: number; readonly written: WriteResult }>
+  /** Returns false if it has failed. */
+  replaceClusterKey(): Promise<boolean>
+}
+
+const names = { type: 'array', items: text }
+const key = objectOf({
+  id: text,
+  nodes: { ...names, description: 'the nodes that have it' },
+  needed_until: { ...nullable('integer'), description: 'the log needs a former key up to this position' },
+})
+const report = objectOf({
+  active: nullable('string'),
+  position: { ...count, description: 'of the last activation, or 0' },
+  ids: { ...names, description: 'the keys of this node' },
+  keys: { type: 'array', items: key },
+  nodes: names,
+  unanswered: names,
+  rows: { ...nullable('integer'), description: 'that an activation would rewrite' },
+  activation: {
+    ...nullable('object'),
+    description: '`key`, `done` and `rows` of one that runs on this node',
+  },
+})
+const request = objectOf({ key: { ...text, description: 'the id of a key, or `none`' } })
+const activated = objectOf({ active: nullable('string'), rows: count, cluster_key_replaced: booleanSchema })
+
+/** Each node loads all rows again, which takes longer than applying a change. */
+const reloadLimitMs = 60_000
+
+export function keyringRoutes(keyring: KeyringControl, options: DeliveryOptions): readonly AdminOperation[] {
+  return [
+    {
+      method: 'get',
+      path: '/keyring',
+      summary: 'The active key, the nodes that have each key, and the keys that the log needs',
+      right: 'read',
+      responses: { 200: jsonResponse('Ids, and no key', report), 503: 'The datastore is away' },
+      handle: async (ctx) => send(ctx, 200, await keyring.report()),
+    },
+    {
+      method: 'post',
+      path: '/keyring/activate',
+      summary: 'Seals all secrets with a key, or stores them in clear again; other writes wait meanwhile',
+      body: { json: request, form: request },
+      responses: {
+        200: jsonResponse('The key is active', activated, writeHeaders),
+        400: 'No id is given',
+        409: 'A node lacks the key, or a row is in the way; nothing was changed',
+        503: 'The datastore is away or busy',
+      },
+      async handle(ctx) {
+        const active = parseKeyId((await readInput(ctx)).input.key)
+        const { rows, written } = await keyring.activate(active, actorOf(ctx))
+        await deliver(ctx, written, {
+          ...options,
+          ackTimeoutMs: Math.max(options.ackTimeoutMs, reloadLimitMs),
+        })
+        const body: Activated = { active, rows, cluster_key_replaced: await keyring.replaceClusterKey() }
+        send(ctx, 200, body)
+      },
+    },
+  ]
+}
+
+/** The message does not repeat the value, which may be the key itself. */
+function parseKeyId(given: unknown): string | null {
+  const id = typeof given === 'string' ? given.trim().toLowerCase() : ''
+  if (id === 'none') return null
+  if (/^[\da-f]{16}$/.test(id)) return id
+  throw badRequest('key: expected the id of a key, which has 16 hex digits, or none')
+}

@@ -1,0 +1,111 @@
+// Keeps the warning about Kong's tables up to date while a node runs, since a Kong may still write to them.
+import { sql } from 'kysely'
+import type { Database } from '../../datastore/postgres/database.ts'
+import { one } from '../../datastore/postgres/migration-session.ts'
+import { hasRoutes } from '../../datastore/postgres/notes.ts'
+import type { SystemServices } from '../../node/host/datastore.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
+import type { Config } from '../../settings/config.ts'
+import { findDifference, heedsKong } from './kong-tables.ts'
+
+export interface KongWatcherDeps {
+  readonly database: Database
+  readonly config: Config
+  readonly plugins: () => readonly Plugin[]
+  readonly services: SystemServices
+}
+
+/** Postgres can take this long to publish the statistics of a session. */
+const intervalMs = 10_000
+
+/** A comparison reads all of Kong's entities. The pause after it is this many times as long, at least. */
+const pauseFactor = 50
+
+const unsealed =
+  "Kong's tables in this database have their secrets in clear, and so has each dump; drop them once you no longer need Kong"
+
+export class KongWatcher {
+  readonly #deps: KongWatcherDeps
+  readonly #stopping = new AbortController()
+  #warning: string | undefined
+  /** The result of `#readActivity` before the last comparison. */
+  #compared: string | undefined
+  #hasKongTables = false
+
+  constructor(deps: KongWatcherDeps) {
+    this.#deps = deps
+  }
+
+  get problems(): readonly RowProblem[] {
+    const problems = this.#warning === undefined ? [] : [datastoreProblem('kong-import', this.#warning)]
+    const isExposed = this.#hasKongTables && this.#deps.database.keyring.active
+    return isExposed ? [...problems, datastoreProblem('kong-secrets', unsealed)] : problems
+  }
+
+  /** Takes the result of the comparison at the node's start. */
+  setWarning(warning: string | undefined): void {
+    this.#warning = warning
+  }
+
+  start(): void {
+    void this.#run()
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  /** Ends at its first turn if the database has no tables of Kong. */
+  async #run(): Promise<void> {
+    const { database, config, services } = this.#deps
+    const { clock, logger } = services
+    const { signal } = this.#stopping
+    await clock.sleep(intervalMs, signal)
+    while (!signal.aborted) {
+      let pauseMs = intervalMs
+      try {
+        this.#hasKongTables = await this.#findKongTables()
+        const compares = this.#warning !== undefined || (await heedsKong(database, config))
+        if (!compares && !this.#hasKongTables) return
+        const startMs = clock.monotonic()
+        if (compares) await this.#compare()
+        pauseMs = Math.max(intervalMs, (clock.monotonic() - startMs) * pauseFactor)
+      } catch (error) {
+        logger.debug("Kong's tables could not be compared", { error })
+      }
+      await clock.sleep(pauseMs, signal)
+    }
+  }
+
+  /** A session keeps its placement after the tables are dropped. */
+  async #findKongTables(): Promise<boolean> {
+    const { database } = this.#deps
+    const { avoided } = await database.placement()
+    const query = sql`select from pg_tables where schemaname = ${avoided} and tablename = 'plugins'`
+    return avoided !== undefined && (await query.execute(database.primary)).rows.length > 0
+  }
+
+  async #compare(): Promise<void> {
+    const { database, plugins, services } = this.#deps
+    const activity = await this.#readActivity()
+    if (activity === this.#compared) return
+    const { warning, outdated } = (await findDifference(database, { plugins: plugins(), services })) ?? {}
+    if (warning !== undefined && warning !== this.#warning)
+      services.logger.warn("the gateway may differ from Kong's tables", { reason: warning })
+    this.#warning = warning
+    // Other warnings, such as that of a failed read, can end without a write.
+    this.#compared = warning === undefined || outdated ? activity : undefined
+  }
+
+  /** Returns a text that changes with each write to Kong's schema, each import, and the first route. */
+  async #readActivity(): Promise<string> {
+    const { database } = this.#deps
+    const { avoided = null } = await database.placement()
+    const query = sql<{ activity: string }>`
+      select concat_ws(' ', sum(n_tup_ins + n_tup_upd + n_tup_del), (select max(at) from datastore_notes),
+        ${hasRoutes}) as activity
+      from pg_stat_user_tables where schemaname = ${avoided}`
+    return (await one(database.primary, query)).activity
+  }
+}

@@ -1,0 +1,200 @@
+// Writes Kong's entities into the gateway, in one transaction. DESIGN.md has the invariants.
+
+import { isDeepStrictEqual } from 'node:util'
+import { type Kysely, sql } from 'kysely'
+import type { Row } from '../../base/json.ts'
+import { readVaultFolder } from '../../base/os/vault-folder.ts'
+import type { Committed, Database } from '../../datastore/postgres/database.ts'
+import { WaitInterrupted } from '../../datastore/postgres/errors.ts'
+import { one } from '../../datastore/postgres/migration-session.ts'
+import type { Sealing } from '../../datastore/postgres/sealing.ts'
+import { setConfig } from '../../datastore/postgres/session-settings.ts'
+import type { Tables } from '../../datastore/postgres/tables.ts'
+import { toRefusal, toViolation } from '../../datastore/rows/constraints.ts'
+import { AlreadyExists, DoesNotExist } from '../../datastore/rows/errors.ts'
+import { insertRows } from '../../datastore/rows/row-changes.ts'
+import { GatewayModel } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+import { tableOf } from '../../model/stored.ts'
+import type { SystemServices } from '../../node/host/datastore.ts'
+import { pluginTypes } from '../../node/host/plugins.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import type { Config } from '../../settings/config.ts'
+import { GatewayNotEmpty, ImportRefused } from './errors.ts'
+import { Forecast, type ForecastOptions } from './forecast.ts'
+import { type ImportRecord, ownDigest, ownTables, readRecord, replaceRecord } from './import-record.ts'
+import { kongDigest } from './kong-changes.ts'
+import { type Finding, type Inventory, KongReader, type ReaderOptions } from './kong-reader.ts'
+import { type KongSnapshot, type KongSource, readLimitMs, withKongSnapshot } from './kong-snapshot.ts'
+import { planTables } from './table-plan.ts'
+
+export interface Transfer {
+  readonly source: KongSource
+  readonly plugins: readonly Plugin[]
+  readonly config: ForecastOptions['config'] & Partial<Pick<Config, 'stream_listen'>>
+  readonly services: SystemServices
+  /** Called with a line for each step. */
+  readonly report: (line: string) => void
+  readonly onFinding: (finding: Finding) => void
+  /** Which entities of the gateway may go: all, or those of this import if unchanged. Default: none. */
+  readonly replaces?: 'all' | ImportRecord | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The commit appends all rows to the log, which takes minutes for millions of them. */
+const statementLimitMs = 30 * 60_000
+
+/** The lock is polled, so that a waiting node can be stopped and occupies no connection of a pooler. */
+const pollMs = 250
+
+const settings = {
+  'troop.bulk': 'on',
+  // See `fillsTables` in datastore/rows/postgres-store.ts.
+  enable_seqscan: 'off',
+  jit: 'off',
+  // The transaction is idle while Kong's server is read. A paused process must not keep the lock for longer.
+  idle_in_transaction_session_timeout: readLimitMs,
+}
+
+/** Selects a text that two sessions share only if they are in the same database. */
+const placeQuery = sql<{ place: string }>`
+  select current_database() || '@' || extract(epoch from pg_postmaster_start_time()) as place`
+
+/**
+ * The dry run: reads and checks Kong's entities.
+ * @throws {KongNotFound} {KongUnreadable}
+ */
+export function readKong(transfer: Transfer): Promise<Inventory> {
+  return withKong(transfer, (snapshot, options) => new KongReader(snapshot, options).read())
+}
+
+/**
+ * Imports all entities, after any other import has ended. The migrations must have run.
+ * @throws {GatewayNotEmpty} {ImportRefused} {KongNotFound} {KongUnreadable} {NodesTooOld} {WaitInterrupted}
+ * @throws {OutcomeUnknown} the only error after which the rows may be there
+ */
+export async function transferKong(database: Database, transfer: Transfer): Promise<Committed<Inventory>> {
+  const { report, services, signal } = transfer
+  const options = { actor: 'troop config import-kong', timeoutMs: statementLimitMs, seals: true }
+  const attempt = async (trx: Kysely<Tables>, sealing: Sealing) =>
+    (await tryLock(trx)) ? fill(trx, sealing, transfer) : undefined
+  // Commands have no gate that would demand the key.
+  await database.sealing.read()
+  for (let isFirst = true; !signal?.aborted; isFirst = false) {
+    const { value, ...committed } = await database.transaction(attempt, options).catch((error) => {
+      throw toRefusal(error)
+    })
+    if (value) return { value, ...committed }
+    if (isFirst) report("Waiting for another process, which imports Kong's tables")
+    await services.clock.sleep(pollMs, signal)
+  }
+  throw new WaitInterrupted('the import from Kong')
+}
+
+/** @throws {ImportRefused} if the inventory has errors */
+export function requireWhole({ errors }: Inventory): void {
+  if (errors === 0) return
+  throw new ImportRefused(
+    `nothing was imported from Kong, since ${errors === 1 ? '1 error is' : `${errors} errors are`} in the way`,
+    'change or delete these entities with Kong, or install the missing plugins, and try again',
+  )
+}
+
+async function tryLock(trx: Kysely<Tables>): Promise<boolean> {
+  const key = sql`hashtextextended('troop import:' || current_schema(), 0)`
+  return (await one(trx, sql<{ got: boolean }>`select pg_try_advisory_xact_lock(${key}) as got`)).got
+}
+
+async function withKong<T>(
+  { source, plugins, config, services, report, onFinding }: Transfer,
+  use: (snapshot: KongSnapshot, options: ReaderOptions) => Promise<T>,
+): Promise<T> {
+  const streamListeners = config.stream_listen ?? []
+  const model = new GatewayModel({ plugins: pluginTypes(plugins), streamListeners, ...services })
+  const files =
+    config.vault_fs_prefix === undefined ? undefined : await readVaultFolder(config.vault_fs_prefix)
+  const forecast = new Forecast({ plugins, config, clock: services.clock }, files)
+  const luaPlugins = new Set(plugins.filter(({ isLua }) => isLua).map(({ name }) => name))
+  return withKongSnapshot(source, (snapshot) => {
+    report(`Reading Kong's tables in the schema ${snapshot.schema}`)
+    return use(snapshot, { model, forecast, luaPlugins, onFinding })
+  })
+}
+
+async function fill(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): Promise<Inventory> {
+  const { plugins, signal } = transfer
+  await sql.raw(setConfig(settings, 'transaction')).execute(trx)
+  await makeRoom(trx, transfer)
+  const take: ReaderOptions['take'] = (entity, rows) => {
+    if (signal?.aborted) throw new WaitInterrupted('the import from Kong')
+    return insert(trx, sealing, entity, rows)
+  }
+  return withKong(transfer, async (snapshot, options) => {
+    const inventory = await new KongReader(snapshot, { ...options, take }).read()
+    requireWhole(inventory)
+    const [source] = await snapshot.query(placeQuery)
+    await replaceRecord(trx, {
+      schema: source?.place === (await one(trx, placeQuery)).place ? snapshot.schema : null,
+      kong: await kongDigest(snapshot, planTables(options.model.entities.values(), await snapshot.tables())),
+      own: await ownDigest(trx, plugins),
+    })
+    return inventory
+  })
+}
+
+/** Other writers wait until the import ends, so that the record takes none of their rows for imported. */
+async function makeRoom(trx: Kysely<Tables>, { plugins, replaces }: Transfer): Promise<void> {
+  const tables = ownTables(plugins)
+  // An import that is bound to fail must not hold up the writes of a gateway in use.
+  if (replaces === undefined) await requireEmpty(trx, tables)
+  await sql`lock table ${sql.join(tables.map(sql.table))} in exclusive mode`.execute(trx)
+  if (replaces === undefined) return requireEmpty(trx, tables)
+  if (replaces !== 'all' && !(await isAsImported(trx, replaces, plugins)))
+    throw new GatewayNotEmpty('its tables')
+  for (const name of tables.toReversed()) await sql`delete from ${sql.table(name)}`.execute(trx)
+}
+
+async function isAsImported(
+  trx: Kysely<Tables>,
+  record: ImportRecord,
+  plugins: readonly Plugin[],
+): Promise<boolean> {
+  return isDeepStrictEqual(await readRecord(trx), record) && (await ownDigest(trx, plugins)) === record.own
+}
+
+async function requireEmpty(trx: Kysely<Tables>, tables: readonly string[]): Promise<void> {
+  const probes = tables.map((name) => sql`(select ${sql.lit(name)} from ${sql.table(name)} limit 1)`)
+  const { used } = await one(trx, sql<{ used: string | null }>`select coalesce(${sql.join(probes)}) as used`)
+  if (used !== null) throw new GatewayNotEmpty(used.replace(/^gateway_/, ''))
+}
+
+async function insert(
+  trx: Kysely<Tables>,
+  sealing: Sealing,
+  entity: Entity,
+  rows: readonly Row[],
+): Promise<void> {
+  const table = tableOf(entity)
+  const sealed = rows.map((row) => sealing.seal(table.name, row))
+  const records = sql`jsonb_populate_recordset(null::${sql.table(table.name)}, ${JSON.stringify(sealed)}::jsonb)`
+  try {
+    await insertRows(table, records).execute(trx)
+  } catch (error) {
+    throw explain(toViolation(error, table, sealed, sealing), entity, rows)
+  }
+}
+
+/** Names the row by its id, since the value that is not unique may be a secret. */
+function explain(error: unknown, entity: Entity, rows: readonly Row[]): unknown {
+  const refusal = (reason: string) =>
+    new ImportRefused(
+      `nothing was imported from Kong, since ${reason}`,
+      'delete the row with Kong, and try again',
+    )
+  if (error instanceof DoesNotExist)
+    return refusal(`the ${error.attribute} of a row of ${entity.name} ${error.message}`)
+  if (!(error instanceof AlreadyExists)) return error
+  const columns = Object.keys(error.values)
+  const row = rows.find((row) => columns.every((column) => row[column] === error.values[column]))
+  return refusal(`${entity.name} ${row?.id} has the same ${columns.join(', ')} as another row`)
+}

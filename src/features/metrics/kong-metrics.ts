@@ -1,0 +1,162 @@
+// Metrics with the names that Kong gives them, so that dashboards for Kong work: Kong's own is number 7424 at
+// grafana.com.
+
+import { kongVersion } from '../../base/os/version.ts'
+import { nodeIdOf } from '../../node/host/node-id.ts'
+import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
+import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
+import type { Counter } from '../../proxy/stats/proxy-counters.ts'
+import type { ListedDataPlane } from '../data-planes/routes.ts'
+import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'
+import { pluginFamilies } from './plugin-families.ts'
+
+const healths: readonly Health[] = ['HEALTHCHECKS_OFF', 'HEALTHY', 'UNHEALTHY', 'DNS_ERROR']
+
+/** By the state in Kong. */
+const connectionCounters: Readonly<Record<string, Counter>> = {
+  accepted: 'accepted',
+  handled: 'handled',
+  total: 'requests',
+  active: 'active',
+  reading: 'reading',
+  writing: 'writing',
+  waiting: 'waiting',
+}
+
+/** The cache of Kong that has configuration and credentials. */
+const dictionary = { shared_dict: 'kong_db_cache', kong_subsystem: 'http' }
+
+export const kongMetrics: FamilyGroup = {
+  title: 'Names of Kong',
+  families: [
+    ...pluginFamilies(gatewayPlugins),
+    {
+      name: 'kong_upstream_target_health',
+      type: 'gauge',
+      help: 'Health of the targets of upstreams: 1 for the state that an address has. With `stream_listen`, each address is listed for `http` and for `stream`.',
+      labels: ['upstream', 'target', 'address', 'state', 'subsystem'],
+      read: ({ targets, hasStreamListener }) =>
+        (hasStreamListener ? ['http', 'stream'] : ['http']).flatMap((subsystem) =>
+          targets.flatMap(({ health, ...target }) =>
+            healths.map((state) => ({
+              labels: { ...target, state: state.toLowerCase(), subsystem },
+              value: state === health ? 1 : 0,
+            })),
+          ),
+        ),
+    },
+    {
+      name: 'kong_nginx_connections_total',
+      type: 'gauge',
+      help: 'Client connections by state; `total` are requests.',
+      labels: ['node_id', 'subsystem', 'state'],
+      read: ({ name, proxy }) =>
+        Object.entries(connectionCounters).map(([state, counter]) => ({
+          labels: { node_id: nodeIdOf(name), subsystem: 'http', state },
+          value: proxy.get(counter),
+        })),
+    },
+    ofNode('kong_nginx_requests_total', 'Requests received.', { subsystem: 'http' }, ({ proxy }) =>
+      proxy.get('requests'),
+    ),
+    {
+      name: 'kong_nginx_metric_errors_total',
+      type: 'counter',
+      help: 'Times that the plugin prometheus counted for `other`, as there are more than 10,000 series.',
+      labels: [],
+      read: ({ series }) => [{ labels: {}, value: series.summed }],
+    },
+    {
+      name: 'kong_node_info',
+      type: 'gauge',
+      help: 'Always 1. The labels are those of `GET /`; `troop_info` has the name of the node and the version of Troop.',
+      labels: ['node_id', 'version'],
+      read: ({ name }) => [{ labels: { node_id: nodeIdOf(name), version: kongVersion }, value: 1 }],
+    },
+    {
+      name: 'kong_datastore_reachable',
+      type: 'gauge',
+      help: 'As `troop_datastore_reachable`.',
+      labels: [],
+      read: ({ datastore }) => [{ labels: {}, value: Number(datastore.reachable) }],
+    },
+    ofNode(
+      'kong_memory_lua_shared_dict_bytes',
+      'Memory of the caches.',
+      dictionary,
+      ({ caches }) => caches.node.bytes + caches.workers.bytes,
+    ),
+    ofNode(
+      'kong_memory_lua_shared_dict_total_bytes',
+      'Their limit, `memory_cache_size`.',
+      dictionary,
+      ({ cacheBytesMax }) => cacheBytesMax,
+    ),
+    ofNode(
+      'kong_memory_workers_lua_vms_bytes',
+      'JavaScript heap of all workers.',
+      { pid: String(process.pid), kong_subsystem: 'http' },
+      ({ heaps }) => heaps.workers?.usedBytes,
+    ),
+    ofDataPlanes(
+      'kong_data_plane_last_seen',
+      'On control planes: the last heartbeat of each data plane, in seconds since 1970.',
+      {},
+      ({ seenAt }) => seenAt,
+    ),
+    ofDataPlanes(
+      'kong_data_plane_config_hash',
+      'On control planes: the `config_hash` of each data plane at its last heartbeat, as a number.',
+      {},
+      ({ configHash }) => Number.parseInt(configHash, 16),
+    ),
+    ofDataPlanes(
+      'kong_data_plane_version_compatible',
+      'On control planes: always 1, since a data plane of an incompatible version cannot register.',
+      { kong_version: kongVersion },
+      () => 1,
+    ),
+    {
+      name: 'kong_data_plane_cluster_cert_expiry_timestamp',
+      type: 'gauge',
+      help: 'On data planes: the expiry of `cluster_cert`, in seconds since 1970.',
+      labels: [],
+      read: ({ linkCertificateEndsAtMs: ms }) => [{ labels: {}, value: ms && ms / 1000 }],
+    },
+  ],
+}
+
+function ofDataPlanes(
+  name: string,
+  help: string,
+  others: Readonly<Record<string, string>>,
+  read: (dataPlane: ListedDataPlane) => number,
+): Family {
+  return {
+    name,
+    help,
+    type: 'gauge',
+    labels: ['node_id', 'hostname', 'ip', ...Object.keys(others)],
+    read: ({ dataPlanes }) =>
+      dataPlanes.map((one) => ({
+        labels: { node_id: one.id, hostname: one.hostname, ip: one.address, ...others },
+        value: read(one),
+      })),
+  }
+}
+
+/** A gauge of the node itself. */
+function ofNode(
+  name: string,
+  help: string,
+  others: Readonly<Record<string, string>>,
+  read: (snapshot: MetricsSnapshot) => number | undefined,
+): Family {
+  return {
+    name,
+    help,
+    type: 'gauge',
+    labels: ['node_id', ...Object.keys(others)],
+    read: (snapshot) => [{ labels: { node_id: nodeIdOf(snapshot.name), ...others }, value: read(snapshot) }],
+  }
+}

@@ -1,0 +1,16 @@
+// What `troop status` says about nodes that reach the datastore and stay behind its log.
+import { describeError } from '../../base/errors.ts'
+import type { Lag } from '../../cluster/delivery/lag-watch.ts'
+import type { Agent } from '../../node/agent/agent.ts'
+import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
+
+export function lagProblems({ cluster, followerFailure }: Agent): RowProblem[] {
+  const cause = followerFailure === undefined ? '' : `: ${describeError(followerFailure)}`
+  const describe = ({ name, applied, forMs }: Lag) => {
+    const lag = `has lacked a change for ${Math.floor(forMs / 1000)} s, and stays at position ${applied}`
+    return name === cluster.name
+      ? `this node ${lag}${cause}`
+      : `${name} answers, but ${lag}; "troop status" there says why`
+  }
+  return cluster.lags.map((lag) => datastoreProblem('log', describe(lag)))
+}

@@ -1,0 +1,185 @@
+// What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
+
+import type { Json, Row } from '../../base/json.ts'
+import { type Validity, validityOf, whyTlsRefuses } from '../../base/net/certificate.ts'
+import { isPlaceholder, placeholderStarts } from '../../base/placeholder.ts'
+import { isSealed } from '../../base/sealed-row.ts'
+import { pairKey, pathInVault } from '../../base/vault-files.ts'
+import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
+import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
+import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
+import { findPatternFault } from '../../model/regex/route-patterns.ts'
+import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { findStreamFault } from '../../model/stream-plugins.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { referenceStart } from '../../model/tables/reference-text.ts'
+import { entitiesOf, routePlugins } from '../../node/host/plugins.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import {
+  completeConfig,
+  fillConfig,
+  findConfigFault,
+  notInstalled,
+} from '../../proxy/pipeline/stored-config.ts'
+import type { Vaults } from '../../proxy/routing/plans/vaults.ts'
+import type { Route } from '../../proxy/routing/router/route.ts'
+import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
+
+/** A fault of one field, or a certificate, which will have one when it ends. */
+export type Finding = { readonly field: string | null } & (
+  | { readonly closes: boolean; readonly reason: string }
+  | { readonly validity: Validity }
+)
+
+export interface RowCheck {
+  readonly table: Table
+  /** As reports call the table. */
+  readonly entity: string
+  /** The rows to read from Postgres, besides those that the node has in memory. */
+  readonly suspects?: Suspects
+  /** @param streamRoutes  all routes that take connections */
+  find(row: Row, vaults: Vaults, streamRoutes: readonly Row[]): readonly Finding[]
+}
+
+/** @param plugins  those for APIs, custom ones included */
+export function rowChecks(plugins: readonly Plugin[]): readonly RowCheck[] {
+  return [
+    { table: gatewayTables.routes, entity: 'routes', find: checkRoute },
+    pluginCheck(gatewayTables.plugins, 'plugins', routePlugins(plugins)),
+    pluginCheck(apiPlugin, 'api_plugins', plugins, ['ssl']),
+    ...entitiesOf(plugins).flatMap(credentialChecks),
+    { table: gatewayTables.certificates, entity: 'certificates', find: checkCertificate },
+    { table: gatewayTables.vaults, entity: 'vaults', find: checkVault },
+    {
+      table: gatewayTables.ca_certificates,
+      entity: 'ca_certificates',
+      find: ({ cert }) => endOf('cert', cert),
+    },
+  ]
+}
+
+/**
+ * Leaves vaults, and the rows that refer to them, to the nodes that take traffic. A control plane without a
+ * proxy need not have those secrets.
+ */
+export function withoutVaults(checks: readonly RowCheck[]): RowCheck[] {
+  return checks
+    .filter(({ table }) => table !== gatewayTables.vaults)
+    .map((check) => ({
+      ...check,
+      find: (row, ...rest) => (JSON.stringify(row).includes(referenceStart) ? [] : check.find(row, ...rest)),
+    }))
+}
+
+function checkRoute(route: Row): Finding[] {
+  const fault = findPatternFault(route) ?? findAddressFault(route as Route)
+  return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
+}
+
+/** @param withCertificates  names of plugins whose field `cert` has one */
+function pluginCheck(
+  table: Table,
+  entity: string,
+  plugins: readonly Plugin[],
+  withCertificates: readonly string[] = [],
+): RowCheck {
+  const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]))
+  const unchecked = plugins.filter(
+    ({ name, checkStored }) => !checkStored && !withCertificates.includes(name),
+  )
+  return {
+    table,
+    entity,
+    suspects: {
+      columns: ['config'],
+      texts: [referenceStart],
+      otherNameThan: unchecked.map(({ name }) => name),
+    },
+    find(row, vaults, streamRoutes) {
+      // keyring-problems.ts reports a configuration that is sealed.
+      if (row.enabled === false || isSealed(row.config)) return []
+      const plugin = byName.get(row.name as string)
+      if (!plugin) return [{ field: null, closes: true, reason: notInstalled }]
+      if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
+      if (table === apiPlugin) return checkConfig(plugin, row, undefined)
+      return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]
+    },
+  }
+}
+
+function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[]): Finding[] {
+  const fault = findStreamFault(row, streams, streamRoutes)
+  return fault ? [{ field: 'protocols', ...fault }] : []
+}
+
+function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
+  const complete = completeConfig(plugin, row.config as Row)
+  // This thread opens no plugin, so it does not know their phases. Guards declare one of these for
+  // `troop explain`.
+  const canRefuse = plugin.foresees === true || plugin.authenticates !== undefined
+  const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults), canRefuse)
+  const [lacking] = vaults?.findLacking(complete, plugin.schema?.fields.config?.fields) ?? []
+  if (!vaults || !lacking || vaults.findSealed(complete)) return fault ? [{ field: 'config', ...fault }] : []
+  if (!fault) return [{ field: 'config', closes: false, reason: describeLack(lacking, vaults) }]
+  const { cause } = vaults.read(lacking)
+  return [{ field: 'config', ...fault, ...(cause && { reason: `${fault.reason}; ${cause}` }) }]
+}
+
+function describeLack(reference: string, vaults: Vaults): string {
+  const { cause } = vaults.read(reference)
+  return `${reference} has no valid value on this node${cause ? `: ${cause}` : ''}`
+}
+
+const guessable = 'it is a placeholder that was not filled, and everybody who guesses it gets in'
+
+/** Returns none for a table without secrets. */
+function credentialChecks(table: Table): RowCheck[] {
+  const name = table.name.replace(/^gateway_/, '')
+  const columns = secretColumns[name]
+  if (!columns) return []
+  const find = (row: Row, vaults: Vaults): Finding[] => {
+    const secret = findUnusableCredential(table.name, row, (reference) => vaults.read(reference))
+    if (secret) return [{ field: secret.field, closes: true, reason: `it ${secret.reason}` }]
+    const unfilled = columns.filter((column) => needsSecret(row) && isPlaceholder(String(row[column])))
+    return unfilled.map((field) => ({ field, closes: false, reason: guessable }))
+  }
+  const entity = name === table.name ? `api_${name}` : name
+  return [{ table, entity, suspects: { columns, texts: [referenceStart, ...placeholderStarts] }, find }]
+}
+
+function checkCertificate(row: Row, vaults: Vaults): Finding[] {
+  const filled = vaults.fillCertificate(row)
+  const missing = Object.keys(row).filter((field) => row[field] !== null && filled[field] === null)
+  return [
+    ...missing.map((field) => ({ field, closes: false, reason: describeLack(String(row[field]), vaults) })),
+    ...pairFields.flatMap((fields) =>
+      fields.some((field) => missing.includes(field)) ? [] : checkPair(row, fields, vaults),
+    ),
+    ...endOf('cert', filled.cert),
+    ...endOf('cert_alt', filled.cert_alt),
+  ]
+}
+
+function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults): Finding[] {
+  const pair = vaults.readPair(row, fields)
+  if (!pair) return []
+  const kept = vaults.files?.formerPairs?.has(pairKey(pair)) ? '; the former pair stays in use' : ''
+  if (!isKeyPair(pair))
+    return [{ field: fields[1], closes: false, reason: `it does not fit the certificate${kept}` }]
+  return kept
+    ? [{ field: fields[0], closes: false, reason: `TLS refuses it (${whyTlsRefuses(pair[0])})${kept}` }]
+    : []
+}
+
+function checkVault({ name, config }: Row, { files }: Vaults): Finding[] {
+  if (name !== 'fs') return []
+  if (!files) return [{ field: null, closes: false, reason: 'vault_fs_prefix is not set on this node' }]
+  if (pathInVault(files, String((config as Row).prefix ?? '')) !== undefined) return []
+  return [{ field: 'config.prefix', closes: false, reason: `it does not lie below ${files.folder}` }]
+}
+
+export function endOf(field: string | null, pem: Json | undefined): Finding[] {
+  const validity = typeof pem === 'string' ? validityOf(pem) : undefined
+  return validity ? [{ field, validity }] : []
+}

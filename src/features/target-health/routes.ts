@@ -1,0 +1,208 @@
+// The health of an upstream's targets as this node sees it, and verdicts by hand, which hold on all nodes.
+
+import { isIP } from 'node:net'
+import { EntityReader } from '../../admin/kong3/entity-reader.ts'
+import { queryOf } from '../../admin/kong3/listing.ts'
+import { nothingFound, refuse } from '../../admin/kong3/refusal.ts'
+import {
+  type AdminOperation,
+  jsonResponse,
+  objectOf,
+  pathParameter,
+  queryParameter,
+  text,
+} from '../../admin/server/admin-operation.ts'
+import { nameNodes, type WriteDelivery } from '../../admin/server/delivery.ts'
+import { AdminError } from '../../admin/server/errors.ts'
+import { send } from '../../admin/server/reply.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import { canonicalHost, formatAddress, parseAddress } from '../../base/net/address.ts'
+import type { Store } from '../../datastore/rows/store.ts'
+import { formatTarget } from '../../model/entities/targets.ts'
+import type { ModelContext } from '../../model/model.ts'
+import type { Entity } from '../../model/schema.ts'
+
+export interface AddressHealth {
+  readonly ip: string
+  readonly port: number
+  readonly weight: number
+  readonly health: string
+}
+
+export interface TargetHealth {
+  /** As stored. */
+  readonly target: Row
+  readonly health: string
+  readonly host: string
+  readonly port: number
+  /** Type of the DNS record; undefined without an address. */
+  readonly dns?: string | undefined
+  readonly addresses: readonly AddressHealth[]
+}
+
+export interface UpstreamHealth {
+  /** False if no request would be served. */
+  readonly isServing: boolean
+  readonly isChecked: boolean
+  readonly targets: readonly TargetHealth[]
+}
+
+export interface NodeHealth {
+  readonly nodeId: string
+  readonly found: UpstreamHealth
+}
+
+export interface TargetHealthSource {
+  /** @param upstream  its id */
+  health(upstream: string): UpstreamHealth | undefined
+  /** Given on a node without a proxy. Resolves to undefined if no node that has one answers. */
+  readonly healthElsewhere?: ((upstream: string) => Promise<NodeHealth | undefined>) | undefined
+  /**
+   * Returns the nodes that have set it.
+   * @param mark.address  `ip:port`; without it, all addresses of the target
+   */
+  mark(mark: {
+    readonly upstream: string
+    readonly target: string
+    readonly address?: string
+    readonly isHealthy: boolean
+  }): Promise<WriteDelivery>
+}
+
+export interface UpstreamHealthOptions extends ModelContext {
+  readonly store: Store
+  readonly nodeId: string
+  readonly targetHealth: TargetHealthSource
+}
+
+const verdicts = ['healthy', 'unhealthy'] as const
+
+export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly AdminOperation[] {
+  const { store, model, targetHealth } = options
+  const reader = new EntityReader(store, options)
+  const [upstreams, targets] = ['upstreams', 'targets'].map((name) => model.entities.get(name)) as [
+    Entity,
+    Entity,
+  ]
+  const findUpstream = async (key = ''): Promise<Row> =>
+    (await reader.find({ entity: upstreams }, key)) ?? refuse(nothingFound)
+
+  const healthRoute: AdminOperation = {
+    method: 'get',
+    path: '/upstreams/:upstreams/health',
+    summary: 'Which targets of an upstream are healthy, as this node sees them',
+    right: 'read',
+    parameters: [
+      pathParameter('upstreams', 'name or id'),
+      queryParameter('balancer_health', '1 for the upstream as a whole', text),
+    ],
+    responses: {
+      200: jsonResponse('All targets', objectOf({ data: {}, node_id: text })),
+      404: 'There is no such upstream',
+      503: 'This node has no proxy, and no node that has one answers',
+    },
+    async handle(ctx) {
+      const { id } = await findUpstream(ctx.params.upstreams)
+      const { nodeId, found } = await readHealth(options, id as string)
+      if (queryOf(ctx).balancer_health === '1') {
+        const balancer_health = found.isServing ? 'HEALTHY' : 'UNHEALTHY'
+        const health = found.isChecked ? balancer_health : 'HEALTHCHECKS_OFF'
+        const details = describeBalancer(found)
+        send(ctx, 200, { data: { balancer_health, health, id: id as string, details } })
+        return
+      }
+      const shown = reader.showAll(
+        targets,
+        found.targets.map(({ target }) => target),
+        [],
+      )
+      const data = found.targets.map((target, i) => ({ ...shown[i], ...describeHealth(target) }))
+      send(ctx, 200, { data, next: null, node_id: nodeId })
+    },
+  }
+
+  /** @param address  of a target with several */
+  const markRoute = (verdict: (typeof verdicts)[number], address: '' | '/:address'): AdminOperation => ({
+    method: 'put',
+    storesNothing: true,
+    path: `/upstreams/:upstreams/targets/:targets${address}/${verdict}`,
+    summary: `Marks a target as ${verdict} on all nodes, until a probe or a request says otherwise`,
+    parameters: [
+      pathParameter('upstreams', 'name or id'),
+      pathParameter('targets', 'address or id'),
+      ...(address
+        ? [pathParameter('address', 'ip:port, or name:port for all addresses with that port')]
+        : []),
+    ],
+    responses: {
+      204: { description: 'It is marked', headers: ['X-Troop-Applied', 'X-Troop-Lagging'] },
+      404: 'There is no such target',
+    },
+    async handle(ctx) {
+      const { id } = await findUpstream(ctx.params.upstreams)
+      const parent = { field: 'upstream', id: id as string }
+      const target = await reader.find({ entity: targets, parent }, ctx.params.targets ?? '')
+      const text = (target ?? refuse(nothingFound)).target as string
+      const marked = ctx.params.address && parseMarkedAddress(ctx.params.address, text)
+      const delivery = await targetHealth.mark({
+        upstream: id as string,
+        target: text,
+        ...(marked && { address: marked }),
+        isHealthy: verdict === 'healthy',
+      })
+      nameNodes(ctx, delivery)
+      ctx.status = 204
+    },
+  })
+  return [
+    healthRoute,
+    ...verdicts.flatMap((verdict) => [markRoute(verdict, ''), markRoute(verdict, '/:address')]),
+  ]
+}
+
+async function readHealth({ nodeId, targetHealth }: UpstreamHealthOptions, id: string): Promise<NodeHealth> {
+  if (!targetHealth.healthElsewhere)
+    return { nodeId, found: targetHealth.health(id) ?? { isServing: false, isChecked: false, targets: [] } }
+  const view = await targetHealth.healthElsewhere(id)
+  if (view) return view
+  throw new AdminError(503, 'This control plane checks no targets, and no node that takes traffic answers')
+}
+
+/** Spells an IP address as DNS does. Returns undefined for the target itself: all its addresses are meant. */
+function parseMarkedAddress(given: string, target: string): string | undefined {
+  const text = formatTarget(given)
+  if (text.toLowerCase() === target.toLowerCase()) return undefined
+  const address = parseAddress(text)
+  if (address && isIP(address.host) !== 0)
+    return formatAddress({ ...address, host: canonicalHost(address.host) })
+  return text
+}
+
+function describeHealth(target: TargetHealth): JsonObject {
+  const addresses = target.addresses.map((address) => ({ ...address }))
+  return { health: target.health, data: { ...describeHost(target), addresses } }
+}
+
+/** Kong's own view of the balancer, which has other names for the same. */
+function describeBalancer({ isServing, targets }: UpstreamHealth): JsonObject {
+  const hosts = targets.map((target) => {
+    const addresses = target.addresses.map(({ health, ...address }) => ({
+      ...address,
+      healthy: health !== 'UNHEALTHY',
+    }))
+    return { ...describeHost(target), addresses }
+  })
+  const weight = weightsOf(targets.flatMap(({ addresses }) => addresses))
+  return { healthy: isServing, weight, hosts }
+}
+
+function describeHost({ host, port, dns, addresses, target }: TargetHealth): JsonObject {
+  return { host, port, dns: dns ?? null, nodeWeight: target.weight ?? null, weight: weightsOf(addresses) }
+}
+
+function weightsOf(addresses: readonly AddressHealth[]): JsonObject {
+  const sum = (some: readonly AddressHealth[]) => some.reduce((sum, { weight }) => sum + weight, 0)
+  const total = sum(addresses)
+  const unavailable = sum(addresses.filter(({ health }) => health === 'UNHEALTHY'))
+  return { total, available: total - unavailable, unavailable }
+}

@@ -1,0 +1,195 @@
+// /auth: the sign-in to the Admin UI by OpenID Connect, which ends in a user that expires. A node stores
+// nothing before the issuer has vouched for a person, so any node can finish what another has begun.
+import { hash } from 'node:crypto'
+import type { RouterContext } from '@koa/router'
+import { writeHeaders } from '../../admin/kong3/entity-routes.ts'
+import { type AdminOperation, jsonResponse, objectOf, text } from '../../admin/server/admin-operation.ts'
+import type { AdminServerOptions } from '../../admin/server/admin-server.ts'
+import { badRequest, forbidden, SignInUnavailable, unauthorized } from '../../admin/server/errors.ts'
+import { signInPath } from '../../admin/server/guard.ts'
+import { send } from '../../admin/server/reply.ts'
+import { parametersOf, userOf } from '../../admin/server/request.ts'
+import type { JsonObject } from '../../base/json.ts'
+import { LogThrottle } from '../../base/logs/log-throttle.ts'
+import type { LogFields } from '../../base/logs/logger.ts'
+import { signInActor } from '../../reports/cluster-activity.ts'
+import { signInPrefix } from '../../reports/users.ts'
+import { type ClaimRules, groupsOf, personOf } from './person.ts'
+import { UserApi, type UserApiOptions } from './user-api.ts'
+import { userSchema } from './user-routes.ts'
+
+export interface SignInOptions {
+  readonly rules: ClaimRules
+  /** Resolves to the URL of the issuer's page. */
+  begin(attempt: Attempt): Promise<IssuerAnswer<string>>
+  /**
+   * Resolves to the verified claims.
+   * @param search  the query that the issuer gave the browser
+   */
+  redeem(attempt: Attempt, search: string): Promise<IssuerAnswer<JsonObject>>
+}
+
+/** The reason of a refusal has no secrets. That of an absence is in the log already. */
+export type IssuerAnswer<Value> =
+  | { readonly kind: 'given'; readonly value: Value }
+  | { readonly kind: 'refused'; readonly reason: string }
+  | { readonly kind: 'away' }
+
+type Attempt = Readonly<Record<'state' | 'nonce' | 'verifier', string>>
+
+type Deps = UserApiOptions & Pick<AdminServerOptions, 'requireWritable'>
+
+/** A person who is removed at the issuer is out after this time. */
+const lifeSeconds = 3600
+
+/** Anybody can make a node call the issuer. People need far fewer calls at once, as each takes a moment. */
+const redemptionsMax = 16
+
+/** So many more are kept for addresses that have none under way, or one stranger could lock everybody out. */
+const redemptionsReserved = 16
+
+/** The longest codes, those of Entra ID, have some 2,000 characters. */
+const bodyBytesMax = 16 * 1024
+
+/** Bounds the texts of strangers and of the issuer in responses and in the log. */
+const quotedLengthMax = 500
+
+const issuerAway =
+  'This node gets no usable answer from the issuer, and its log says why. A token still works'
+
+export function signInRoutes(options: SignInOptions, deps: Deps): readonly AdminOperation[] {
+  const signIns = new SignIns(options, deps)
+  const common = { path: signInPath, right: 'none' } as const
+  const attempt = { state: text, nonce: text, verifier: text }
+  const returned = objectOf({ search: text, ...attempt })
+  return [
+    {
+      ...common,
+      method: 'get',
+      summary: 'Begins a sign-in by OpenID Connect',
+      isOpen: true,
+      responses: {
+        200: jsonResponse("The issuer's page, and the secrets to keep", objectOf({ url: text, ...attempt })),
+        503: 'The issuer is away',
+      },
+      handle: (ctx) => signIns.begin(ctx),
+    },
+    {
+      ...common,
+      method: 'post',
+      summary: 'Finishes a sign-in with the query that the issuer gave the browser',
+      isOpen: true,
+      body: { json: returned, form: returned },
+      bodyBytesMax,
+      responses: {
+        201: jsonResponse('The sign-in, with its token', userSchema, writeHeaders),
+        400: 'A member is missing',
+        401: 'The issuer has refused the sign-in, or its answer is of another one',
+        403: 'The person has no role or no usable name, or the Host or Origin is foreign',
+        413: 'The body is larger than 16 KB',
+        503: 'The issuer or the datastore is away, or the node has too many sign-ins under way',
+      },
+      handle: (ctx) => signIns.finish(ctx),
+    },
+    {
+      ...common,
+      method: 'delete',
+      summary: 'Ends the sign-in of the caller',
+      responses: {
+        204: { description: 'Its token is no longer valid', headers: writeHeaders },
+        400: 'The token is not that of a sign-in',
+        503: 'The datastore is away or busy',
+      },
+      handle: (ctx) => signIns.end(ctx),
+    },
+  ]
+}
+
+class SignIns {
+  readonly #options: SignInOptions
+  readonly #deps: Deps
+  readonly #users: UserApi
+  readonly #throttle: LogThrottle
+  /** The address of the client, once for each redemption that is under way. */
+  readonly #redeeming: string[] = []
+
+  constructor(options: SignInOptions, deps: Deps) {
+    this.#options = options
+    this.#deps = deps
+    this.#users = new UserApi(deps)
+    this.#throttle = new LogThrottle(deps.clock)
+  }
+
+  async begin(ctx: RouterContext): Promise<void> {
+    ctx.set('Cache-Control', 'no-store')
+    const attempt = attemptOf(this.#deps.random.hex(32))
+    const answer = await this.#options.begin(attempt)
+    if (answer.kind === 'refused') this.#log(ctx, 'issuer offers no sign-in', { reason: answer.reason })
+    if (answer.kind !== 'given') throw new SignInUnavailable(issuerAway)
+    send(ctx, 200, { url: answer.value, ...attempt })
+  }
+
+  async finish(ctx: RouterContext): Promise<void> {
+    ctx.set('Cache-Control', 'no-store')
+    const { attempt, search } = parseReturn(await parametersOf(ctx, bodyBytesMax))
+    await this.#deps.requireWritable()
+    const claims = await this.#redeem(ctx, attempt, search)
+    const person = personOf(claims, this.#options.rules)
+    if ('refusal' in person) {
+      const groups = JSON.stringify(groupsOf(claims, this.#options.rules)).slice(0, quotedLengthMax)
+      this.#log(ctx, 'person not admitted', { reason: person.refusal, groups })
+      throw forbidden(person.refusal)
+    }
+    const user = { ...person, name: signInPrefix + person.name, issuer: String(claims.iss), ttl: lifeSeconds }
+    send(ctx, 201, await this.#users.create(ctx, { ...user, enabled: true }, signInActor))
+  }
+
+  async end(ctx: RouterContext): Promise<void> {
+    const user = userOf(ctx)
+    if (!user?.subject) throw badRequest('This token is not that of a sign-in')
+    await this.#deps.requireWritable()
+    await this.#users.remove(ctx, user.id, signInActor)
+    ctx.status = 204
+  }
+
+  async #redeem(ctx: RouterContext, attempt: Attempt, search: string): Promise<JsonObject> {
+    const [{ ip: client }, clients] = [ctx, this.#redeeming]
+    if (clients.length >= redemptionsMax + (clients.includes(client) ? 0 : redemptionsReserved)) {
+      this.#log(ctx, 'too many sign-ins at once', { redemptionsMax })
+      throw new SignInUnavailable('This node has too many sign-ins under way. Sign in again')
+    }
+    clients.push(client)
+    const answer = await this.#options
+      .redeem(attempt, search)
+      .finally(() => clients.splice(clients.indexOf(client), 1))
+    if (answer.kind === 'given') return answer.value
+    if (answer.kind === 'away') throw new SignInUnavailable(issuerAway)
+    const reason = answer.reason.slice(0, quotedLengthMax)
+    this.#log(ctx, 'sign-in failed', { reason })
+    throw unauthorized(`The sign-in has failed: ${reason}`)
+  }
+
+  #log({ ip: client, state: { requestId } }: RouterContext, sentence: string, fields: LogFields): void {
+    this.#throttle.log(sentence, (keptBack) =>
+      this.#deps.logger.warn(sentence, { ...fields, client, requestId, keptBack }),
+    )
+  }
+}
+
+/**
+ * The verifier is the only value that stands in no URL. The nonce follows from it, so a stolen code is
+ * useless even at an issuer that ignores PKCE.
+ */
+function attemptOf(verifier: string): Attempt {
+  const digest = (purpose: string) => hash('sha256', `${purpose} ${verifier}`, 'base64url')
+  return { state: digest('state'), nonce: digest('nonce'), verifier }
+}
+
+function parseReturn({ search, state, nonce, verifier }: JsonObject): { attempt: Attempt; search: string } {
+  if (typeof search !== 'string' || typeof verifier !== 'string' || !state || !nonce)
+    throw badRequest('search, state, nonce and verifier must be texts')
+  const attempt = attemptOf(verifier)
+  if (state !== attempt.state || nonce !== attempt.nonce)
+    throw unauthorized('The sign-in has failed: state, nonce and verifier do not belong together')
+  return { attempt, search: search.replace(/^\??/, '?') }
+}

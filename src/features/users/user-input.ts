@@ -1,0 +1,92 @@
+// Checks the bodies of requests about users, with the error bodies of other entities.
+
+import type { Input } from '../../admin/kong3/entity-writer.ts'
+import { refuse, requireValid } from '../../admin/kong3/refusal.ts'
+import type { Json, JsonObject } from '../../base/json.ts'
+import { splitList } from '../../base/list.ts'
+import { hashToken } from '../../model/entities/users.ts'
+import { schemaViolation } from '../../model/errors.ts'
+import { Fault, RecordFaults } from '../../model/fault.ts'
+import { flag, integer, required, set, text } from '../../model/fields.ts'
+import type { GatewayModel } from '../../model/model.ts'
+import type { Entity, Fields } from '../../model/schema.ts'
+import { isMeantAsReference } from '../../model/tables/reference-text.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
+import { type Role, roleNames, type User } from '../../reports/users.ts'
+import type { NewUser, UserChange } from './user-api.ts'
+
+const roles = set(text({ ...required, one_of: roleNames }), { ...required, default: [] })
+
+const changeable = {
+  enabled: flag(true),
+  comment: text({ len_max: 1000 }),
+  roles,
+  // For credentials 0 means no end. A script that computes 0 must not get a token that is valid for ever.
+  ttl: integer(1, 100_000_000),
+} satisfies Fields
+
+const creatable = {
+  name: text({ ...required, len_max: 255, format: checkName }),
+  user_token: text({ len_min: 32, len_max: 1000, format: checkToken }),
+  ...changeable,
+} satisfies Fields
+
+export async function parseNewUser(model: GatewayModel, given: Input): Promise<NewUser> {
+  const { user_token, ...user } = await parse(model, creatable, given)
+  return { ...user, ...(user_token !== null && { user_token }) } as unknown as NewUser
+}
+
+/** Members that cannot change may be sent back as they are. */
+export async function parseChange(
+  model: GatewayModel,
+  given: Input,
+  user: User,
+  tokenHash: string,
+): Promise<UserChange> {
+  const stays = (name: string, value: Json) =>
+    name === 'user_token' ? hashToken(String(value)) === tokenHash : value === user[name as keyof User]
+  const input: Record<string, Json> = {}
+  for (const [name, value] of Object.entries(given.input)) {
+    const isFixed = name === 'user_token' || (Object.hasOwn(user, name) && !Object.hasOwn(changeable, name))
+    if (!isFixed) input[name] = value
+    else if (!stays(name, value)) refuseMember(name, 'cannot change: add a second user, then delete this one')
+  }
+  const row = await parse(model, changeable, { ...given, input })
+  return Object.fromEntries(Object.entries(row).filter(([name]) => name in input))
+}
+
+/** Kong's Go client repeats the user of the path in `name_or_id`. */
+export async function parseRoles(model: GatewayModel, given: Input, user: User): Promise<readonly Role[]> {
+  const { name_or_id: key = user.id, ...input } = given.input
+  if (key !== user.name && String(key).toLowerCase() !== user.id)
+    refuseMember('name_or_id', 'must be the user in the path')
+  const fields = { roles: { ...roles, default: null, len_min: 1 } }
+  return (await parse(model, fields, { ...given, input })).roles as readonly Role[]
+}
+
+async function parse(model: GatewayModel, fields: Fields, { input, isForm }: Input): Promise<JsonObject> {
+  const entity: Entity = { name: 'rbac_users', fields, secrets: ['user_token'] }
+  // Kong takes several roles as one text with commas.
+  const split = typeof input.roles === 'string' ? { ...input, roles: splitList(input.roles) } : input
+  return requireValid(await model.prepare(entity, { input: split, isForm }), entity).row
+}
+
+/** A colon marks a sign-in, and a path takes a UUID for an id. */
+function checkName(name: string): Fault | undefined {
+  if (isUuid(name.toLowerCase())) return fault('cannot be a UUID')
+  if (/^[\p{L}\p{N}_][\p{L}\p{M}\p{N}._@+'-]*$/u.test(name)) return undefined
+  return fault("must begin with a letter or a digit, and have only letters, digits and ._@+'-")
+}
+
+function checkToken(token: string): Fault | undefined {
+  if (isMeantAsReference(token)) return fault('cannot be a vault reference: give the token itself')
+  return /^[\x21-\x7e]+$/.test(token) ? undefined : fault('must have only visible ASCII characters')
+}
+
+function refuseMember(name: string, text: string): never {
+  return refuse(schemaViolation(RecordFaults.of({ [name]: fault(text) })))
+}
+
+function fault(text: string): Fault {
+  return new Fault('plugin', text)
+}

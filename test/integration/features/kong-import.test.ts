@@ -1,0 +1,426 @@
+// The rows that an import takes from Kong's tables, and the conditions under which a start imports by itself.
+
+import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { Database } from '../../../src/datastore/postgres/database.ts'
+import { noteExpectation, readExpectations } from '../../../src/datastore/postgres/notes.ts'
+import { waitForNodes } from '../../../src/features/kong-import/confirmation.ts'
+import { importIfDue } from '../../../src/features/kong-import/kong-tables.ts'
+import { readKong, type Transfer, transferKong } from '../../../src/features/kong-import/transfer.ts'
+import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
+import { isSecret } from '../../../src/model/tables/secret-hash.ts'
+import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
+import { loadPlugins } from '../../../src/node/host/plugins.ts'
+import { foundCluster } from '../../../src/node/host/stored-configuration.ts'
+import type { Config } from '../../../src/settings/config.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { countImports, type KongVersion, kongDatabase } from '../../support/node/kong-database.ts'
+import { fillKong, insertKongRows, kongConfigs, kongId } from '../../support/node/kong-rows.ts'
+import { plainDatabase } from '../../support/unguarded.ts'
+
+const services = { clock: systemClock, random: systemRandom, logger: silentLogger }
+const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }
+const options = { plugins: kong08Plugins, config, services, report: () => {} }
+
+describe("the import of Kong's tables @slow", () => {
+  let releases: AsyncDisposableStack
+  beforeEach(() => {
+    releases = new AsyncDisposableStack()
+  })
+  afterEach(() => releases.disposeAsync())
+
+  async function filledKong(version: KongVersion = '3.9', consumers = 2): Promise<TestDatabase> {
+    const kong = releases.adopt(await kongDatabase(version), (made) => made.drop())
+    await fillKong(kong, version, 'http://127.0.0.1:9', consumers)
+    return kong
+  }
+
+  function connect(test: TestDatabase): Database {
+    const patient = { ...plainDatabase, ...test, connectTimeoutMs: 60_000, queryTimeoutMs: 60_000 }
+    return releases.adopt(new Database(patient, { ...services, needed: () => new Map() }), (made) =>
+      made.stop(),
+    )
+  }
+
+  async function gatewayFor(kong: TestDatabase) {
+    const test = releases.adopt(await testDatabase(), (made) => made.drop())
+    const database = connect(test)
+    const findings: string[] = []
+    const transfer: Transfer = {
+      ...options,
+      source: { options: { ...plainDatabase, ...kong, connectTimeoutMs: 60_000 } },
+      onFinding: ({ severity, text }) => findings.push(`${severity} ${text}`),
+    }
+    const rowOf = async (table: string, name = table) =>
+      (await test.query(`select to_jsonb(t) from gateway_${table} t where id = $1`, [kongId(name)]))[0]
+        ?.to_jsonb
+    return { test, database, findings, transfer, rowOf, run: () => transferKong(database, transfer) }
+  }
+
+  /** Returns the shipped plugins, and one in Lua with the name `own`. */
+  async function withLuaPlugin(fields: string, access = '') {
+    const folder = join(releases.use(await mkdtempDisposable(join(tmpdir(), 'troop-'))).path, 'own')
+    await mkdir(folder)
+    await writeFile(
+      join(folder, 'schema.lua'),
+      `return { name = "own", fields = { { config = { type = "record", fields = { ${fields} } } } } }`,
+    )
+    await writeFile(
+      join(folder, 'handler.lua'),
+      `return { PRIORITY = 1, VERSION = "1", access = function() ${access} end }`,
+    )
+    return loadPlugins([folder], undefined)
+  }
+
+  for (const version of ['3.4', '3.9'] as const) {
+    it(`takes each entity and plugin of ${version} with its id, times and hashes, and no expired row`, async () => {
+      const { run, rowOf, findings } = await gatewayFor(await filledKong(version))
+      const { counts } = (await run().catch((error) => expect.fail([error, ...findings].join('\n')))).value
+      const plugins = Object.keys(kongConfigs[version]).length
+      expect(Object.fromEntries(counts)).to.include({
+        vaults: 1,
+        plugins,
+        keyauth_credentials: 2,
+        oauth2_tokens: 2,
+      })
+      expect(counts.size).to.equal(20)
+      expect(await rowOf('consumers')).to.deep.include({
+        username: 'Zoë',
+        tags: ['a', 'b'],
+        created_at: 1_577_934_245,
+        updated_at: 1_609_459_200,
+      })
+      expect((await rowOf('plugins', 'rate-limiting')).config.redis).to.include({ port: 6380 })
+      expect((await rowOf('plugins', 'oauth2')).config).to.include({ provision_key: 'provision' })
+      expect(await rowOf('oauth2_tokens', 'user-0')).to.include({ expires_at: Date.UTC(2100, 0) })
+      expect(await isSecret('app-secret', (await rowOf('oauth2_credentials')).client_secret)).to.equal(true)
+      expect(findings.join()).to.include('warn sessions: not imported')
+      expect(await run().catch(({ code }) => code)).to.equal('gateway-not-empty')
+    })
+  }
+
+  it('takes the standby targets of Kong 3.12', async () => {
+    const kong = await filledKong()
+    await kong.query('alter table targets add failover boolean default true')
+    const { run, rowOf } = await gatewayFor(kong)
+    await run()
+    expect(await rowOf('targets')).to.include({ failover: true })
+  })
+
+  it('imports any declared entity in several batches, ignores the tables of other programs, and names silent nodes', async () => {
+    const kong = await filledKong()
+    await kong.query(`create table konga_users as select 1 as id;
+      create table mtls_auth_credentials as select gen_random_uuid() as id,
+        '${kongId('consumers')}'::uuid as consumer_id, 'name-' || n as subject_name from generate_series(1, 1001) n`)
+    const { run, test, database } = await gatewayFor(kong)
+    await test.query(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
+      select unnest('{silent,awake}'::text[]), '127.0.0.1:9', 'alive', 3600, '99.0.0'`)
+    const committed = await run()
+    expect(await test.query('select from gateway_mtls_auth_credentials')).to.have.length(1001)
+    await test.query(`update nodes set applied = ${committed.stamp.position} where name = 'awake'`)
+    expect(await waitForNodes(database, committed, systemClock, 0)).to.deep.equal(['silent'])
+  })
+
+  it('takes the consumer groups of Kong Enterprise, but none of its developers', async () => {
+    const kong = await filledKong()
+    const [consumer, consumer_group] = ['consumers', 'gold'].map((name) => kongId(name))
+    await kong.query(`alter table consumers add username_lower text default 'name', add type int default 0;
+      create table rbac_roles as select id as ws_id, 'admin' as name from workspaces;
+      create table consumer_groups as select '${consumer_group}'::uuid as id, 'gold' as name, now() as updated_at;
+      create table consumer_group_consumers as select now() as created_at, now() as updated_at, 'key' as cache_key,
+        id as consumer_group_id, '${consumer}'::uuid as consumer_id from consumer_groups;
+      alter table plugins add consumer_group_id uuid;
+      update plugins set consumer_id = null, consumer_group_id = '${consumer_group}' where name = 'rate-limiting';
+      update consumers set type = 1 where id = '${consumer}'`)
+    const { run, rowOf, findings, test } = await gatewayFor(kong)
+    await run().catch(String)
+    expect(findings.filter((text) => text.startsWith('error'))).to.deep.equal([
+      `error consumers ${consumer} (Zoë): type: unknown field`,
+    ])
+
+    await kong.query('update consumers set type = 0')
+    await run()
+    expect(await rowOf('plugins', 'rate-limiting')).to.include({ consumer_group })
+    const members = await test.query('select consumer, consumer_group from gateway_consumer_group_consumers')
+    expect(members).to.deep.equal([{ consumer, consumer_group }])
+  })
+
+  it('warns in a dry run of the problems that requests would meet, and shows no secret', async () => {
+    const kong = await filledKong()
+    const plugins = await withLuaPlugin('', 'require("resty.openidc").authenticate()')
+    const { transfer, findings } = await gatewayFor(kong)
+    await readKong({ ...transfer, plugins })
+    const usual = findings.splice(0)
+    await kong.query(`update plugins set name = 'own' where name = 'cors';
+      update plugins set config = '{"secret": "$HIDDEN"}' where name = 'session';
+      update services set protocol = 'https';
+      insert into services (id, host, protocol, tls_verify) values (gen_random_uuid(), 'pool', 'https', true);
+      update jwt_secrets set secret = '\${HIDDEN}';
+      update hmacauth_credentials set secret = '{vault://own/absent}'`)
+    expect(await readKong({ ...transfer, plugins })).to.include({ errors: 0, warnings: usual.length + 5 })
+    expect(findings.splice(0).join('\n'))
+      .to.match(/\(own\).*handler.lua:1: Troop lacks the module resty.openidc/)
+      .and.include('services (shop): tls_verify is not set')
+      .and.match(/jwt_secrets .*secret: it is a placeholder/)
+      .and.include('(session): config.secret: this looks like a placeholder')
+      .and.match(/OWN_ABSENT.*will be refused/)
+      .and.not.include('HIDDEN')
+
+    await kong.query(`update plugins set enabled = false where name = 'own'`)
+    await readKong({ ...transfer, plugins, config: { ...config, 'proxy.upstream_verify': false } })
+    expect(findings.join()).not.to.match(/tls_verify|openidc/)
+  })
+
+  it('drops the fields that the schema of a Lua plugin no longer has, and names them', async () => {
+    const kong = await filledKong()
+    const plugins = await withLuaPlugin(`{ rules = { type = "array",
+      elements = { type = "record", fields = { { path = { type = "string" } } } } } }`)
+    const config = { old: 'HIDDEN', rules: [{ path: '/a', verb: 'GET' }] }
+    await insertKongRows(kong, 'plugins', { id: kongId('own'), name: 'own', config })
+    const { database, transfer, findings, rowOf } = await gatewayFor(kong)
+    await transferKong(database, { ...transfer, plugins })
+    expect((await rowOf('plugins', 'own')).config).to.deep.equal({ rules: [{ path: '/a' }] })
+    expect(findings.join('\n'))
+      .to.include('(own): config.old: not imported')
+      .and.match(/config.rules.*verb: not imported/)
+      .and.not.include('HIDDEN')
+  })
+
+  it("names the workspace's former id if a plugin sends it", async () => {
+    const kong = await filledKong()
+    const [former] = await kong.query('select id from workspaces')
+    const { transfer, findings } = await gatewayFor(kong)
+    await readKong(transfer)
+    expect(findings.splice(0).join()).to.include(`warn workspaces: the id changes from ${former?.id}`)
+    await kong.query(`update plugins set enabled = false where name <> 'cors'`)
+    await readKong(transfer)
+    expect(findings.join()).not.to.include('workspaces')
+  })
+
+  it('reads a time without a zone as UTC', async () => {
+    releases.adopt(process.env.TZ, (zone) => {
+      if (zone === undefined) delete process.env.TZ
+      else process.env.TZ = zone
+    })
+    process.env.TZ = 'Asia/Tokyo'
+    const kong = await filledKong()
+    await kong.query(`alter table consumers alter created_at type timestamp using '2020-01-01'`)
+    const { run, rowOf } = await gatewayFor(kong)
+    await run()
+    expect(await rowOf('consumers')).to.include({ created_at: Date.UTC(2020, 0) / 1000 })
+  })
+
+  it('warns in a dry run of entities that cannot work', async () => {
+    const kong = await filledKong()
+    await kong.query(`update services set protocol = 'http', host = 'shop.test', port = 443;
+      insert into routes (id, name, protocols, destinations)
+        values (gen_random_uuid(), 'db', '{tcp}', array['{"port": 9000}'::jsonb])`)
+    const { transfer, findings } = await gatewayFor(kong)
+    expect(await readKong(transfer), findings.join()).to.include({ errors: 0 })
+    expect(findings.join('\n'))
+      .to.match(/\(shop\): port: .*set the protocol to https/)
+      .and.match(/\(db\): protocols: .*add "0.0.0.0:9000" to stream_listen/)
+  })
+
+  it('warns of expired certificates, and of the tables of Kong Enterprise that stay behind', async () => {
+    const kong = await filledKong()
+    const tables = ['keyring_meta', 'event_hooks', 'rl_counters']
+    for (const table of tables)
+      await kong.query(`create table ${table} as select id as ws_id from workspaces`)
+    const { transfer, findings } = await gatewayFor(kong)
+    const clock = new ManualClock()
+    clock.advance(Date.UTC(9000, 0))
+    expect(await readKong({ ...transfer, services: { ...services, clock } })).to.include({ errors: 0 })
+    for (const table of tables) expect(findings.join()).to.include(`warn ${table}: not imported`)
+    expect(findings.filter((text) => /^warn certificates .*expired/.test(text))).to.have.length(1)
+    expect(findings.join('\n')).to.match(/^warn ca_certificates .*it has expired/m)
+  })
+
+  it("names the values that Kong's keyring has encrypted, and takes none as a caller's secret", async () => {
+    const kong = await filledKong()
+    await kong.query(`update jwt_secrets set secret = '$ke$1$-id-00-00';
+      update plugins set config = config || '{"key": "$ke$1$-id-00-00"}' where name = 'loggly'`)
+    const { transfer, findings } = await gatewayFor(kong)
+    await readKong(transfer)
+    expect(findings.join('\n'))
+      .to.match(/^error jwt_secrets .* secret: Kong's keyring/m)
+      .and.match(/^warn plugins .* config.key: Kong's keyring/m)
+      .and.not.include('$ke$')
+  })
+
+  it('reads the leftovers of older versions as Kong does, also before the migrations are finished', async () => {
+    const kong = await filledKong()
+    await kong.query(`update schema_meta set executed = '{015_270_to_280}', pending = '{016_280_to_300}';
+      update consumers set custom_id = '';
+      update plugins set config = '{"anonymous": "", "key_names": []}' where name = 'key-auth';
+      update plugins set config = config || '{"functions": {}}' where name = 'pre-function';
+      update plugins set config = config || '{"functions": ["return"]}' where name = 'post-function';
+      update jwt_secrets set secret = ''`)
+    const { run, rowOf, findings } = await gatewayFor(kong)
+    expect(await run().catch(String)).to.include('2 errors are in the way')
+    expect(findings.join()).to.include('(post-function): config.functions').and.include('secret: length')
+
+    await kong.query(`delete from jwt_secrets;
+      update plugins set config = config || '{"functions": []}' where name = 'post-function'`)
+    await run()
+    expect((await rowOf('plugins', 'key-auth')).config).to.deep.include({ anonymous: null, key_names: [] })
+    expect(await rowOf('consumers')).to.include({ custom_id: null })
+  })
+
+  it('imports nothing if something is in the way, and names all of it without secrets', async () => {
+    const kong = await filledKong()
+    const { run, rowOf, findings } = await gatewayFor(kong)
+    await kong.query(`update keyauth_credentials set key = 'twice'`)
+    expect(await run().catch(String))
+      .to.include('has the same key')
+      .and.not.include('twice')
+
+    await insertKongRows(kong, 'plugins', { id: kongId('own'), name: 'own-auth', config: {} })
+    for (const table of ['filter_chains', 'workspaces'])
+      await insertKongRows(kong, table, { id: kongId('a') })
+    await kong.query(`alter table plugins add ordering jsonb; update plugins set ordering = '{"after": {"access": ["cors"]}}' where name = 'acl';
+      update oauth2_credentials set client_secret = '$2b$12$bcrypt'`)
+    expect(await run().catch(String)).to.include('5 errors are in the way')
+    expect(findings.filter((text) => text.startsWith('error'))).to.have.members([
+      'error workspaces: Kong has 2, and Troop cannot keep them apart',
+      'error filter_chains: the table has rows, and this gateway has no such entity',
+      `error plugins ${kongId('own')} (own-auth): this gateway does not have the plugin`,
+      `error plugins ${kongId('acl')} (acl): ordering: unknown field`,
+      `error oauth2_credentials ${kongId('oauth2_credentials')} (app): client_secret: Troop cannot verify this hash`,
+    ])
+    expect(await rowOf('services')).to.equal(undefined)
+  })
+
+  it('imports at a start after a bootstrap and a refusal, unless one of its conditions fails', async () => {
+    const kong = await filledKong()
+    const database = connect(kong)
+    await migrateDatastore(database, kong08Plugins, services, () => {})
+    const lines: string[] = []
+    const start = async (settings: Partial<Config> = {}, node = database) => {
+      await importIfDue(node, { kong_env: true, kong_import: true, apply: [], ...settings } as Config, {
+        ...options,
+        report: (line) => lines.push(line),
+      })
+      return countImports(kong)
+    }
+    for (const settings of [{ kong_env: false }, { kong_import: false }, { apply: ['kong.yml'] }])
+      expect(await start(settings), JSON.stringify(settings)).to.equal(0)
+
+    const withCopy = connect(kong)
+    withCopy.gate.attach({
+      heldCluster: async () => 'former',
+      onMended: () => {},
+      onKeyMissing: async () => {},
+    })
+    expect(await start({}, withCopy).catch(({ condition }) => condition)).to.equal('other-cluster')
+    await agreeToDatastore(database)
+    expect(await start({}, withCopy), 'agreed to be empty').to.equal(0)
+    await kong.query('drop sequence troop_beside_public.troop_may_be_empty')
+
+    await foundCluster(database, services)
+    await noteExpectation(database.primary, 'other-cluster')
+    expect(await start(), 'other nodes hold a newer configuration').to.equal(0)
+    await kong.query(
+      `delete from troop_beside_public.datastore_notes; update schema_meta set executed = '{015_270_to_280}'`,
+    )
+    expect(await start(), 'Kong 2.8').to.equal(0)
+    expect(await readExpectations(database.primary)).to.deep.equal(['import-refused'])
+
+    await kong.query(
+      `update schema_meta set executed = '{016_280_to_300}'; update plugins set name = 'own' where name = 'cors'`,
+    )
+    expect(await start(), 'a plugin is missing').to.equal(0)
+    expect(lines.at(-1)).to.include('(own): this gateway does not have the plugin')
+    await kong.query(`delete from plugins where name = 'own'`)
+    expect([await start(), await start()]).to.deep.equal([1, 1])
+  })
+
+  async function besideKong() {
+    const kong = await filledKong()
+    const database = connect(kong)
+    await migrateDatastore(database, kong08Plugins, services, () => {})
+    const own = (text: string) =>
+      kong.query(`set search_path = troop_beside_public; ${text}; reset search_path`)
+    // New tables would hold each start back.
+    await own(`update migrations_core_gateway set timestamp = '2020-01-01'`)
+    /** Returns the number of imports so far, and the warning. */
+    const start = async (settings: Partial<Config> = {}) => {
+      const config = { kong_env: true, kong_import: true, apply: [], ...settings } as Config
+      const warning = await importIfDue(database, config, options)
+      return `${await countImports(kong)} ${warning ?? 'silent'}`
+    }
+    return { kong, database, own, start }
+  }
+
+  const replaceKey = `update keyauth_credentials set key = key || '+' where key like 'key-0%'`
+
+  it('imports a changed Kong again only if that loses nothing, and else warns', async () => {
+    const { kong, own, start } = await besideKong()
+    expect([await start(), await start()]).to.deep.equal(['1 silent', '1 silent'])
+    await kong.query(replaceKey)
+    const warned = /^1 Kong's tables have changed.*--replace/
+    expect(await start({ kong_import: false })).to.equal('1 silent')
+    expect(await start({ apply: ['kong.yml'] })).to.match(warned)
+
+    await own(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
+      values ('other', '127.0.0.1:9', 'alive', 3600, '99.0.0')`)
+    expect(await start(), 'a node runs').to.match(warned)
+    await own(`update nodes set status = 'left'; update gateway_acls set "group" = 'own'`)
+    expect(await start(), 'the gateway has changed').to.match(warned)
+    await own(`update gateway_acls set "group" = 'staff'`)
+    await kong.query(`update plugins set name = 'own' where name = 'cors'`)
+    expect(await start(), 'a row is refused').to.match(warned)
+    await kong.query(`delete from plugins where name = 'own'`)
+    expect(await Promise.all([start(), start()])).to.deep.equal(['2 silent', '2 silent'])
+
+    await kong.query('drop table plugins cascade')
+    expect(await start(), 'Kong is dropped in part').to.match(/^2 Kong's tables have changed/)
+    await kong.query('truncate workspaces, ca_certificates cascade')
+    expect(await start(), 'Kong is emptied').to.equal('2 silent')
+  })
+
+  it('warns of each kind of change without a record, and never imports again', async () => {
+    const { kong, database, own, start } = await besideKong()
+    const source = { options: database.options }
+    const changes = [
+      replaceKey,
+      'delete from acls',
+      `insert into consumers (id, username) values (gen_random_uuid(), 'new')`,
+    ]
+    for (const [index, change] of changes.entries()) {
+      await transferKong(database, { ...options, source, onFinding: () => {}, replaces: 'all' })
+      await own(
+        `delete from datastore_notes; delete from gateway_jwt_secrets; update gateway_services set retries = 1`,
+      )
+      expect(await start(), 'only the gateway has changed').to.equal(`${index + 1} silent`)
+      await own('delete from datastore_notes')
+      await kong.query(change)
+      for (const outcome of [await start(), await start()])
+        expect(outcome, change).to.include(`${index + 1} Kong's tables have changed`)
+    }
+  })
+
+  it('leaves alone a gateway that was emptied on purpose, or filled from another database', async () => {
+    const { database, own, start } = await besideKong()
+    await own(`insert into consumers (username) values ('ann')`)
+    await own('delete from consumers')
+    expect(await start()).to.equal('0 silent')
+    const source = { options: { ...plainDatabase, ...(await filledKong('3.9', 3)) } }
+    await transferKong(database, { ...options, source, onFinding: () => {} })
+    expect(await start()).to.equal('1 silent')
+  })
+
+  it('goes on warning of a refusal after a script has added a route', async () => {
+    const { kong, own, start } = await besideKong()
+    await kong.query(`update plugins set name = 'own' where name = 'cors'`)
+    await start()
+    await own(`insert into apis (name, request_path, upstream_url) values ('a', '/a', 'http://127.0.0.1')`)
+    expect(await start()).to.match(/^0 the import from Kong was refused.*--replace/)
+  })
+})

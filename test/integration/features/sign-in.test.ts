@@ -1,0 +1,279 @@
+// /auth with a scripted issuer. test/clients/keycloak has the proofs with the page, real nodes and Keycloak.
+import { Agent } from 'node:http'
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { SignInIssuer } from '../../../src/features/users/sign-in-issuer.ts'
+import type { UserRow } from '../../../src/model/entities/users.ts'
+import { usersTable } from '../../../src/model/stored.ts'
+import type { SignInConf } from '../../../src/settings/sign-in-conf.ts'
+import { MemoryStore } from '../../../src/testing/memory-store.ts'
+import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
+import { type GatewayAdmin, startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { ScriptedIssuer, signingKey } from '../../support/plugins/scripted-issuer.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
+
+const ann = { email: 'ann@example.com', email_verified: true, groups: ['default:admin'] }
+const emergencyToken = 'a-token-for-emergencies'
+
+describe('/auth', () => {
+  let issuer: ScriptedIssuer
+  let signInIssuer: SignInIssuer
+  let admin: GatewayAdmin
+  let store: MemoryStore
+  let clock: ManualClock
+  let conf: SignInConf
+  let authorities: string | undefined
+
+  beforeEach(async () => {
+    clock = new ManualClock()
+    store = new MemoryStore()
+    issuer = await new ScriptedIssuer().start()
+    authorities = undefined
+    const { logger } = standaloneAdminOptions
+    signInIssuer = new SignInIssuer({ clock, logger, network: () => ({ authorities }) })
+    conf = {
+      issuer: issuer.url,
+      clientId: 'gateway',
+      clientSecret: 'secret',
+      redirectUri: 'https://admin.example.com',
+      scopes: ['email'],
+      adminClaim: 'email',
+      groupsClaim: ['groups'],
+      roles: [],
+    }
+    admin = await start(conf)
+  })
+  afterEach(async () => {
+    await admin.stop()
+    signInIssuer.stop()
+    await issuer.stop()
+  })
+
+  const start = (given: SignInConf | undefined) =>
+    startGatewayAdmin({
+      store,
+      clock,
+      plugins: [],
+      tokens: [emergencyToken],
+      users: {
+        find: (token_hash) => store.read(usersTable, { token_hash }) as Promise<UserRow | null>,
+        watch: () => ({ end() {} }),
+      },
+      signIn: given && signInIssuer.optionsOf(given),
+    })
+
+  async function reload(given: SignInConf | undefined): Promise<void> {
+    await admin.stop()
+    admin = await start(given)
+  }
+
+  async function send(line: string, body?: JsonObject, headers: Record<string, string> = {}) {
+    const [method = '', path = ''] = line.split(' ')
+    const { host, port } = new URL(admin.origin)
+    const all = Object.entries({ host, 'content-type': 'application/json', ...headers }).flat()
+    const response = await ask(Number(port), path, { method, headers: all, body: JSON.stringify(body ?? {}) })
+    return { ...response, json: JSON.parse(response.body || '{}') }
+  }
+
+  const sendAs = (token: string, line: string) => send(line, undefined, { 'kong-admin-token': token })
+  const rows = () => store.listById(usersTable, { after: null, size: 100 })
+
+  /** Returns the body with which the page finishes a sign-in. */
+  async function approved(claims: JsonObject = ann, key = issuer.keys[0]) {
+    const { url, ...attempt } = (await send('GET /auth')).json
+    return { ...attempt, search: issuer.approve(url, claims, key).slice(1) }
+  }
+
+  const signIn = async (claims?: JsonObject) => send('POST /auth', await approved(claims))
+
+  it('begins with fresh secrets, puts no verifier into the URL, and stores nothing', async () => {
+    const { json, headers } = await send('GET /auth')
+    expect(Object.fromEntries(new URL(json.url).searchParams)).to.include({
+      redirect_uri: 'https://admin.example.com',
+      scope: 'openid email',
+      state: json.state,
+      nonce: json.nonce,
+      code_challenge_method: 'S256',
+    })
+    expect(json.url).not.to.include(json.verifier)
+    expect((await send('GET /auth')).json.verifier).not.to.equal(json.verifier)
+    expect(headers['cache-control']).to.equal('no-store')
+    expect(await rows()).to.deep.equal([])
+  })
+
+  it('ends in a user with the roles of the groups, whose token works for an hour', async () => {
+    const { status, json, headers } = await signIn()
+    expect([status, headers['x-troop-applied'], headers['cache-control']]).to.deep.equal([
+      201,
+      '1/1',
+      'no-store',
+    ])
+    expect(json).to.deep.include({
+      name: 'oidc:ann@example.com',
+      roles: ['admin'],
+      issuer: issuer.url,
+      subject: 'ann',
+      ttl: 3600,
+    })
+    clock.advance(3_599_000)
+    expect((await sendAs(json.user_token, 'GET /services')).status).to.equal(200)
+    expect((await sendAs(json.user_token, 'GET /rbac/users')).status).to.equal(403)
+    clock.advance(1000)
+    expect((await sendAs(json.user_token, 'GET /services')).status).to.equal(401)
+  })
+
+  it('takes claims from the user info, and does without if the issuer refuses it', async () => {
+    issuer.answers.userinfo = [200, { sub: 'ann', ...ann }]
+    expect((await signIn({})).status).to.equal(201)
+    issuer.answers.userinfo = [401, {}]
+    expect((await signIn()).status).to.equal(201)
+  })
+
+  it('takes the flag of the user info only for the address that it has there', async () => {
+    const { email_verified: _, ...unflagged } = ann
+    issuer.answers.userinfo = [200, { sub: 'ann', ...ann }]
+    expect((await signIn(unflagged)).status).to.equal(201)
+    expect((await signIn({ ...unflagged, email: 'boss@example.com' })).status).to.equal(403)
+  })
+
+  it("says that the issuer refuses the client's secret, also behind a challenge", async () => {
+    const own = await approved()
+    issuer.intercept = (_request, response) => {
+      response.writeHead(401, {
+        'www-authenticate': 'Basic realm="company"',
+        'content-type': 'application/json',
+      })
+      response.end('{"error":"invalid_client"}')
+      return true
+    }
+    expect((await send('POST /auth', own)).json.message).to.include('invalid_client')
+  })
+
+  it('says what to do about an ID token that is signed with a shared secret', async () => {
+    const { url, ...attempt } = (await send('GET /auth')).json
+    const document = (await (
+      await fetch(`${issuer.url}/.well-known/openid-configuration`)
+    ).json()) as JsonObject
+    issuer.answers['openid-configuration'] = [
+      200,
+      { ...document, id_token_signing_alg_values_supported: ['HS256'] },
+    ]
+    signInIssuer.stop()
+    issuer.granted = { id_token: issuer.sign({ ...ann, nonce: attempt.nonce }, undefined, { alg: 'HS256' }) }
+    const { status, json } = await send('POST /auth', { ...attempt, search: issuer.approve(url).slice(1) })
+    expect(status).to.equal(401)
+    expect(json.message).to.include('have the issuer use RS256')
+  })
+
+  it('signs out one tab alone, and no other kind of token', async () => {
+    const [one, other] = [(await signIn()).json.user_token, (await signIn()).json.user_token]
+    expect((await send('DELETE /auth')).status).to.equal(401)
+    expect((await sendAs(one, 'DELETE /auth')).status).to.equal(204)
+    expect((await sendAs(one, 'GET /userinfo')).status).to.equal(401)
+    expect((await sendAs(other, 'GET /userinfo')).status).to.equal(200)
+    const job = await send('POST /rbac/users', { name: 'job' }, { 'kong-admin-token': emergencyToken })
+    for (const token of [emergencyToken, job.json.user_token])
+      expect((await sendAs(token, 'DELETE /auth')).status).to.equal(400)
+    expect(await rows()).to.have.length(2)
+  })
+
+  it('refuses an ID token of another nonce, client, issuer or key, and a person without a role', async () => {
+    for (const wrong of [{ nonce: 'other' }, { aud: 'other' }, { iss: 'https://other.example.com' }])
+      expect((await signIn({ ...ann, ...wrong })).status, JSON.stringify(wrong)).to.equal(401)
+    expect((await send('POST /auth', await approved(ann, signingKey('first')))).status).to.equal(401)
+    expect((await signIn({ ...ann, groups: ['staff'] })).status).to.equal(403)
+    expect(await rows()).to.deep.equal([])
+  })
+
+  it('takes a code once, and only with the secrets of its own attempt', async () => {
+    const [own, other] = [await approved(), await approved()]
+    for (const name of ['search', 'state', 'nonce', 'verifier'])
+      expect((await send('POST /auth', { ...own, [name]: other[name] })).status, name).to.equal(401)
+    expect(issuer.count('token')).to.equal(0)
+    expect((await send('POST /auth', own)).status).to.equal(201)
+    expect((await send('POST /auth', own)).json.message).to.include('invalid_grant')
+  })
+
+  it('refuses a body that is incomplete or large', async () => {
+    const own = await approved()
+    for (const name of Object.keys(own))
+      expect((await send('POST /auth', { ...own, [name]: null })).status, name).to.equal(400)
+    const large = JSON.stringify({ ...own, search: 'x'.repeat(17_000) })
+    const { host, port } = new URL(admin.origin)
+    for (const body of [large, [large]]) {
+      const headers = ['Host', host, 'Content-Type', 'application/json']
+      expect((await ask(Number(port), '/auth', { method: 'POST', headers, body })).status).to.equal(413)
+    }
+  })
+
+  it('checks Host and Origin before it calls the issuer', async () => {
+    for (const line of ['GET /auth', 'POST /auth'])
+      for (const headers of [{ host: 'other.example.com' }, { origin: 'https://other.example.com' }])
+        expect((await send(line, {}, headers)).status).to.equal(403)
+    expect(issuer.calls).to.deep.equal([])
+  })
+
+  it('redeems 16 codes at once, and more when those have ended @slow', async () => {
+    const own = await approved()
+    const held: { destroy(): void }[] = []
+    issuer.intercept = ({ socket }) => held.push(socket) > 0
+    const waiting = Array.from({ length: 16 }, () => send('POST /auth', own))
+    await until(() => held.length === 16)
+    expect((await send('POST /auth', own)).json.message).to.include('too many sign-ins')
+    issuer.intercept = undefined
+    for (const socket of held) socket.destroy()
+    for (const { status } of await Promise.all(waiting)) expect(status).to.equal(503)
+    expect((await send('POST /auth', own)).status).to.equal(201)
+  })
+
+  it('signs a person in while another address has 16 redemptions under way @slow', async () => {
+    const [own, other] = [await approved(), await approved()]
+    const held: { destroy(): void }[] = []
+    issuer.intercept = ({ socket }) => held.push(socket) > 0
+    const waiting = Array.from({ length: 16 }, () => send('POST /auth', other))
+    await until(() => held.length === 16)
+    issuer.intercept = undefined
+    const { host, port } = new URL(admin.origin)
+    const headers = ['Host', host, 'Content-Type', 'application/json']
+    const request = {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(own),
+      agent: new Agent({ localAddress: '127.0.0.2' }),
+    }
+    const { status } = await ask(Number(port), '/auth', request)
+    for (const socket of held) socket.destroy()
+    await Promise.all(waiting)
+    expect(status).to.equal(201)
+  })
+
+  it('answers 503 while the issuer is away, and recovers', async () => {
+    issuer.isAway = true
+    expect(await send('GET /auth')).to.include({ status: 503 })
+    issuer.isAway = false
+    clock.advance(2000)
+    expect((await signIn()).status).to.equal(201)
+  })
+
+  it("keeps the issuer's documents over a reload, unless the trusted authorities change", async () => {
+    await signIn()
+    await reload({ ...conf, clientSecret: 'rotated' })
+    await signIn()
+    expect(issuer.authorization).to.equal(`Basic ${btoa('gateway:rotated')}`)
+    expect([issuer.count('openid-configuration'), issuer.count('keys')]).to.deep.equal([1, 1])
+    authorities = 'other authorities'
+    await send('GET /auth')
+    expect(issuer.count('openid-configuration')).to.equal(2)
+  })
+
+  it('is announced by each 401, and is an unknown path without the setting', async () => {
+    const challenge = async () => (await send('GET /services')).headers['www-authenticate']
+    expect(await challenge()).to.equal('Bearer realm="troop", OpenID realm="troop"')
+    await reload(undefined)
+    expect(await challenge()).to.equal('Bearer realm="troop"')
+    expect((await send('GET /auth')).status).to.equal(401)
+    expect((await sendAs(emergencyToken, 'GET /auth')).status).to.equal(404)
+  })
+})

@@ -1,0 +1,39 @@
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import { Keyring } from '../../../src/base/keyring.ts'
+import { KeyringProblems } from '../../../src/features/keyring/keyring-problems.ts'
+import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
+import { testKey } from '../../support/node/keyring.ts'
+
+/** @param keys  the last one is active */
+function reasonsWith(...keys: string[]): string {
+  const keyring = new Keyring(keys)
+  keyring.assumeActive(keyring.ids.at(-1))
+  const { problems } = new KeyringProblems({
+    keyring,
+    log: standaloneAdminOptions.log,
+    read: async () => undefined,
+    isAway: () => false,
+    plugins: () => [],
+    onNewProblem: () => {},
+    clock: systemClock,
+  })
+  return problems.map(({ reason }) => reason).join()
+}
+
+describe('the problems of the keyring', () => {
+  it('name a first key that is not the active one, since a new datastore would take it', () => {
+    const [first, active] = [testKey('first'), testKey('active')]
+    expect(reasonsWith(first.text, active.text)).to.include(`a new datastore would take ${first.id}`)
+  })
+
+  it('name a key that a person has made up, and no random one', () => {
+    for (const key of [
+      Buffer.alloc(32).toString('base64'),
+      'CorrectHorseBatteryStapleProtectsOurGateway',
+      btoa('abcdefghijklmnopqrstuvwxyz-2026\n'),
+    ])
+      expect(reasonsWith(key), key).to.include('is not random').and.not.include(key)
+    for (let i = 0; i < 100; i++) expect(reasonsWith(testKey(`${i}`).text)).to.equal('')
+  })
+})

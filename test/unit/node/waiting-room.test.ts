@@ -1,0 +1,33 @@
+import { expect } from 'chai'
+import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
+import { WaitingRoom } from '../../../src/node/listeners/waiting-room.ts'
+import type { Config } from '../../../src/settings/config.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { parts } from '../../support/event-log/log.ts'
+
+describe('WaitingRoom of a start in the background', () => {
+  it('gives each wait ten seconds, however long the steps before it took', async () => {
+    const clock = new ManualClock()
+    const room = new WaitingRoom({
+      config: { admin_listen: [], admin_api_listen: [] } as unknown as Config,
+      pair: undefined,
+      foreground: false,
+      workers: () => expect.fail('no probe asks'),
+      onOpen: async () => {},
+      report: () => {},
+      services: { ...parts, clock },
+    })
+    const delay = { error: new DatastoreAway(undefined), obstacle: undefined, isCatchingUp: false }
+    const waitAfter = (ms: number) => {
+      clock.advance(ms)
+      return room.wait(delay).then(
+        () => 'waits',
+        () => 'gives up',
+      )
+    }
+    const first = [await waitAfter(60_000), await waitAfter(9999)]
+    room.endWait()
+    const second = [await waitAfter(60_000), await waitAfter(9999), await waitAfter(1)]
+    expect([...first, ...second]).to.deep.equal(['waits', 'waits', 'waits', 'waits', 'gives up'])
+  })
+})
