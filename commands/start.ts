@@ -6,7 +6,8 @@ import { configFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { startTimeoutMs, tellLauncher } from '../src/node/host/background-launch.ts'
 import { FilesRefused, PortTaken, type StartFaults } from '../src/node/host/errors.ts'
 import { NodeClient } from '../src/node/host/node-client.ts'
-import type { RunningNode as StartedNode } from '../src/node/node.ts'
+import type { RunningNode, RunningNode as StartedNode } from '../src/node/node.ts'
+import type { NodeOptions } from '../src/node/steps/host.ts'
 import type { LoadedConfig } from '../src/settings/config.ts'
 
 export class Start extends TroopCommand {
@@ -56,7 +57,6 @@ export class Start extends TroopCommand {
   }
 
   async #runInForeground({ config, path }: LoadedConfig): Promise<void> {
-    const { startNode } = await import('../src/node/node.ts')
     const report = (line: string) => this.printer.line('info', line)
     const node = await startNode({
       config,
@@ -73,7 +73,6 @@ export class Start extends TroopCommand {
   async #runLaunched(configPath: string | undefined): Promise<void> {
     try {
       const { config, path } = await this.loadConfiguration(configPath)
-      const { startNode } = await import('../src/node/node.ts')
       const report = (line: string) => void tellLauncher({ kind: 'progress', line })
       const node = await startNode({
         config,
@@ -109,4 +108,10 @@ function takeEnvironment(): NodeJS.ProcessEnv {
 async function ended(node: StartedNode): Promise<void> {
   await node.stopped
   if (node.isHeldUp) process.kill(process.pid, 'SIGKILL')
+}
+
+/** A start in the background runs no node itself, so the node's code is loaded only here. */
+async function startNode(options: NodeOptions): Promise<RunningNode> {
+  const node = await import('../src/node/node.ts')
+  return node.startNode(options, (await import('../src/features/features.ts')).features)
 }

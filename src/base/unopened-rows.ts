@@ -1,5 +1,5 @@
 // The stored rows in which this process has met a value that it could not open. Reads note them here, and
-// node/problems/damaged-rows.ts reports them until they are gone.
+// features/keyring/keyring-problems.ts reports them until they are gone.
 import type { Row } from './json.ts'
 
 /** A status shows no more problems than this. Others are noted when they are read after these have gone. */

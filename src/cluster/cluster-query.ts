@@ -75,7 +75,7 @@ const pollIntervalMs = 25
 
 export class ClusterQuery {
   /** Answer the requests of other nodes, by method. */
-  readonly handlers: ReadonlyMap<string, (params: unknown) => unknown>
+  readonly handlers: Map<string, (params: unknown) => unknown>
   readonly #deps: ClusterQueryDeps
 
   constructor(deps: ClusterQueryDeps) {

@@ -1,6 +1,8 @@
 // This node as part of the cluster: registers it, connects it to the others, and delivers its changes to
 // them. docs/internals/architecture.md explains the rules; delivery/heartbeat.ts, what the node does after
 // SIGSTOP and SIGCONT.
+
+import assert from 'node:assert/strict'
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -482,6 +484,14 @@ export class Cluster {
   /** Compares every node's cache with the datastore. Returns the results by node name. */
   verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
     return this.#query.verify(limitMs)
+  }
+
+  /** Adds to `ClusterOptions.answers`. Call it before `start`, or other nodes take this one for too old. */
+  addAnswers(answers: Answers): void {
+    for (const [method, answer] of Object.entries(answers)) {
+      assert(!this.#query.handlers.has(method), `two questions have the method ${method}`)
+      this.#query.handlers.set(method, answer)
+    }
   }
 
   /** Calls `ClusterOptions.answers[method]` on all nodes that count; see `ClusterQuery.ask`. */

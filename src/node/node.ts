@@ -8,15 +8,14 @@ import { openAdmin } from './steps/admin.ts'
 import { createAgent } from './steps/agent.ts'
 import { openControl } from './steps/control.ts'
 import { openDatastore } from './steps/datastore.ts'
-import { applyFiles } from './steps/files.ts'
+import type { FeatureList } from './steps/feature.ts'
+import { createFeatures } from './steps/features.ts'
 import { type NodeOptions, openHost } from './steps/host.ts'
-import { startJobs } from './steps/jobs.ts'
 import { joinCluster } from './steps/joining.ts'
-import { startMetrics } from './steps/metrics.ts'
 import { NodeLife } from './steps/node-life.ts'
 import { readListenerSetup } from './steps/node-setup.ts'
-import { watchProblems } from './steps/problems.ts'
 import { openProxy } from './steps/proxy.ts'
+import { statusSourcesOf } from './steps/readiness.ts'
 import { Reloader } from './steps/reloader.ts'
 import { shutDown } from './steps/shutdown.ts'
 import { openStatusListener } from './steps/status.ts'
@@ -39,9 +38,9 @@ export interface RunningNode {
  * Resolves once the node serves.
  * @throws the reason why it could not start, after releasing everything
  */
-export async function startNode(options: NodeOptions): Promise<RunningNode> {
+export async function startNode(options: NodeOptions, features: FeatureList): Promise<RunningNode> {
   const life = new NodeLife()
-  const node = await runSteps(options, life).catch(async (error) => {
+  const node = await runSteps(options, features, life).catch(async (error) => {
     await life.abandon()
     throw error
   })
@@ -61,7 +60,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   }
 }
 
-async function runSteps(options: NodeOptions, life: NodeLife) {
+async function runSteps(options: NodeOptions, features: FeatureList, life: NodeLife) {
   const step = <T>(work: Promise<T>) => life.unlessInterrupted(work)
   const host = await openHost(options, life)
   const setup = await readListenerSetup(options.config, host)
@@ -70,18 +69,15 @@ async function runSteps(options: NodeOptions, life: NodeLife) {
   const withAgent = await step(createAgent(withDatastore))
   // The workers receive the whole tables while the agent loads them.
   const withWorkers = await step(launchWorkers(withAgent))
-  const joined = await step(joinCluster(withWorkers))
-  const withFiles = await step(applyFiles(joined))
-  const withProblems = await step(watchProblems(withFiles))
-  const withProxy = await step(openProxy(withProblems))
-  const node = startMetrics(withProxy)
+  const node = createFeatures(withWorkers, features)
+  await step(joinCluster(node))
+  for (const part of node.features.parts) await step(Promise.resolve(part.start?.()))
+  await step(openProxy(node))
+  node.statusListener.serve(statusSourcesOf(node))
   const { database, links } = node.datastore
   if (links) await step((await import('./steps/carrier.ts')).openCarrier(node))
-  if (database) {
-    // A job can make another server call the proxy's ports.
-    startJobs(node, database)
-    await step(openAdmin(node, database))
-  }
+  for (const part of node.features.parts) part.onProxyOpen?.()
+  if (database) await step(openAdmin(node, database))
   // Commands reach a node that serves. Only a node that has to wait for Postgres has opened this port
   // earlier.
   await step(openControl(node))

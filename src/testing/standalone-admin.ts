@@ -1,7 +1,9 @@
 // Admin API options without a node: a cluster without other members and an empty log.
 
-import type { GatewayAdminOptions } from '../admin/kong3/admin.ts'
+import type { GatewayAdminOptions, RouteContext } from '../admin/kong3/admin.ts'
 import type { PluginRoute } from '../admin/kong3/routes/plugin-routes.ts'
+import { reserved } from '../admin/kong3/routes/plugin-routes.ts'
+import type { AdminOperation } from '../admin/server/admin-operation.ts'
 import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
@@ -9,7 +11,14 @@ import { silentLogger } from '../base/logs/logger.ts'
 import { packageVersion } from '../base/os/version.ts'
 import { systemRandom } from '../base/random.ts'
 import { SharedCache, sharedCacheBuffer } from '../base/threads/shared-cache.ts'
+import type { ActivitySource } from '../features/activity/routes.ts'
+import { activityRoutes } from '../features/activity/routes.ts'
+import { clusteringRoutes } from '../features/data-planes/routes.ts'
+import { explainRoute } from '../features/explain/routes.ts'
 import { PluginHosts, pluginAnswers } from '../features/plugins/plugin-hosts.ts'
+import { refusalsRoute } from '../features/requests/routes.ts'
+import type { TargetHealthSource } from '../features/target-health/routes.ts'
+import { upstreamHealthRoutes } from '../features/target-health/routes.ts'
 import type { Kong08AdminOptions } from '../kong08/admin/admin.ts'
 import { uncheckedAbilities } from '../model/row-needs.ts'
 import type { AdminHost } from '../plugins/api/admin.ts'
@@ -34,9 +43,8 @@ export const emptyCluster: Kong08AdminOptions['cluster'] = {
 
 const noRows = async () => ({ data: [], unanswered: [] })
 
-const noActivity: Kong08AdminOptions['activity'] = {
+export const noActivity: ActivitySource = {
   members: async () => ({ data: [], total: 0, node: 'gw-1', head: 0 }),
-  nodeNames: () => ['gw-1'],
   watchMembers: () => ({ end() {} }),
   searchedColumns: [],
   changes: async () => ({ ...(await noRows()), before: null }),
@@ -48,10 +56,31 @@ const noActivity: Kong08AdminOptions['activity'] = {
   }),
   routeTraffic: noRows,
   responses: async () => ({ ...(await noRows()), since: 0 }),
-  refusals: noRows,
   problems: noRows,
   upstreams: noRows,
   targets: async () => ({ ...(await noRows()), nodes: 1 }),
+}
+
+const noTargets: TargetHealthSource = {
+  health: () => undefined,
+  mark: async () => ({ applied: 1, of: 1, lagging: [] }),
+}
+
+function reportRoutes({ store, redaction }: Pick<RouteContext, 'store' | 'redaction'>): AdminOperation[] {
+  return [
+    ...activityRoutes(noActivity, redaction),
+    refusalsRoute({ store, nodeNames: () => ['gw-1'] }, noRows),
+  ]
+}
+
+/** Returns the routes of features that can answer without a node. */
+function featureRoutes(admin: RouteContext): AdminOperation[] {
+  const routes = [
+    ...reportRoutes(admin),
+    ...upstreamHealthRoutes({ ...admin, targetHealth: noTargets }),
+    explainRoute(() => Promise.reject(new Error('there is no worker'))),
+  ]
+  return [...reserved(routes), ...clusteringRoutes(undefined)]
 }
 
 /** Returns the Admin routes of the shipped plugins and of `plugins`, which ask a cluster of one node. */
@@ -60,10 +89,9 @@ export function standalonePluginRoutes(
   services: Partial<Pick<AdminHost, 'writer' | 'logger' | 'clock'>> = {},
 ): readonly PluginRoute[] {
   const name = 'gw-1'
-  const answers = pluginAnswers(() => hosts)
   const replyTo = async (method: string, params: unknown) => {
     try {
-      return { value: await answers[method]?.(params) }
+      return { value: await pluginAnswers(hosts)[method]?.(params) }
     } catch (error) {
       return { error: describeError(error) }
     }
@@ -81,7 +109,7 @@ export function standalonePluginRoutes(
 }
 
 export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams'> &
-  Pick<GatewayAdminOptions, 'explain' | 'targetHealth' | 'pluginRoutes' | 'rowSearch'> = {
+  Pick<GatewayAdminOptions, 'featureRoutes' | 'pluginRoutes' | 'rowSearch'> = {
   log: emptyLog,
   plugins: [],
   abilities: uncheckedAbilities,
@@ -90,8 +118,8 @@ export const standaloneAdminOptions: Omit<Kong08AdminOptions, 'store' | 'streams
   cluster: emptyCluster,
   activity: noActivity,
   rowSearch: { search: async () => ({ rows: [], total: 0 }), countTags: async () => [] },
-  explain: () => Promise.reject(new Error('there is no worker')),
-  targetHealth: { health: () => undefined, mark: async () => ({ applied: 1, of: 1, lagging: [] }) },
+  featureRoutes,
+  kong08FeatureRoutes: reportRoutes,
   pluginRoutes: standalonePluginRoutes([]),
   cache: { read: () => undefined, apis: () => undefined, drop() {}, purge() {} },
   status: () => ({

@@ -3,15 +3,6 @@
 
 import type Koa from 'koa'
 import { packageFile } from '../../base/package-file.ts'
-import { activityRoutes } from '../../features/activity/routes.ts'
-import { clusteringRoutes, type DataPlaneSource } from '../../features/data-planes/routes.ts'
-import { type EndRequests, endRequestsRoute } from '../../features/end-requests/routes.ts'
-import { type Explain, explainRoute } from '../../features/explain/routes.ts'
-import { type KeyringControl, keyringRoutes } from '../../features/keyring/routes.ts'
-import { type OpenTail, requestsRoute } from '../../features/requests/routes.ts'
-import { type TargetHealthSource, upstreamHealthRoutes } from '../../features/target-health/routes.ts'
-import { type SignInOptions, signInRoutes } from '../../features/users/sign-in-routes.ts'
-import { userInfoRoute, userRoutes } from '../../features/users/user-routes.ts'
 import { GatewayModel, type ModelOptions } from '../../model/model.ts'
 import type { ServiceOptions } from '../declarative/configuration-service.ts'
 import type { ChangeLog } from '../history/change-log.ts'
@@ -64,21 +55,14 @@ export interface GatewayAdminOptions
   readonly changeLog?: ChangeLog
   readonly cache: NodeCache
   readonly cluster: ClusterView
-  /** Undefined unless this node is a control plane. */
-  readonly dataPlanes?: DataPlaneSource | undefined
-  readonly explain: Explain
-  /** Undefined without workers: the route is absent then. */
-  readonly endRequests?: EndRequests
-  /** Undefined without workers, like `endRequests`. */
-  readonly openTail?: OpenTail
-  /** Undefined if people cannot sign in. It has no effect without `users`. */
-  readonly signIn?: SignInOptions | undefined
-  /** Undefined without Postgres: its routes are absent then. */
-  readonly keyring?: KeyringControl
-  readonly targetHealth: TargetHealthSource
+  readonly featureRoutes: (admin: RouteContext) => readonly AdminOperation[]
   readonly pluginRoutes: readonly PluginRoute[]
   /** Returns the node's metrics in Prometheus' text format. */
   readonly metrics: () => Promise<string>
+}
+
+export interface RouteContext extends GatewayAdminOptions {
+  readonly model: GatewayModel
 }
 
 /**
@@ -86,8 +70,7 @@ export interface GatewayAdminOptions
  * @throws {TroopError} `plugin-broken` if the path of a plugin's route is taken
  */
 export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
-  const hasSignIn = Boolean(options.users && options.signIn)
-  const app = createAdminServer({ ...options, hasSignIn }, servePage(packageFile('dist/page/')))
+  const app = createAdminServer(options, servePage(packageFile('dist/page/')))
   app.use(serveRobots)
   app.use(checkPath)
   app.use(parseWait)
@@ -99,7 +82,7 @@ export function createGatewayAdmin(options: GatewayAdminOptions): Koa {
 }
 
 function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
-  const { store, version, changeLog, endRequests, openTail } = options
+  const { store, version, changeLog } = options
   const model = new GatewayModel(options)
   const { entities } = model
   const routes = [
@@ -107,7 +90,6 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
     ...schemaRoutes(model, options.plugins),
     ...withCopyReads({ ...options, model }, (source) => [
       ...withMembershipRoutes(entityRoutes(new EntityApi(source), entities), source),
-      ...upstreamHealthRoutes(source),
       ...tagRoutes(source.store, source.rowSearch, entities.values()),
     ]),
     ...configurationRoutes({
@@ -117,37 +99,17 @@ function createRoutes(options: GatewayAdminOptions): readonly AdminOperation[] {
     }),
     ...(changeLog ? historyRoutes({ changeLog, store, model }) : []),
     ...(changeLog ? undoRoutes({ ...options, model, changeLog }) : []),
-    ...(options.users ? accessRoutes(options, model) : []),
-    explainRoute(options.explain),
     ...options.pluginRoutes.map(routeOfPlugin),
     ...probeRoutes(options),
     ...cacheRoutes(options.cache),
     ...clusterRoutes(options.cluster, options.activity),
     ...eventRoutes(options, options.redaction),
-    ...activityRoutes(options, options.redaction),
     metricsRoute(options.metrics),
   ]
-  if (changeLog && endRequests)
-    addUnlessTaken(routes, endRequestsRoute({ ...options, changeLog, endRequests }), options.logger)
-  if (openTail) addUnlessTaken(routes, requestsRoute({ ...options, openTail }), options.logger)
-  for (const route of options.keyring ? keyringRoutes(options.keyring, options) : [])
-    addUnlessTaken(routes, route, options.logger)
-  for (const route of clusteringRoutes(options.dataPlanes)) addUnlessTaken(routes, route, options.logger)
+  addUnlessTaken(routes, options.featureRoutes({ ...options, model }), options.logger)
   const schemas = () => entitySchemas(entities.values())
   const described = { version, isGuarded: needsToken(options), description, schemas }
   return withEndpoints(withSpecification(routes, described))
-}
-
-/**
- * The routes for users exist only with `enforce_rbac`. Otherwise a caller without a token could create a user
- * that gains access once the setting is on.
- */
-function accessRoutes(options: GatewayAdminOptions, model: GatewayModel): readonly AdminOperation[] {
-  return [
-    ...withCopyReads(options, (source) => userRoutes(source, model)),
-    userInfoRoute(options.clock),
-    ...(options.signIn ? signInRoutes(options.signIn, options) : []),
-  ]
 }
 
 const description =

@@ -28,6 +28,8 @@ export interface AdminOperation {
   readonly right?: Right
   /** True if it only reads rows, though it is no GET. It can then work from the local copy. */
   readonly storesNothing?: boolean
+  /** True if the route of a feature does not give way to a plugin with its path. */
+  readonly isReserved?: boolean
   /** The name of the plugin that declares it; undefined for Troop's own. */
   readonly plugin?: string
   readonly handle: (ctx: RouterContext) => unknown

@@ -2,7 +2,6 @@
 import type { Clock } from '../../base/clock.ts'
 import { heartbeatMs } from '../../base/http/server-events.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { RequestStream, type RequestStreamOptions } from '../../features/requests/request-stream.ts'
 import { tooManyStreams } from './errors.ts'
 import type { StreamDeps, StreamTimes } from './event-response.ts'
 import { EventStream, type StreamOptions } from './event-stream.ts'
@@ -19,7 +18,10 @@ export const streamLimits: StreamLimits = Object.freeze({
   stallMs: 30_000,
 })
 
-type Stream = EventStream | RequestStream
+interface Stream {
+  start(): void
+  stop(): void
+}
 
 /** Outlives the Koa app, which a reload replaces. */
 export class EventStreams {
@@ -39,12 +41,19 @@ export class EventStreams {
 
   /** @throws {AdminError} 503 if `streamsMax` streams are open, or the node stops */
   open(options: StreamOptions): void {
-    this.#start((deps) => new EventStream({ ...options, log: this.#queueReads(options.log) }, deps))
+    this.add((deps) => new EventStream({ ...options, log: this.#queueReads(options.log) }, deps))
   }
 
-  /** @throws as `open` */
-  openRequests(options: RequestStreamOptions): void {
-    this.#start((deps) => new RequestStream(options, deps))
+  /**
+   * Starts a stream of any kind under the same limits.
+   * @throws as `open`
+   */
+  add(create: (deps: StreamDeps) => Stream): void {
+    const { streamsMax, ...times } = this.#limits
+    if (this.#isStopped || this.#open.size >= streamsMax) throw tooManyStreams(this.#open.size)
+    const stream: Stream = create({ ...this.#deps, ...times, onEnd: () => this.#open.delete(stream) })
+    this.#open.add(stream)
+    stream.start()
   }
 
   /** Makes clients reconnect, e.g. after a change of tokens. */
@@ -55,14 +64,6 @@ export class EventStreams {
   stop(): void {
     this.#isStopped = true
     this.endAll()
-  }
-
-  #start(create: (deps: StreamDeps) => Stream): void {
-    const { streamsMax, ...times } = this.#limits
-    if (this.#isStopped || this.#open.size >= streamsMax) throw tooManyStreams(this.#open.size)
-    const stream: Stream = create({ ...this.#deps, ...times, onEnd: () => this.#open.delete(stream) })
-    this.#open.add(stream)
-    stream.start()
   }
 
   /** Runs one read at a time, so all streams together use one datastore connection. */

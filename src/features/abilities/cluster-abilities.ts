@@ -5,6 +5,7 @@ import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import type { Announcement, ProxyingNode } from '../../cluster/membership/registry.ts'
+import { Question } from '../../cluster/question.ts'
 import type { WrittenRow } from '../../datastore/rows/store.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
@@ -30,10 +31,14 @@ export interface ClusterAbilitiesDeps {
   readonly plugins: () => readonly Plugin[]
 }
 
-/** Wire format: fields may only be added. A node without a proxy does not know the method. */
-const method = 'unresolved-references'
 const references = z.array(z.string())
-const question = z.object({ references, vaults: z.array(z.looseObject({})) })
+const vaultRows = z.array(z.looseObject({})).readonly()
+/** A node without a proxy does not know this question. */
+const question = new Question(
+  'unresolved-references',
+  z.object({ references, vaults: vaultRows }),
+  references,
+)
 
 /** Further references of a plan are not checked, so that the question fits into a frame. */
 const referencesMax = 1000
@@ -73,11 +78,8 @@ export class ClusterAbilities implements NodeAbilities {
 
   async #askForReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
     const asked = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
-    const replies = await this.#deps.cluster.ask(method, asked, { isReport: true, limitMs: answerLimitMs })
-    const answers = [...replies].map(([name, reply]) => ({
-      name,
-      unresolved: new Set('value' in reply ? references.safeParse(reply.value).data : []),
-    }))
+    const replies = await question.ask(this.#deps.cluster, asked, { isReport: true, limitMs: answerLimitMs })
+    const answers = [...replies].map(([name, unresolved]) => ({ name, unresolved: new Set(unresolved) }))
     return asked.references.flatMap((reference) => {
       const lacking = answers.filter(({ unresolved }) => unresolved.has(reference))
       if (lacking.length === 0) return []
@@ -93,14 +95,11 @@ export function announcementOf(setup: { config: Config; plugins: readonly Plugin
 }
 
 export function referenceAnswers(storedVaults: () => readonly Row[], sources: () => VaultSources): Answers {
-  return {
-    [method](params) {
-      const asked = question.parse(params)
-      const vaults = [...(asked.vaults as Row[]), ...storedVaults()]
-      const findVault = (prefix: string) => vaults.find((vault) => vault.prefix === prefix)
-      return asked.references.filter((one) => !readReference(one, findVault, process.env, sources()).value)
-    },
-  }
+  return question.answerWith((asked) => {
+    const vaults = [...(asked.vaults as Row[]), ...storedVaults()]
+    const findVault = (prefix: string) => vaults.find((vault) => vault.prefix === prefix)
+    return asked.references.filter((one) => !readReference(one, findVault, process.env, sources()).value)
+  })
 }
 
 function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[]): UnmetNeed[] {

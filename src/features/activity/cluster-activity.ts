@@ -6,12 +6,14 @@ import {
   type TransactionPage,
   type TransactionRequest,
 } from '../../admin/history/transaction-search.ts'
+import type { ActivityView } from '../../admin/server/activity-view.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
 import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
+import type { Change } from '../../reports/cluster-activity.ts'
 import {
   errorShareMax,
   forEachVariant,
@@ -19,7 +21,6 @@ import {
   type MemberState,
   type ProblemList,
   type RecentTraffic,
-  type RefusalList,
   type ResponseList,
   type RouteTraffic,
   type RouteTrafficList,
@@ -29,26 +30,27 @@ import {
   type Unanswered,
   type UpstreamList,
 } from '../../reports/cluster-activity.ts'
-import { fitsFilter } from '../../reports/request-filter.ts'
 import { describeProblem } from '../../reports/row-problem.ts'
-import type { RequestSelection } from '../requests/request-stream.ts'
 import {
   type ActivityMethod,
   type ActivityQuestion,
   type ActivityReply,
-  activityReplies,
+  activityQuestion,
   noProxy,
 } from './node-activity.ts'
 import { responsesOfNode } from './node-responses.ts'
-import type { ActivityView, ChangePage } from './routes.ts'
 import { minuteMs, type RecentCounts, recentMinutes } from './traffic-samples.ts'
 
 export interface ClusterActivityDeps {
-  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask' | 'nodeNames'>
+  readonly cluster: Pick<Cluster, 'name' | 'members' | 'watchMembers' | 'positions' | 'ask'>
   readonly transactions: (request: TransactionRequest) => Promise<TransactionPage>
   /** Those of this node. */
   readonly upstreams: () => ActivityReply<'upstreams'>
   readonly clock: Clock
+}
+
+interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
+  readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
 }
 
 interface Replies<Reply> extends Unanswered {
@@ -57,7 +59,8 @@ interface Replies<Reply> extends Unanswered {
 }
 
 export class ClusterActivity implements ActivityView {
-  readonly searchedColumns = searchedColumns
+  /** The columns in which `changes` looks for words. */
+  readonly searchedColumns: readonly string[] = searchedColumns
   readonly #deps: ClusterActivityDeps
 
   constructor(deps: ClusterActivityDeps) {
@@ -94,14 +97,11 @@ export class ClusterActivity implements ActivityView {
     return { data, total: data.length, node: cluster.name, head }
   }
 
-  nodeNames(): readonly string[] {
-    return this.#deps.cluster.nodeNames()
-  }
-
   watchMembers(onChange: (member: MemberState) => void): { end(): void } {
     return this.#deps.cluster.watchMembers((member) => onChange(this.#stateOf(member)))
   }
 
+  /** @throws {DatastoreAway} */
   async changes(request: TransactionRequest): Promise<ChangePage> {
     const { transactions, before } = await this.#deps.transactions(request)
     const { replies, unanswered } = await this.#ask('arrivals')
@@ -109,6 +109,7 @@ export class ClusterActivity implements ActivityView {
     return { data, before, unanswered }
   }
 
+  /** @param route  its id; undefined for all requests */
   async traffic(route: string | undefined): Promise<Traffic> {
     const { replies, unanswered } = await this.#ask('traffic', route === undefined ? {} : { id: route })
     const all = replies.map(([, reply]) => reply)
@@ -150,6 +151,7 @@ export class ClusterActivity implements ActivityView {
     return { data: data.sort(byUrgency), unanswered }
   }
 
+  /** @param sinceMs  undefined for the last 5 minutes */
   async responses(sinceMs: number | undefined, openMs: number | undefined): Promise<ResponseList> {
     const since = sinceMs ?? this.#deps.clock.now() - (recentMinutes - 1) * minuteMs
     const { replies, unanswered } = await this.#ask('responses', {
@@ -158,16 +160,6 @@ export class ClusterActivity implements ActivityView {
     })
     const data = replies.map(([node, reply]) => ({ node, ...responsesOfNode(reply) }))
     return { since, data, unanswered }
-  }
-
-  async refusals(selection: RequestSelection, withServiceErrors: boolean): Promise<RefusalList> {
-    const { filter } = selection
-    const { replies, unanswered } = await this.#ask('refusals', { withServiceErrors, filter }, selection.node)
-    // Nodes before 0.5.0 do not filter.
-    const data = replies.flatMap(([node, records]) =>
-      records.filter((record) => fitsFilter(filter, record)).map((record) => ({ ...record, node })),
-    )
-    return { data: data.reverse().sort((one, other) => other.at - one.at), unanswered }
   }
 
   async problems(): Promise<ProblemList> {
@@ -196,6 +188,7 @@ export class ClusterActivity implements ActivityView {
     return { data, unanswered }
   }
 
+  /** @param upstream  its id */
   async targets(upstream: string): Promise<TargetList> {
     const { replies, unanswered } = await this.#ask('targets', { id: upstream })
     const views = replies.flatMap(([node, addresses]) => (addresses === noProxy ? [] : { node, addresses }))
@@ -206,18 +199,14 @@ export class ClusterActivity implements ActivityView {
     return { data, nodes: views.length, unanswered }
   }
 
-  /** @param onlyNode  default: all nodes are asked */
   async #ask<Method extends ActivityMethod>(
     method: Method,
     question: ActivityQuestion = {},
-    onlyNode?: string,
   ): Promise<Replies<ActivityReply<Method>>> {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    const only = ({ name }: { readonly name: string }) => name === (onlyNode ?? name)
-    for (const [node, reply] of await cluster.ask(method, question, { isReport: true, only })) {
-      const parsed = 'value' in reply ? activityReplies[method].safeParse(reply.value).data : undefined
+    for (const [node, parsed] of await activityQuestion(method).ask(cluster, question, { isReport: true })) {
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
     }

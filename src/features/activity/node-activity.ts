@@ -1,23 +1,20 @@
-// This node's answers when another one asks about its traffic, refused requests, changes and targets.
+// This node's answers when another one asks about its traffic, changes and targets.
 
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
+import { Question } from '../../cluster/question.ts'
+import { readinessDetails } from '../../node/steps/readiness.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import type { WorkerActivity } from '../../node/workers/worker-protocol.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { AddressReport } from '../../proxy/balancing/monitored-upstream.ts'
 import { type OpenCounts, sumOpen } from '../../proxy/stats/open-counts.ts'
-import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
 import { countsOf, figuresOf } from '../../proxy/stats/traffic-counts.ts'
 import { hasManyErrors, standbyUses } from '../../reports/cluster-activity.ts'
 import type { NodeLoad } from '../../reports/node-reports.ts'
-import { fitsFilter, type RequestFilter } from '../../reports/request-filter.ts'
-import { listedMax, type RequestRecord, serviceError } from '../../reports/request-record.ts'
 import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
-import { readinessDetails } from '../problems/problem-sources.ts'
-import { fitMessage, requestFilter, requestRecord } from '../requests/record-messages.ts'
 import {
   minuteMs,
   nodeResponses,
@@ -43,7 +40,6 @@ export const activityReplies = {
   traffic: nodeTraffic,
   'route-traffic': routeTraffic,
   responses: nodeResponses,
-  refusals: z.array(requestRecord),
   upstreams: z.array(
     z.object({
       id: z.string(),
@@ -81,10 +77,6 @@ export type ActivityReply<Method extends ActivityMethod> = z.infer<(typeof activ
 const question = z.object({
   /** Names a route or an upstream. */
   id: z.string().exactOptional(),
-  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
-  withServiceErrors: z.boolean().exactOptional(),
-  /** Selects refusals. Nodes before 0.5.0 ignore it. */
-  filter: requestFilter.exactOptional(),
   /** The start of the period in which responses are counted. */
   sinceMs: z.number().exactOptional(),
   /** Older open requests do not count. It is an age, since the clocks of nodes can differ. */
@@ -93,7 +85,7 @@ const question = z.object({
 export type ActivityQuestion = z.infer<typeof question>
 
 export interface NodeActivityDeps {
-  readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collectActivity'>
+  readonly workers: Pick<WorkerPool, 'counters' | 'count' | 'collect'>
   readonly upstreams: Pick<HealthMonitor, 'upstreams' | 'find'>
   readonly takesTraffic: boolean
   readonly arrivals: () => readonly Arrival[]
@@ -102,7 +94,10 @@ export interface NodeActivityDeps {
   readonly clock: Clock
 }
 
-/** @param activity  returns undefined while the node starts; it then counts as not answering */
+export function activityQuestion<Method extends ActivityMethod>(method: Method) {
+  return new Question(method, question, activityReplies[method])
+}
+
 export function activityAnswers(activity: () => NodeActivity | undefined): Answers {
   const methods = Object.keys(activityReplies) as ActivityMethod[]
   return Object.fromEntries(
@@ -113,7 +108,6 @@ export function activityAnswers(activity: () => NodeActivity | undefined): Answe
 export class NodeActivity {
   readonly #deps: NodeActivityDeps
   readonly #samples: TrafficSamples
-  #refusals: RequestRecord[] = []
   #timer: Timer | undefined
 
   constructor(deps: NodeActivityDeps) {
@@ -145,7 +139,7 @@ export class NodeActivity {
   }
 
   async answer(method: ActivityMethod, params: unknown): Promise<ActivityReply<ActivityMethod>> {
-    const { id, withServiceErrors = false, filter = {}, sinceMs = 0, openMs } = question.parse(params)
+    const { id, sinceMs = 0, openMs } = question.parse(params)
     if (method === 'arrivals') return this.#deps.arrivals()
     if (method === 'problems') return this.#deps.problems()
     const openSinceMs = openMs === undefined ? sinceMs : this.#deps.clock.now() - openMs
@@ -156,8 +150,6 @@ export class NodeActivity {
         return this.upstreams().filter(({ unhealthy, failing }) => unhealthy.length + failing.length > 0)
       case 'targets':
         return this.#deps.takesTraffic ? this.#targets(id ?? '') : noProxy
-      case 'refusals':
-        return this.#findRefusals(filter, withServiceErrors)
       case 'traffic':
         return this.#samples.read(id)
       case 'route-traffic':
@@ -180,20 +172,6 @@ export class NodeActivity {
     }))
   }
 
-  /** Returns the records that fit the filter, oldest first. */
-  #findRefusals(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
-    const found = this.#refusals.filter(
-      (record) => (withServiceErrors || record.reason !== serviceError) && fitsFilter(filter, record),
-    )
-    // If the message is too small, the failures and then the newest requests get its room.
-    const isFailure = ({ status }: RequestRecord) => Number(status >= 500)
-    const urgentFirst = keepRecent(found, { failures: listedMax, refusals: listedMax })
-      .reverse()
-      .sort((a, b) => isFailure(b) - isFailure(a))
-    const fitting = new Set(fitMessage(urgentFirst))
-    return found.filter((record) => fitting.has(record))
-  }
-
   #targets(upstream: string): ActivityReply<'targets'> {
     const trafficOf = this.#samples.readTargets()
     const reports = this.#deps.upstreams.find(upstream)?.addressReports ?? []
@@ -206,20 +184,19 @@ export class NodeActivity {
    */
   async #collect(openSinceMs?: number): Promise<OpenCounts[]> {
     const open: OpenCounts[] = []
-    await this.#deps.workers.collectActivity((activity) => {
+    await this.#deps.workers.collect('takeActivity', [openSinceMs], (activity) => {
       this.#add(activity)
       open.push(...activity.open)
-    }, openSinceMs)
+    })
     this.#samples.update(this.#deps.clock.now(), this.#totals())
     return sumOpen(open)
   }
 
-  #add({ routes, variants, diverted, targets, refusals }: WorkerActivity): void {
+  #add({ routes, variants, diverted, targets }: WorkerActivity): void {
     this.#samples.addDiverted(diverted)
     this.#samples.addRoutes(routes)
     if (variants) this.#samples.addVariants(variants)
     this.#samples.addTargets(targets)
-    this.#refusals = keepRecent([...this.#refusals, ...refusals].sort((a, b) => a.at - b.at))
   }
 
   #totals(): Totals {

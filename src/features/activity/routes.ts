@@ -1,12 +1,6 @@
-// What all nodes are doing, asked by the one that answers: their changes, traffic, refused requests and
-// targets.
+// What all nodes are doing, asked by the one that answers: their changes, traffic and targets.
 
 import type { RouterContext } from '@koa/router'
-import type {
-  Transaction,
-  TransactionPage,
-  TransactionRequest,
-} from '../../admin/history/transaction-search.ts'
 import {
   type AdminOperation,
   count,
@@ -27,53 +21,15 @@ import { hasRight, isReader, notBySecret, rightOfCaller } from '../../admin/serv
 import type { Json, JsonObject } from '../../base/json.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import type {
-  Change,
-  MemberList,
-  MemberState,
-  ProblemList,
-  RefusalList,
-  ResponseList,
-  RouteTrafficList,
-  TargetList,
-  Traffic,
-  Unanswered,
-  UpstreamList,
-} from '../../reports/cluster-activity.ts'
-import { filterParameters, readSelection, type SelectionSources } from '../requests/request-query.ts'
-import type { RequestSelection } from '../requests/request-stream.ts'
+import type { ClusterActivity } from './cluster-activity.ts'
 
-export interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
-  readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
-}
-
-export interface ActivityView {
-  members(): Promise<MemberList>
-  /** Returns the nodes that are asked. */
-  nodeNames(): readonly string[]
-  /** Reports each new status of a member until `end` is called. */
-  watchMembers(onChange: (member: MemberState) => void): { end(): void }
-  /** The columns in which `changes` looks for words. */
-  readonly searchedColumns: readonly string[]
-  /** @throws {DatastoreAway} */
-  changes(request: TransactionRequest): Promise<ChangePage>
-  /** @param route  its id; undefined for all requests */
-  traffic(route: string | undefined): Promise<Traffic>
-  routeTraffic(): Promise<RouteTrafficList>
-  /** @param sinceMs  undefined for the last 5 minutes */
-  responses(sinceMs: number | undefined, openMs: number | undefined): Promise<ResponseList>
-  refusals(selection: RequestSelection, withServiceErrors: boolean): Promise<RefusalList>
-  problems(): Promise<ProblemList>
-  upstreams(): Promise<UpstreamList>
-  /** @param upstream  its id */
-  targets(upstream: string): Promise<TargetList>
-}
+export type ActivitySource = Pick<ClusterActivity, keyof ClusterActivity>
 
 const changesDefault = 50
 const changesMax = 200
 
-const listOf = (items: Schema): Schema => ({ type: 'array', items })
-const time = { ...count, description: 'milliseconds since 1970' }
+export const listOf = (items: Schema): Schema => ({ type: 'array', items })
+export const time = { ...count, description: 'milliseconds since 1970' }
 const responses = {
   requests: count,
   errors: { ...count, description: 'requests with an outcome from 500' },
@@ -82,11 +38,7 @@ const responses = {
 const figures = { ...responses, p50_ms: nullable('number'), p99_ms: nullable('number') }
 const recent = { ...figures, requests_per_s: { type: 'number' } }
 
-export function activityRoutes(
-  sources: SelectionSources & { readonly activity: ActivityView },
-  redaction: Redaction,
-): readonly AdminOperation[] {
-  const { activity } = sources
+export function activityRoutes(activity: ActivitySource, redaction: Redaction): readonly AdminOperation[] {
   return [
     report('/cluster/changes', 'The last transactions, with the ms after which each node had them', {
       parameters: [
@@ -182,50 +134,6 @@ export function activityRoutes(
           open_ms === undefined ? undefined : parseInteger('open_ms', open_ms, Number.MAX_SAFE_INTEGER),
         ),
     }),
-    report('/cluster/refusals', 'The last failed and refused requests of each node, newest first', {
-      parameters: [
-        queryParameter('service_errors', 'also the responses of services with a status from 500', {
-          type: 'boolean',
-        }),
-        ...filterParameters,
-      ],
-      members: {
-        data: listOf(
-          objectOf({
-            at: time,
-            node: text,
-            id: nullable('string'),
-            method: text,
-            scheme: text,
-            host: text,
-            path: text,
-            route: nullable('object'),
-            status: count,
-            plugin: nullable('string'),
-            reason: nullable('string'),
-            address: nullable('string'),
-            consumer: nullable('object'),
-            client: nullable('string'),
-            attempts: nullable('integer'),
-            position: nullable('integer'),
-            service: nullable('object'),
-            api: nullable('string'),
-            protocol: nullable('string'),
-            sent_status: nullable('integer'),
-            body_bytes: nullable('integer'),
-            duration_ms: nullable('number'),
-            upstream_status: nullable('integer'),
-            upstream_ms: nullable('number'),
-            trace_id: nullable('string'),
-          }),
-        ),
-      },
-      refusals: { 404: 'A name is unknown' },
-      async read(given, ctx) {
-        const withServiceErrors = parseFlag('service_errors', given.service_errors)
-        return activity.refusals(await readSelection(ctx, given, sources), withServiceErrors)
-      },
-    }),
     report('/cluster/problems', 'Entities that nodes cannot run, and certificates that end', {
       members: {
         data: listOf(
@@ -287,7 +195,7 @@ interface Report {
   read(parameters: JsonObject, ctx: RouterContext): Promise<JsonObject>
 }
 
-function report(path: string, summary: string, options: Report): AdminOperation {
+export function report(path: string, summary: string, options: Report): AdminOperation {
   const { parameters = [], members, refusals, read } = options
   const unanswered = { ...listOf(text), description: 'nodes whose part is missing' }
   return {

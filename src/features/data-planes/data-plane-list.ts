@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import { z } from 'zod'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { Question } from '../../cluster/question.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { configHashOf, nodeIdOf } from '../../node/host/node-id.ts'
 import { nodeLoad } from '../../reports/node-reports.ts'
@@ -26,6 +27,7 @@ interface NodeRow {
 }
 
 const report = z.object({ digest: z.string().regex(/^[\da-f]{32,}$/), load: nodeLoad.optional() })
+const question = new Question('report', z.undefined(), report)
 
 /** After this time a scrape shows the rows of the last read, since a slow Postgres must not fail it. */
 const scrapeWaitMs = 500
@@ -61,13 +63,12 @@ export class DataPlaneList implements DataPlaneSource {
   async refresh(some: readonly ListedDataPlane[]): Promise<ListedDataPlane[]> {
     const { cluster, clock } = this.#deps
     const names = new Set(some.map(({ name }) => name))
-    const replies = await cluster.ask('report', undefined, {
+    const replies = await question.ask(cluster, undefined, {
       isReport: true,
       only: ({ name }) => names.has(name),
     })
     return some.map((one) => {
-      const reply = replies.get(one.name)
-      const reported = reply && 'value' in reply ? report.safeParse(reply.value).data : undefined
+      const reported = replies.get(one.name)
       if (!reported) return { ...one, isLinked: false }
       return {
         ...one,

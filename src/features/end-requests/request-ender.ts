@@ -5,6 +5,8 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { Question } from '../../cluster/question.ts'
+import type { Agent } from '../../node/agent/agent.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import { sumEnded } from '../../proxy/pipeline/termination.ts'
 import {
@@ -14,11 +16,11 @@ import {
   requestOwner,
 } from '../../reports/ended-requests.ts'
 
-const method = 'end-requests'
-
-/** Wire formats: fields may only be added. */
-const question = z.object({ owner: requestOwner, position: z.int(), limitMs: z.number() })
-const answer = endedCounts.extend({ isComplete: z.boolean() })
+const question = new Question(
+  'end-requests',
+  z.object({ owner: requestOwner, position: z.int(), limitMs: z.number() }),
+  endedCounts.extend({ isComplete: z.boolean() }),
+)
 
 /** A node gets this share of the time for each of its two steps. The rest lets a partial answer arrive. */
 const stepShare = 0.45
@@ -28,21 +30,18 @@ interface AskingNode {
   isAway(): boolean
 }
 
-export async function endRequests(
+export async function endEverywhere(
   node: AskingNode,
   clock: Clock,
   owner: RequestOwner,
   limitMs: number,
 ): Promise<EndedReport> {
   const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
-  const replies = [...(await node.cluster.ask(method, params, { limitMs }))].map(([name, reply]) => ({
-    name,
-    ended: 'value' in reply ? answer.safeParse(reply.value).data : undefined,
-  }))
-  const lagging = replies.filter(({ ended }) => !ended?.isComplete).map(({ name }) => name)
+  const replies = [...(await question.ask(node.cluster, params, { limitMs }))]
+  const lagging = replies.filter(([, ended]) => !ended?.isComplete).map(([name]) => name)
   return {
     ...owner,
-    ...sumEnded(replies.flatMap(({ ended }) => ended ?? [])),
+    ...sumEnded(replies.flatMap(([, ended]) => ended ?? [])),
     applied: replies.length - lagging.length,
     nodes: replies.length,
     lagging,
@@ -59,28 +58,21 @@ async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): 
   return head?.position ?? node.cluster.headPosition
 }
 
-interface AnsweringNode {
-  /** Rejects after `limitMs`. */
-  readonly waitForPosition: (position: Position, limitMs: number) => Promise<void>
-  /** Undefined before the workers are launched. */
-  readonly workers: () => Pick<WorkerPool, 'endRequests'> | undefined
-}
-
 /**
  * A node first applies the changes that came before the call. If it still lacked the deletion of a key, a
  * client could connect again with that key. Such a node ends the requests all the same, but does not confirm.
  */
-export function endRequestsAnswers({ waitForPosition, workers }: AnsweringNode): Answers {
-  return {
-    async [method](params): Promise<z.infer<typeof answer>> {
-      const { owner, position, limitMs } = question.parse(params)
-      const stepMs = Math.round(limitMs * stepShare)
-      const isCurrent = await waitForPosition(position, stepMs).then(
-        () => true,
-        () => false,
-      )
-      const { counts = [], isComplete = true } = (await workers()?.endRequests(owner, stepMs)) ?? {}
-      return { ...sumEnded(counts), isComplete: isComplete && isCurrent }
-    },
-  }
+export function endRequestsAnswers(
+  agent: Pick<Agent, 'waitForPosition'>,
+  workers: Pick<WorkerPool, 'callServing'>,
+): Answers {
+  return question.answerWith(async ({ owner, position, limitMs }) => {
+    const stepMs = Math.round(limitMs * stepShare)
+    const isCurrent = await agent.waitForPosition(position, stepMs).then(
+      () => true,
+      () => false,
+    )
+    const { results, isComplete } = await workers.callServing('endRequests', [owner], stepMs)
+    return { ...sumEnded(results), isComplete: isComplete && isCurrent }
+  })
 }

@@ -1,35 +1,66 @@
-// Finds the consumer whom a question names, and lets a worker answer: it has the tables and the plugins of
-// real requests.
+// `troop explain`: a worker answers, since it has the tables and the plugins of real requests.
+
+import { z } from 'zod'
+import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Row } from '../../base/json.ts'
-import type { TrafficNodes } from '../../cluster/traffic-nodes.ts'
+import { Question } from '../../cluster/question.ts'
+import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { DoesNotExist } from '../../datastore/rows/errors.ts'
 import type { Store } from '../../datastore/rows/store.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { consumer as apiConsumer } from '../../model/tables/consumer.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import type { WorkerPool } from '../../node/workers/worker-pool.ts'
+import type { FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import type { Asker, RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
+import { requestExplanation, requestQuestion } from '../../reports/request-explanation.ts'
+import { takesTraffic } from '../../settings/roles.ts'
+import type { Explain } from './routes.ts'
+import { explainRoute } from './routes.ts'
 
-/**
- * @param others  given on a node without a proxy. If none of them answers, the explanation has no targets.
- * @throws {DoesNotExist} for an unknown consumer, {WorkerFailed}
- */
-export async function explain(
-  asked: RequestQuestion & Asker,
-  store: Store,
-  workers: WorkerPool,
-  others?: TrafficNodes,
+/** A node without a proxy does not know this question. */
+const question = new Question(
+  'explain',
+  requestQuestion.extend({ isReader: z.boolean().exactOptional() }),
+  requestExplanation,
+)
+
+/** Comparing 100,000 routes beside traffic takes up to a second. */
+const workerCall = { limitMs: 10_000, act: 'explain the request' }
+
+export const explain = defineFeature((node) => {
+  const hasProxy = takesTraffic(node.setup.config)
+  /** If no node with a proxy answers, the explanation has no targets. */
+  const explain: Explain = async (asked) => {
+    const told = hasProxy ? undefined : await askTrafficNode(node.agent.cluster, question, asked)
+    return told?.answer ?? explainHere(node, asked)
+  }
+  return {
+    explain,
+    answers: hasProxy ? question.answerWith(explain) : {},
+    routes: () => reserved([explainRoute(explain)]),
+  }
+})
+
+/** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
+async function explainHere(
+  { agent, workers }: FeatureNode,
+  { consumer, ...request }: RequestQuestion & Asker,
 ): Promise<RequestExplanation> {
-  const told = await others?.explain(asked)
-  if (told) return told
-  const { consumer: name, ...question } = asked
-  if (name === undefined) return workers.explain({ ...question, consumers: undefined })
+  const consumers = consumer === undefined ? undefined : await findConsumers(agent.store, consumer)
+  const ports = { plain: workers.portFor('http') ?? 80, tls: workers.portFor('https') ?? 443 }
+  return workers.callOne('explain', [{ ...request, consumers, ports }], workerCall)
+}
+
+/** A name can mean a consumer of services, and one of the APIs of Kong 0.8. */
+async function findConsumers(store: Store, name: string): Promise<ExplainedRequest['consumers']> {
   const find = async (entity: Table): Promise<Row | null> => {
     const withId = isUuid(name) ? await store.read(entity, { id: name }) : null
     return withId ?? store.read(entity, { username: name })
   }
   const [service, api] = await Promise.all([gatewayTables.consumers, apiConsumer].map(find))
   if (!service && !api) throw new DoesNotExist(`there is no consumer ${name}`, 'consumer', name, undefined)
-  return workers.explain({ ...question, consumers: { service: service ?? null, api: api ?? null } })
+  return { service: service ?? null, api: api ?? null }
 }

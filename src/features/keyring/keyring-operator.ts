@@ -7,6 +7,7 @@ import { joinWithAnd } from '../../base/list.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
+import { Question } from '../../cluster/question.ts'
 import { ActivationRefused } from '../../datastore/keyring/errors.ts'
 import {
   type ActivationProgress,
@@ -19,7 +20,6 @@ import type { SealedColumns } from '../../datastore/postgres/sealing.ts'
 import { sealedColumnsOf } from '../../node/host/sealed-columns.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { ActivationReport, KeyringReport } from '../../reports/keyring.ts'
-import type { KeyringControl } from './routes.ts'
 
 export interface KeyringOperatorDeps {
   readonly database: Database
@@ -33,14 +33,13 @@ export interface KeyringOperatorDeps {
   readonly logger: Logger
 }
 
-const method = 'keyring'
-
-/** Wire format: fields may only be added. */
 const answer = z.object({
   ids: z.array(z.string()),
   /** Those that the node declares. It may have plugins that the activating node lacks. */
   columns: z.record(z.string(), z.record(z.string(), z.enum(['value', 'key']))),
 })
+
+const question = new Question('keyring', z.object({}), answer)
 
 type Answer = z.infer<typeof answer>
 
@@ -48,10 +47,10 @@ type Answer = z.infer<typeof answer>
 type NodeAnswers = ReadonlyMap<string, Answer | undefined>
 
 export function keyringAnswers(keyring: Keyring, plugins: () => readonly Plugin[]): Answers {
-  return { [method]: (): Answer => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }) }
+  return question.answerWith(() => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }))
 }
 
-export class KeyringOperator implements KeyringControl {
+export class KeyringOperator {
   readonly #deps: KeyringOperatorDeps
   #running: ActivationReport | null = null
 
@@ -84,6 +83,10 @@ export class KeyringOperator implements KeyringControl {
     }
   }
 
+  /**
+   * @param keyId  null switches the keyring off
+   * @throws {ActivationRefused} unless every registered node has the key
+   */
   async activate(keyId: string | null, actor: Actor) {
     const { activateKey, logger } = this.#deps
     if (this.#running) throw new ActivationRefused('another activation is running', 'wait for its end')
@@ -108,7 +111,10 @@ export class KeyringOperator implements KeyringControl {
     }
   }
 
-  /** Older dumps have the cluster's key in clear, or under a key that is being replaced. */
+  /**
+   * Older dumps have the cluster's key in clear, or under a key that is being replaced.
+   * @returns false if it has failed
+   */
   async replaceClusterKey(): Promise<boolean> {
     const { cluster, logger } = this.#deps
     try {
@@ -146,12 +152,7 @@ export class KeyringOperator implements KeyringControl {
   }
 
   async #askNodes(): Promise<NodeAnswers> {
-    const replies = [...(await this.#deps.cluster.ask(method, {}))].sort(([a], [b]) => a.localeCompare(b))
-    return new Map(
-      replies.map(([name, reply]) => [
-        name,
-        'value' in reply ? answer.safeParse(reply.value).data : undefined,
-      ]),
-    )
+    const answers = await question.ask(this.#deps.cluster, {})
+    return new Map([...answers].sort(([a], [b]) => a.localeCompare(b)))
   }
 }

@@ -15,20 +15,8 @@ import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
-import type { Actor } from '../../base/actor.ts'
-import type { WriteResult } from '../../datastore/rows/store.ts'
-import type { Activated, KeyringReport } from '../../reports/keyring.ts'
-
-export interface KeyringControl {
-  report(): Promise<KeyringReport>
-  /** Throws the code `activation-refused` unless every registered node has the key. Null switches off. */
-  activate(
-    keyId: string | null,
-    actor: Actor,
-  ): Promise<{ readonly rows: number; readonly written: WriteResult }>
-  /** Returns false if it has failed. */
-  replaceClusterKey(): Promise<boolean>
-}
+import type { Activated } from '../../reports/keyring.ts'
+import type { KeyringOperator } from './keyring-operator.ts'
 
 const names = { type: 'array', items: text }
 const key = objectOf({
@@ -55,7 +43,7 @@ const activated = objectOf({ active: nullable('string'), rows: count, cluster_ke
 /** Each node loads all rows again, which takes longer than applying a change. */
 const reloadLimitMs = 60_000
 
-export function keyringRoutes(keyring: KeyringControl, options: DeliveryOptions): readonly AdminOperation[] {
+export function keyringRoutes(keyring: KeyringOperator, options: DeliveryOptions): readonly AdminOperation[] {
   return [
     {
       method: 'get',

@@ -6,7 +6,6 @@ import { nodeIdOf } from '../../node/host/node-id.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
 import type { Counter } from '../../proxy/stats/proxy-counters.ts'
-import type { ListedDataPlane } from '../data-planes/routes.ts'
 import type { Family, FamilyGroup, MetricsSnapshot } from './metrics-snapshot.ts'
 import { pluginFamilies } from './plugin-families.ts'
 
@@ -98,24 +97,6 @@ export const kongMetrics: FamilyGroup = {
       { pid: String(process.pid), kong_subsystem: 'http' },
       ({ heaps }) => heaps.workers?.usedBytes,
     ),
-    ofDataPlanes(
-      'kong_data_plane_last_seen',
-      'On control planes: the last heartbeat of each data plane, in seconds since 1970.',
-      {},
-      ({ seenAt }) => seenAt,
-    ),
-    ofDataPlanes(
-      'kong_data_plane_config_hash',
-      'On control planes: the `config_hash` of each data plane at its last heartbeat, as a number.',
-      {},
-      ({ configHash }) => Number.parseInt(configHash, 16),
-    ),
-    ofDataPlanes(
-      'kong_data_plane_version_compatible',
-      'On control planes: always 1, since a data plane of an incompatible version cannot register.',
-      { kong_version: kongVersion },
-      () => 1,
-    ),
     {
       name: 'kong_data_plane_cluster_cert_expiry_timestamp',
       type: 'gauge',
@@ -124,25 +105,6 @@ export const kongMetrics: FamilyGroup = {
       read: ({ linkCertificateEndsAtMs: ms }) => [{ labels: {}, value: ms && ms / 1000 }],
     },
   ],
-}
-
-function ofDataPlanes(
-  name: string,
-  help: string,
-  others: Readonly<Record<string, string>>,
-  read: (dataPlane: ListedDataPlane) => number,
-): Family {
-  return {
-    name,
-    help,
-    type: 'gauge',
-    labels: ['node_id', 'hostname', 'ip', ...Object.keys(others)],
-    read: ({ dataPlanes }) =>
-      dataPlanes.map((one) => ({
-        labels: { node_id: one.id, hostname: one.hostname, ip: one.address, ...others },
-        value: read(one),
-      })),
-  }
 }
 
 /** A gauge of the node itself. */

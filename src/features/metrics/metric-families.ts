@@ -1,5 +1,5 @@
-// All metrics of a node. docs/reference/metrics.md is generated from this table. Names and labels are only
-// ever added: alert rules depend on them.
+// The metrics of a node, apart from the metrics that features declare. docs/reference/metrics.md is generated
+// from both. Names and labels are only ever added: alert rules depend on them.
 
 import type { CacheCounters } from '../../catalog/cache/cache.ts'
 import { upstreamFailureReasons, upstreamFailures } from '../../proxy/http/errors.ts'
@@ -274,11 +274,6 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Events that this node deleted from the change log.',
         ({ eventsPruned }) => eventsPruned,
       ),
-      gauge(
-        'log_oldest_timestamp_seconds',
-        'Time of the oldest event in the change log. History and undo reach back to it.',
-        ({ history }) => history && history.oldestAtMs / 1000,
-      ),
       counter(
         'acknowledgements_total',
         'Acknowledgements by other nodes for changes made through this one.',
@@ -299,11 +294,6 @@ export const familyGroups: readonly FamilyGroup[] = [
         'Stored entities that this node cannot run. The requests that they concern are refused.',
         ({ closedRows }) => closedRows,
       ),
-      gauge(
-        'keyring_inactive',
-        '1 if the node has `keyring_keys` and none is active, so that secrets are stored in clear.',
-        ({ isKeyringInactive }) => Number(isKeyringInactive),
-      ),
       gauges(
         ['entity', 'id', 'field'],
         'certificate_expiry_timestamp_seconds',
@@ -313,13 +303,6 @@ export const familyGroups: readonly FamilyGroup[] = [
             labels: { entity, id, field: field ?? '' },
             value: endsAtMs / 1000,
           })),
-      ),
-      gauges(
-        ['plugin', 'subject'],
-        'plugin_job_failures',
-        'Failures in a row of the background job of a plugin. For acme, `subject` is the name that gets no certificate.',
-        ({ jobFailures }) =>
-          jobFailures.map(({ plugin, subject, count }) => ({ labels: { plugin, subject }, value: count })),
       ),
     ],
   },

@@ -11,14 +11,11 @@ import type { DeliveryPath } from '../../event-log/event-log.ts'
 import type { FollowerStats } from '../../event-log/follower.ts'
 import type { PermitCounts } from '../../limits/concurrency/node-permits.ts'
 import type { SeriesTable } from '../../node/workers/series-table.ts'
-import type { JobFailure } from '../../plugins/api/job.ts'
 import type { PluginCounter } from '../../plugins/api/plugin-counters.ts'
 import type { Health } from '../../proxy/balancing/monitored-upstream.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import type { SubjectCounts, SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CopyState } from '../../reports/copy-state.ts'
-import type { Reach } from '../../reports/reach.ts'
-import type { ListedDataPlane } from '../data-planes/routes.ts'
 import type { CertificateEnd } from '../problems/findings.ts'
 
 /** State of a node. Histograms are in ms. */
@@ -36,9 +33,7 @@ export interface MetricsSnapshot {
   readonly hasStreamListener: boolean
   /** Stored rows that this node can't run. */
   readonly closedRows: number
-  readonly isKeyringInactive: boolean
   readonly certificates: readonly CertificateEnd[]
-  readonly jobFailures: readonly (JobFailure & { readonly plugin: string })[]
   /** Of the access logs and of file-log. */
   readonly droppedLines: number
   /** Of limit-conn. */
@@ -67,14 +62,10 @@ export interface MetricsSnapshot {
   readonly followed: FollowerStats
   /** See the setting `cluster.unconfirmed_lag`. */
   readonly assumesNoLag: boolean
-  /** Undefined until the datastore has told it. */
-  readonly history: Reach | undefined
   readonly eventsPruned: number
   readonly lostChanges: number
   readonly copy: CopyState
   readonly members: Readonly<Record<MemberStatus, number>>
-  /** Empty unless this node is a control plane. */
-  readonly dataPlanes: readonly ListedDataPlane[]
   /** Undefined unless this node is a data plane. */
   readonly linkCertificateEndsAtMs: number | undefined
   readonly cluster: ClusterStats

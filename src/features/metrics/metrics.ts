@@ -2,158 +2,113 @@
 
 import { getHeapStatistics, type HeapInfo } from 'node:v8'
 import type { Metric } from '@prometheus-io/client'
-import type { Clock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
-import type { Keyring } from '../../base/keyring.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
-import type { Agent } from '../../node/agent/agent.ts'
+import type { Feature, FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature, type NodeFeatures } from '../../node/steps/feature.ts'
+import { assumesNoLag, cacheBytesOf } from '../../node/steps/node-setup.ts'
 import { LoopDelay, loopDelayBoundsMs } from '../../node/workers/loop-delay.ts'
 import { SeriesTable } from '../../node/workers/series-table.ts'
-import type { WorkerPool } from '../../node/workers/worker-pool.ts'
-import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { PluginCounters } from '../../plugins/api/plugin-counters.ts'
-import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { MonitoredUpstream } from '../../proxy/balancing/monitored-upstream.ts'
-import type { DataPlaneList } from '../data-planes/data-plane-list.ts'
-import type { ProblemMonitor } from '../problems/problem-monitor.ts'
-import type { HistoryReach } from '../upkeep/history-reach.ts'
+import { problems } from '../problems/problems.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
 import { pluginFamilies } from './plugin-families.ts'
 
-export interface MetricsDeps {
-  readonly agent: Agent
-  readonly pools: () => MetricsSnapshot['datastore']['pools']
-  readonly workers: WorkerPool
-  readonly permits: { readonly counts: MetricsSnapshot['permits'] }
-  readonly logs: { readonly dropped: number }
-  readonly upstreams: Pick<HealthMonitor, 'upstreams'>
-  readonly targetLookups: MetricsSnapshot['targetLookups']
-  readonly problems: Pick<ProblemMonitor, 'problems' | 'certificates'>
-  readonly keyring: Keyring
-  readonly history: HistoryReach
-  /** Undefined unless this node is a control plane. */
-  readonly dataPlanes: DataPlaneList | undefined
-  /** Undefined unless this node is a data plane. */
-  readonly linkCertificate: { readonly endsAtMs: number } | undefined
-  readonly assumesNoLag: boolean
-  /** Of the main thread. */
-  readonly pluginCounters: PluginCounters
-  readonly jobFailures: () => MetricsSnapshot['jobFailures']
-  /** Returns the plugins for APIs, among which are the custom ones. A reload changes them. */
-  readonly plugins: () => readonly Plugin[]
-  readonly version: string
-  /** Limit of the caches of the node and its workers. */
-  readonly cacheBytesMax: number
-  /** By the monotonic clock. */
-  readonly startedAtMs: number
-  readonly clock: Clock
-}
-
 /** Each is a series, and a gateway can have thousands. Alerts need those that end first. */
 const certificatesMax = 100
 
-export class Metrics {
-  readonly #deps: MetricsDeps
-  readonly #loopDelay = new Histogram(loopDelayBoundsMs)
-  readonly #loop: LoopDelay
-  readonly #series: SeriesTable
-
-  constructor(deps: MetricsDeps) {
-    this.#deps = deps
-    this.#series = new SeriesTable(deps.clock)
-    this.#loop = new LoopDelay(deps.clock, this.#loopDelay)
+export const metrics = defineFeature((node) => {
+  const { workers, life, setup, services } = node
+  const series = new SeriesTable(services.clock)
+  const ownDelay = new Histogram(loopDelayBoundsMs)
+  return {
+    /** Returns Prometheus' text format, version 0.0.4. */
+    async text(): Promise<string> {
+      // Awaited first, so that all other values are from the same moment.
+      const [workerHeaps, ofFeatures] = await Promise.all([
+        // If a worker does not respond, the sum would be wrong.
+        workers.heaps().then(heapUse, () => undefined),
+        readFeatures(node.features),
+        workers.collect('takeSeries', [], (growths) => series.merge(growths), 'metricsMs'),
+      ])
+      const heaps = { agent: heapUse([getHeapStatistics()]), workers: workerHeaps }
+      const loopDelay = { agent: ownDelay, workers: workers.loopDelay() }
+      const snapshot = { ...readNode(node), heaps, series, loopDelay }
+      return exposition(snapshot, [...ofFeatures, ...pluginFamilies(setup.plugins)])
+    },
+    onProxyOpen: () => life.resources.use('metrics', new LoopDelay(services.clock, ownDelay)).start(),
   }
+})
 
-  /** Starts to measure the event loop of this thread. */
-  start(): void {
-    this.#loop.start()
-  }
+function readFeatures(features: NodeFeatures): Promise<Family[]> {
+  const families = Object.values<Feature>(features.list).flatMap((feature) =>
+    feature.metrics.map(async (metric) => {
+      const series = await metric.read(features.partOf(feature))
+      return { ...metric, read: () => series }
+    }),
+  )
+  return Promise.all(families)
+}
 
-  stop(): void {
-    this.#loop.stop()
-  }
-
-  /** In Prometheus' text format, version 0.0.4. */
-  async text(): Promise<string> {
-    // Awaited first, so that all other values are from the same moment.
-    const [workers, history, dataPlanes = []] = await Promise.all([
-      this.#workerHeaps(),
-      this.#deps.history.read(),
-      this.#deps.dataPlanes?.listForScrape(),
-      this.#deps.workers.collectSeries(this.#series),
-    ])
-    const heaps = { agent: heapUse([getHeapStatistics()]), workers }
-    return exposition({ ...this.#read(), heaps, history, dataPlanes }, pluginFamilies(this.#deps.plugins()))
-  }
-
-  #read(): Omit<MetricsSnapshot, 'heaps' | 'history' | 'dataPlanes'> {
-    const { agent, pools, workers, upstreams, problems, version, cacheBytesMax, startedAtMs, clock } =
-      this.#deps
-    const { cluster, catalog } = agent
-    return {
-      version,
-      name: cluster.name,
-      uptimeMs: clock.monotonic() - startedAtMs,
-      proxy: workers.counters(),
-      subjects: workers.subjectCounts(),
-      targetLookups: this.#deps.targetLookups,
-      targets: [...upstreams.upstreams].flatMap(statesOf),
-      hasStreamListener: workers.streamListeners.length > 0,
-      closedRows: problems.problems.filter(({ closes }) => closes).length,
-      isKeyringInactive: !this.#deps.keyring.isEmpty && !this.#deps.keyring.active,
-      certificates: problems.certificates.slice(0, certificatesMax),
-      linkCertificateEndsAtMs: this.#deps.linkCertificate?.endsAtMs,
-      jobFailures: this.#deps.jobFailures(),
-      plugins: pluginCountsOf(workers.pluginCounters(), this.#deps.pluginCounters),
-      series: this.#series,
-      permits: this.#deps.permits.counts,
-      droppedLines: this.#deps.logs.dropped,
-      cacheBytesMax,
-      workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },
-      caches: { node: catalog.counters, workers: workers.cacheCounters() },
-      filter: catalog.filter,
-      applied: agent.position,
-      head: cluster.headPosition,
-      assumesNoLag: this.#deps.assumesNoLag,
-      freshnessMs: cluster.freshnessMs,
-      propagation: cluster.propagation.histograms,
-      followed: agent.followed,
-      eventsPruned: agent.eventsPruned,
-      lostChanges: agent.lostChanges?.count ?? 0,
-      copy: agent.copyState,
-      members: countStatuses(cluster.members()),
-      cluster: cluster.counts(),
-      datastore: { reachable: agent.reachability.reachable, pools: pools() },
-      files: { open: openFiles(), max: openFilesMax() },
-      residentBytes: process.memoryUsage.rss(),
-      cpuMicroseconds: process.cpuUsage(),
-      loopDelay: { agent: this.#loopDelay, workers: workers.loopDelay() },
-    }
-  }
-
-  /** Undefined if a worker does not respond, since the sum would be wrong. */
-  async #workerHeaps(): Promise<HeapUse | undefined> {
-    try {
-      return heapUse(await this.#deps.workers.heaps())
-    } catch {
-      return undefined
-    }
+function readNode(node: FeatureNode): Omit<MetricsSnapshot, 'heaps' | 'series' | 'loopDelay'> {
+  const { agent, workers } = node
+  const { cluster, catalog } = agent
+  const { config } = node.setup
+  const { monitor } = node.features.partOf(problems)
+  return {
+    version: node.version,
+    name: cluster.name,
+    uptimeMs: node.services.clock.monotonic() - node.life.startedAtMs,
+    proxy: workers.counters(),
+    subjects: workers.subjectCounts(),
+    targetLookups: node.resolver.counters,
+    targets: [...node.upstreams.upstreams].flatMap(statesOf),
+    hasStreamListener: workers.streamListeners.length > 0,
+    closedRows: monitor.problems.filter(({ closes }) => closes).length,
+    certificates: monitor.certificates.slice(0, certificatesMax),
+    linkCertificateEndsAtMs: config.role === 'data_plane' ? node.linkCertificates?.endsAtMs : undefined,
+    plugins: pluginCountsOf(workers.pluginCounters(), node.pluginCounters),
+    permits: node.permits.counts,
+    droppedLines: node.logs.dropped,
+    cacheBytesMax: cacheBytesOf(config).all,
+    workers: { ...workers.state, deaths: workers.deaths, hangs: workers.hangs },
+    caches: { node: catalog.counters, workers: workers.cacheCounters() },
+    filter: catalog.filter,
+    applied: agent.position,
+    head: cluster.headPosition,
+    assumesNoLag: assumesNoLag(config),
+    freshnessMs: cluster.freshnessMs,
+    propagation: cluster.propagation.histograms,
+    followed: agent.followed,
+    eventsPruned: agent.eventsPruned,
+    lostChanges: agent.lostChanges?.count ?? 0,
+    copy: agent.copyState,
+    members: countStatuses(cluster.members()),
+    cluster: cluster.counts(),
+    datastore: { reachable: agent.reachability.reachable, pools: node.datastore.database?.pools() ?? {} },
+    files: { open: openFiles(), max: openFilesMax() },
+    residentBytes: process.memoryUsage.rss(),
+    cpuMicroseconds: process.cpuUsage(),
   }
 }
 
 /**
  * Includes families without series.
- * @param custom  the families of custom plugins
+ * @param further  the families of features and of custom plugins
  */
-export async function exposition(snapshot: MetricsSnapshot, custom: readonly Family[] = []): Promise<string> {
+export async function exposition(
+  snapshot: MetricsSnapshot,
+  further: readonly Family[] = [],
+): Promise<string> {
   // Imported on demand, to keep the start short.
   const { Registry } = await import('@prometheus-io/client')
   const registry = new Registry()
   const shipped = familyGroups.flatMap(({ families }) => families)
-  for (const family of [...shipped, ...custom]) registry.registerMetric(metricOf(family, snapshot))
+  for (const family of [...shipped, ...further]) registry.registerMetric(metricOf(family, snapshot))
   return registry.metrics()
 }
 

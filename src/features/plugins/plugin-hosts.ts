@@ -29,15 +29,15 @@ const customMethod = 'ask-plugin'
 /** Wire format: fields may only be added. */
 const customQuestion = z.object({ plugin: z.string(), question: z.string(), params: z.unknown() })
 
-/** Returns the messages that the cluster hands to plugins. It needs them before the hosts can exist. */
-export function pluginAnswers(hosts: () => PluginHosts): Answers {
+/** Returns the messages that the cluster hands to plugins. */
+export function pluginAnswers(hosts: PluginHosts): Answers {
   const shipped = gatewayPlugins.flatMap((plugin) =>
     Object.keys(plugin.answers ?? {}).map((question) => [
       question,
-      (params: unknown) => hosts().answer(plugin, question, params),
+      (params: unknown) => hosts.answer(plugin, question, params),
     ]),
   )
-  return { ...Object.fromEntries(shipped), [customMethod]: (params) => hosts().answerCustom(params) }
+  return { ...Object.fromEntries(shipped), [customMethod]: (params) => hosts.answerCustom(params) }
 }
 
 export class PluginHosts {

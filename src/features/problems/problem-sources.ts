@@ -1,5 +1,3 @@
-// What a node with given settings and plugins checks, and what load balancers hear of the result.
-import type { Health } from '../../admin/server/routes/information.ts'
 import { describeError } from '../../base/errors.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
@@ -41,16 +39,4 @@ export function loginProblems(refusal: Error | undefined): RowProblem[] {
   if (!refusal) return []
   const reason = `${describeError(refusal)}; the node has only its open connections, and none after a restart`
   return [{ entity: 'datastore', id: 'login', name: null, field: null, closes: false, reason }]
-}
-
-/** `/ready` needs no token, so it has neither names of routes nor their patterns. */
-export function readinessDetails(
-  problems: readonly RowProblem[],
-): Pick<Health, 'closed_rows' | 'missing_plugins'> {
-  const closed = problems.filter(({ closes }) => closes)
-  const missing = closed.filter(({ entity, field }) => entity.endsWith('plugins') && field === null)
-  return {
-    ...(closed.length > 0 && { closed_rows: closed.length }),
-    ...(missing.length > 0 && { missing_plugins: [...new Set(missing.map(({ name }) => String(name)))] }),
-  }
 }

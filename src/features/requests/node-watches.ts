@@ -41,12 +41,11 @@ interface Watch {
 }
 
 export class NodeWatches {
-  readonly #workers: () => Pick<WorkerPool, 'collectWatched' | 'endWatch'> | undefined
+  readonly #workers: Pick<WorkerPool, 'collect' | 'notifyAll'>
   readonly #clock: Clock
   readonly #watches = new Map<string, Watch>()
 
-  /** @param workers  returns undefined before they are launched */
-  constructor(workers: () => Pick<WorkerPool, 'collectWatched' | 'endWatch'> | undefined, clock: Clock) {
+  constructor(workers: Pick<WorkerPool, 'collect' | 'notifyAll'>, clock: Clock) {
     this.#workers = workers
     this.#clock = clock
   }
@@ -57,7 +56,7 @@ export class NodeWatches {
     if (!watch) return 'full'
     // The wait for a blocked worker can be longer than the expiry, and must not end the watch in the others.
     watch.expiry?.cancel()
-    await this.#workers()?.collectWatched(order, ({ isNew, matched, records }) => {
+    await this.#workers.collect('takeWatched', [order], ({ isNew, matched, records }) => {
       // A worker has started since the last call, and the worker that it replaces may have lost its records.
       if (isNew && watch.batch > 0) Object.assign(watch, { batch: 0, matched: watch.records.length })
       watch.matched += matched
@@ -84,7 +83,7 @@ export class NodeWatches {
     watch.expiry?.cancel()
     watch.expiry = this.#clock.after(expiryMs, () => {
       this.#watches.delete(id)
-      this.#workers()?.endWatch(id)
+      this.#workers.notifyAll('endWatch', id)
     })
   }
 }

@@ -19,7 +19,7 @@ import type { RequestSelection } from './request-stream.ts'
 
 export interface SelectionSources extends CopyReadOptions {
   readonly store: Store
-  readonly activity: { nodeNames(): readonly string[] }
+  readonly nodeNames: () => readonly string[]
 }
 
 export const filterParameters = [
@@ -52,7 +52,7 @@ export async function readSelection(
   const read = <T>(name: string, parse: (value: string) => T) =>
     given[name] === undefined ? undefined : parse(textOf(name, given))
   const findOwner = (kind: keyof typeof owners) => read(kind, (name) => findIds(ctx, sources, kind, name))
-  const node = read('node', (start) => findNode(sources.activity.nodeNames(), start.trim()))
+  const node = read('node', (start) => findNode(sources.nodeNames(), start.trim()))
   const filter: RequestFilter = {
     id: read('id', (id) => id.trim().toLowerCase()),
     client: read('client', parseClient),

@@ -6,9 +6,9 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { aliveByAge, isInMesh } from '../../cluster/membership/member.ts'
+import { deliveryOf, Question } from '../../cluster/question.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 
-/** Wire format: fields may only be added. */
 const targetMark = z.object({
   /** Its id. */
   upstream: z.string(),
@@ -20,8 +20,11 @@ const targetMark = z.object({
 })
 export type TargetMark = z.infer<typeof targetMark>
 
-const setMethod = 'mark-target'
-const listMethod = 'marked-targets'
+/** An invalid list counts as empty, so it does not hide the marks of other nodes. */
+const markList = z.array(targetMark).catch([])
+
+const setQuestion = new Question('mark-target', targetMark, z.object({}))
+const listQuestion = new Question('marked-targets', z.object({}), markList)
 
 /**
  * Connecting to the other nodes takes some 10 ms. A node that does not answer must not delay the start for
@@ -42,15 +45,13 @@ export class TargetMarks {
   constructor(monitor: HealthMonitor) {
     this.#monitor = monitor
     this.answers = {
-      [setMethod]: (params) => this.#apply(targetMark.parse(params)),
-      [listMethod]: () => this.#list(),
+      ...setQuestion.answerWith((mark) => this.#apply(mark)),
+      ...listQuestion.answerWith(() => this.#list()),
     }
   }
 
   async set(cluster: Pick<Cluster, 'ask'>, mark: TargetMark): Promise<WriteDelivery> {
-    const replies = [...(await cluster.ask(setMethod, mark))]
-    const lagging = replies.filter(([, reply]) => 'error' in reply).map(([name]) => name)
-    return { applied: replies.length - lagging.length, of: replies.length, lagging }
+    return deliveryOf(await setQuestion.ask(cluster, mark))
   }
 
   /**
@@ -66,7 +67,7 @@ export class TargetMarks {
     await this.#monitor.settle()
     if (readCollected) {
       const adopted = readCollected().then(
-        (list) => this.#applyAll(parseMarks(list)),
+        (list) => this.#applyAll(markList.parse(list)),
         () => {},
       )
       return waitAtMost(clock, 2 * adoptMs, adopted)
@@ -94,7 +95,7 @@ export class TargetMarks {
     for (const mark of list) this.#apply(mark)
   }
 
-  #apply({ upstream, target, address, isHealthy }: TargetMark): object {
+  #apply({ upstream, target, address, isHealthy }: TargetMark): Record<string, never> {
     this.#monitor.find(upstream)?.setHealth(target, address, isHealthy)
     return {}
   }
@@ -112,12 +113,6 @@ async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map
     .filter((member) => !isInMesh(member))
     .slice(0, dataPlanesAsked)
   const only = (node: { name: string }) => isInMesh(node) || oldest.some(({ name }) => name === node.name)
-  const replies = await cluster.ask(listMethod, {}, { isReport: true, limitMs: adoptMs, only })
-  return new Map(
-    [...replies].flatMap(([name, reply]) => ('value' in reply ? [[name, parseMarks(reply.value)]] : [])),
-  )
-}
-
-function parseMarks(list: unknown): TargetMark[] {
-  return z.array(targetMark).safeParse(list).data ?? []
+  const lists = await listQuestion.ask(cluster, {}, { isReport: true, limitMs: adoptMs, only })
+  return new Map([...lists].flatMap(([name, list]) => (list ? [[name, list]] : [])))
 }

@@ -6,17 +6,15 @@ import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { isInMesh } from '../../cluster/membership/member.ts'
+import { Question } from '../../cluster/question.ts'
 import type { AccessDifference } from '../../reports/node-reports.ts'
 import { requiresToken } from '../../settings/admin-tokens.ts'
 import { type Config, signInOf } from '../../settings/config.ts'
 import { adminSettings, listenersOf } from '../../settings/listeners.ts'
 import type { SignInConf } from '../../settings/sign-in-conf.ts'
 
-const method = 'access'
-
-/** Wire formats: fields may only be added. An answer has a digest for each setting that the node compares. */
-const question = z.object({ salt: z.string() })
-const answer = z.record(z.string(), z.string())
+/** An answer has a digest for each setting that the node compares. */
+const question = new Question('access', z.object({ salt: z.string() }), z.record(z.string(), z.string()))
 
 /** Scripts use `troop status` as a probe, so a node that hangs must not hold it up for long. */
 const limitMs = 1000
@@ -29,15 +27,11 @@ export async function compareAccess(
   cluster: Pick<Cluster, 'ask'>,
   random: Random,
 ): Promise<AccessDifference[]> {
-  const replies = await cluster.ask(
-    method,
-    { salt: random.hex(16) },
-    { limitMs, isReport: true, only: isInMesh },
+  const salt = random.hex(16)
+  const answers = await question.ask(cluster, { salt }, { limitMs, isReport: true, only: isInMesh })
+  const digests = [...answers].flatMap(([node, bySetting = {}]) =>
+    Object.entries(bySetting).map(([setting, digest]) => ({ node, setting, digest })),
   )
-  const digests = [...replies].flatMap(([node, reply]) => {
-    const bySetting = 'value' in reply ? answer.safeParse(reply.value).data : undefined
-    return Object.entries(bySetting ?? {}).map(([setting, digest]) => ({ node, setting, digest }))
-  })
   return [...Map.groupBy(digests, ({ setting }) => setting)]
     .map(([setting, ofSetting]) => ({ setting, groups: groupNodes(ofSetting) }))
     .filter(({ groups }) => groups.length > 1)
@@ -50,16 +44,13 @@ function groupNodes(digests: readonly { readonly node: string; readonly digest: 
 }
 
 export function accessAnswers(config: () => Config): Answers {
-  return {
-    [method](params): z.infer<typeof answer> {
-      const { salt } = question.parse(params)
-      const digestOf = (value: unknown) =>
-        createHmac('sha256', salt).update(JSON.stringify(value)).digest('hex')
-      return Object.fromEntries(
-        Object.entries(accessOf(config())).map(([setting, value]) => [setting, digestOf(value)]),
-      )
-    },
-  }
+  return question.answerWith(({ salt }) => {
+    const digestOf = (value: unknown) =>
+      createHmac('sha256', salt).update(JSON.stringify(value)).digest('hex')
+    return Object.fromEntries(
+      Object.entries(accessOf(config())).map(([setting, value]) => [setting, digestOf(value)]),
+    )
+  })
 }
 
 /**

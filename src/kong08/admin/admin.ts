@@ -25,7 +25,6 @@ import { type EventSources, eventRoutes } from '../../admin/server/routes/events
 import { type Information, probeRoutes } from '../../admin/server/routes/information.ts'
 import { metricsRoute } from '../../admin/server/routes/metrics.ts'
 import { hasBody } from '../../base/http/request-body.ts'
-import { activityRoutes } from '../../features/activity/routes.ts'
 import { isForRoutes } from '../../model/tables/define.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { storedEntities } from '../../plugins/shipped/plugins.ts'
@@ -53,13 +52,18 @@ export interface Kong08AdminOptions
   readonly cluster: ClusterView
   /** Those of the other model, whose events are in the same log. */
   readonly otherConfigurations?: readonly ConfigurationFields[]
+  readonly kong08FeatureRoutes: (admin: Kong08RouteContext) => readonly AdminOperation[]
   /** Returns the node's metrics in Prometheus' text format. */
   readonly metrics: () => Promise<string>
 }
 
+export interface Kong08RouteContext extends Kong08AdminOptions {
+  readonly redaction: Redaction
+}
+
 /** @throws {AdminExposed} if other machines can reach the listener and no token is set */
 export function createKong08Admin(options: Kong08AdminOptions): Koa {
-  const app = createAdminServer(options)
+  const app = createAdminServer({ ...options, hasSignIn: false })
   app.use((ctx, next) => {
     if (ctx.method !== 'OPTIONS') return next()
     ctx.status = 204
@@ -115,7 +119,7 @@ function createRoutes(options: Kong08AdminOptions): readonly AdminOperation[] {
     ...cacheRoutes(withApiTable(options.cache)),
     ...clusterRoutes(options.cluster),
     ...eventRoutes(options, redaction),
-    ...activityRoutes(options, redaction),
+    ...options.kong08FeatureRoutes({ ...options, redaction }),
     metricsRoute(options.metrics),
   ]
   const routed = [...coreEntities, ...pluginEntities.filter(({ owner, collection }) => owner || collection)]

@@ -8,8 +8,8 @@ import { systemClock } from '../../base/clock.ts'
 import type { Difference } from '../../catalog/local-copy/copy-comparer.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
+import { gatewayPluginOptions } from '../host/admin-plugins.ts'
 import type { WorkingDir } from '../host/working-dir.ts'
-import { gatewayPluginOptions } from '../listeners/admin-apis.ts'
 import type { Loss } from './lost-changes.ts'
 
 /** A report can have tens of megabytes, and a datastore that is restored every night causes one each time. */

@@ -3,10 +3,8 @@
 import { createGatewayAdmin, type GatewayAdminOptions } from '../../admin/kong3/admin.ts'
 import { AdminServer, type AdminSetup } from '../../admin/listeners/admin-server.ts'
 import { findExposed } from '../../admin/server/guard.ts'
-import { type ConfigurationFields, Redaction } from '../../admin/server/redaction.ts'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { codeOf } from '../../base/errors.ts'
-import { isObject, type Json } from '../../base/json.ts'
 import {
   type Address,
   formatAddress,
@@ -17,16 +15,13 @@ import {
 } from '../../base/net/address.ts'
 import { type Listener, nameListeners } from '../../base/net/listener.ts'
 import { createKong08Admin, type Kong08AdminOptions } from '../../kong08/admin/admin.ts'
-import { PluginShapes } from '../../kong08/admin/plugin-shapes.ts'
-import { gatewayTables } from '../../model/stored.ts'
-import { mask } from '../../model/tables/masks.ts'
-import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
-import { maskedConfig } from '../../proxy/masked-config.ts'
+import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
 import { adminSettings, listenerSettings, listenersOf } from '../../settings/listeners.ts'
+import { configurationFields, gatewayPluginOptions } from '../host/admin-plugins.ts'
 import { tlsPolicyOf } from '../host/network-options.ts'
 import { nodeIdOf } from '../host/node-id.ts'
-import { entitiesOf, pluginTypes, routePlugins } from '../host/plugins.ts'
+import { routePlugins } from '../host/plugins.ts'
 import { isOptional } from '../host/ports.ts'
 
 /** Options of both Admin APIs. */
@@ -112,36 +107,6 @@ function setupOf(api: Api, all: AdminApisOptions): AdminSetup {
           nodeId: nodeIdOf(name),
         })
   return { ...all, tlsPolicy: tlsPolicyOf(config), trustedIps: config.trusted_ips, createApp }
-}
-
-/**
- * Returns the options of Kong 3's Admin API that follow from the loaded plugins. The test bench uses them,
- * too.
- */
-export function gatewayPluginOptions(
-  plugins: readonly Plugin[],
-): Pick<GatewayAdminOptions, 'plugins' | 'redaction'> {
-  const routeConfigurations = configurationFields(routePlugins(plugins))
-  return {
-    plugins: pluginTypes(plugins),
-    redaction: new Redaction(entitiesOf(plugins), new PluginShapes(plugins), routeConfigurations),
-  }
-}
-
-/**
- * Events show the configurations of routes' plugins as `explain` does; of an unknown plugin, only the names.
- */
-function configurationFields(plugins: readonly Plugin[]): ConfigurationFields {
-  const { name: table, fields } = gatewayTables.plugins
-  return {
-    table,
-    fieldsOf({ name }, isReader) {
-      const plugin = plugins.find((one) => one.name === name)
-      if (!plugin) return fields
-      const redact = (config: Json) => (isObject(config) ? maskedConfig(plugin, config, isReader) : mask)
-      return { ...fields, config: { type: 'table', redact } }
-    },
-  }
 }
 
 /**

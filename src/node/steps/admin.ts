@@ -1,25 +1,15 @@
 // Opens the Admin APIs on the ports that the waiting room gives up.
 
 import type { Database } from '../../datastore/postgres/database.ts'
-import { KeyringOperator } from '../../features/keyring/keyring-operator.ts'
-import { SignInIssuer } from '../../features/users/sign-in-issuer.ts'
 import { CacheView } from '../../kong08/admin/cache-view.ts'
 import { AdminApis } from '../listeners/admin-apis.ts'
 import { adminOptionsOf } from './admin-options.ts'
-import type { WithMetrics } from './metrics.ts'
+import type { FeatureNode } from './feature.ts'
 
-export async function openAdmin(earlier: WithMetrics, database: Database): Promise<void> {
+export async function openAdmin(earlier: FeatureNode, database: Database): Promise<void> {
   const { options, setup, life, later, listeners, agent, workers } = earlier
   const cacheView = new CacheView(agent.catalog, () => workers.count('routed'))
-  const signInIssuer = life.resources.use('issuer of sign-ins', createSignInIssuer(earlier))
-  const keyringOperator = new KeyringOperator({
-    database,
-    cluster: agent.cluster,
-    activateKey: (...args) => earlier.configurationProcesses.activateKey(...args),
-    plugins: () => setup.plugins,
-    logger: earlier.services.logger.scope('node'),
-  })
-  const node = { ...earlier, database, cacheView, keyringOperator, signInIssuer }
+  const node = { ...earlier, database, cacheView }
   const admins = new AdminApis()
   await node.waitingRoom.stop()
   const { config } = setup
@@ -34,15 +24,4 @@ export async function openAdmin(earlier: WithMetrics, database: Database): Promi
   }
   // A token file may have changed while the ports opened.
   if (setup.config !== config) later.admins.reload()
-}
-
-function createSignInIssuer({ setup, services }: WithMetrics): SignInIssuer {
-  return new SignInIssuer({
-    clock: services.clock,
-    logger: services.logger.scope('admin'),
-    network: () => ({
-      authorities: setup.proxy.upstreamTls.authorities,
-      outgoingProxy: setup.proxy.outgoingProxy,
-    }),
-  })
 }

@@ -1,23 +1,11 @@
 // Puts the agent together, with the health checks that its catalog feeds. Nothing reaches the datastore or
 // other nodes yet.
 
-import assert from 'node:assert/strict'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
-import { TrafficNodes, trafficAnswers } from '../../cluster/traffic-nodes.ts'
-import { referenceAnswers } from '../../features/abilities/cluster-abilities.ts'
-import { activityAnswers } from '../../features/activity/node-activity.ts'
-import { endRequestsAnswers } from '../../features/end-requests/request-ender.ts'
-import { explain } from '../../features/explain/explain.ts'
-import { keyringAnswers } from '../../features/keyring/keyring-operator.ts'
-import { pluginAnswers } from '../../features/plugins/plugin-hosts.ts'
-import { NodeWatches, tailMethod } from '../../features/requests/node-watches.ts'
-import { TargetMarks } from '../../features/target-health/target-marks.ts'
-import { accessAnswers } from '../../features/users/access-comparison.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
 import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
-import { gatewayTables } from '../../model/stored.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
@@ -34,7 +22,6 @@ import { createResolver } from '../host/network-options.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf, routePlugins } from '../host/plugins.ts'
 import type { WithDatastore } from './datastore.ts'
-import type { LaterParts } from './later-parts.ts'
 import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
 
 export interface WithAgent extends WithDatastore {
@@ -42,9 +29,6 @@ export interface WithAgent extends WithDatastore {
   readonly upstreams: HealthMonitor
   /** Resolves the names of targets. Each worker has a resolver of its own for services. */
   readonly resolver: HostResolver
-  readonly targetMarks: TargetMarks
-  /** Undefined if this node takes traffic itself. */
-  readonly trafficNodes: TrafficNodes | undefined
   readonly permits: NodePermits
   readonly lostChanges: LostChangesFiles
   /** Undefined without `vault_fs_prefix`. */
@@ -60,21 +44,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
   const folder = await openCopyFolder(config, node.nodeFiles, datastore.keyring, services, life.resources)
   const resolver = createResolver(node.setup.config, node.services.clock)
   const upstreams = life.resources.use('upstreams', createMonitor(node, resolver))
-  const targetMarks = new TargetMarks(upstreams)
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
-  const endAnswers = endRequestsAnswers({
-    waitForPosition: (position, limitMs) => agent.waitForPosition(position, limitMs),
-    workers: () => later.workers,
-  })
-  const viewAnswers = trafficAnswers({
-    explain: (question) => later.workers && explain(question, agent.store, later.workers),
-    health: (upstream) => upstreams.find(upstream),
-  })
-  const vaultAnswers = referenceAnswers(
-    () => agent.catalog.rows(gatewayTables.vaults),
-    () => vaultSources(),
-  )
-  const watches = new NodeWatches(() => later.workers, clock)
   const agent: Agent = new Agent({
     ...copyOptions(folder, config, datastore.description, () => setup.plugins),
     datastore,
@@ -85,17 +55,8 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       ...clusterSettings(node),
       rename: () => rename(config, agent.cluster.address),
       staleness: stalenessOf(config),
-      answers: {
-        ...targetMarks.answers,
-        ...endAnswers,
-        ...(takesTraffic(config) && { ...viewAnswers, ...vaultAnswers }),
-        ...accessAnswers(() => setup.config),
-        ...keyringAnswers(datastore.keyring, () => setup.plugins),
-        [permitsMethod]: (params) => permits.receive(params),
-        [tailMethod]: (params) => watches.answer(params),
-        ...laterAnswers(later),
-      },
-      load: () => later.activity?.load(),
+      answers: { [permitsMethod]: (params) => permits.receive(params) },
+      load: () => later.features?.named('activity').load(),
     },
     cacheBytes: cacheBytesOf(config).agent,
     filterKeysMax: config.filter_keys_max,
@@ -119,18 +80,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     logger: vaultLogger,
   }))
   if (takesTraffic(config)) agent.catalog.attach(feed)
-  return {
-    ...node,
-    agent,
-    upstreams,
-    resolver,
-    targetMarks,
-    trafficNodes: takesTraffic(config) ? undefined : new TrafficNodes(agent.cluster),
-    permits,
-    lostChanges,
-    vault,
-    vaultSources,
-  }
+  return { ...node, agent, upstreams, resolver, permits, lostChanges, vault, vaultSources }
 }
 
 /** @param onChange  called before the later parts hear of a change */
@@ -150,9 +100,8 @@ async function watchVault(
     plugins: () => routePlugins(setup.plugins),
     onChange() {
       onChange()
-      later.workers?.takeVaultFiles(watcher.files)
-      later.jobs?.onVaultFilesChanged()
-      later.problems?.onVaultFilesChanged()
+      later.workers?.notifyAll('takeVaultFiles', watcher.files)
+      for (const part of later.features?.parts ?? []) part.onVaultFilesChanged?.()
     },
     clock: services.clock,
     logger: services.logger.scope('node'),
@@ -184,14 +133,6 @@ function clusterSettings({ options, setup, services }: WithDatastore) {
     assumesNoLag: assumesNoLag(config),
     role: config.role,
   } satisfies Partial<AgentOptions['cluster']>
-}
-
-function laterAnswers(later: LaterParts) {
-  const pluginHosts = () => {
-    assert(later.pluginHosts, 'the agent listens before the plugins can answer')
-    return later.pluginHosts
-  }
-  return { ...pluginAnswers(pluginHosts), ...activityAnswers(() => later.activity) }
 }
 
 /** With `refuse`, all threads share the deadline after which they serve nothing. */

@@ -12,9 +12,9 @@ import { migrationModules } from '../host/datastore.ts'
 import { isIssuedToCallers } from '../host/issued-tables.ts'
 import { entitiesOf } from '../host/plugins.ts'
 import { writerOf } from './database.ts'
-import type { WithWorkers } from './workers.ts'
+import type { FeatureNode } from './feature.ts'
 
-export async function openCarrier(node: WithWorkers): Promise<void> {
+export async function openCarrier(node: FeatureNode): Promise<void> {
   const { setup, life, agent, linkCertificates } = node
   const { database, links } = node.datastore
   assert(database && links && linkCertificates, 'a control plane has Postgres and certificates')
@@ -44,7 +44,7 @@ export async function openCarrier(node: WithWorkers): Promise<void> {
   node.listeners.add('cluster.data_plane_listen', await life.resources.use('carrier', carrier).start())
 }
 
-function createCalls(node: WithWorkers, database: Database): CarrierCalls {
+function createCalls(node: FeatureNode, database: Database): CarrierCalls {
   const { setup, agent, datastore } = node
   const entities = memoize(entitiesOf)
   const needed = () => neededMigrations(migrationModules(setup.plugins))
@@ -68,7 +68,7 @@ function createCalls(node: WithWorkers, database: Database): CarrierCalls {
         },
       }),
     countAll: (requests) => node.counters.count(requests),
-    marks: () => node.targetMarks.collect(agent.cluster),
+    marks: () => node.features.named('targetHealth').collectMarks(),
     isAway: () => agent.isAway(),
     fault: () => agent.datastoreFault,
     poolSize: setup.config['postgres.pool_size'],

@@ -1,30 +1,21 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
-import { z } from 'zod'
 import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { KeyConfigured, NeedsPostgres } from '../../cluster/errors.ts'
-import { explain } from '../../features/explain/explain.ts'
-import type { HistoryReach } from '../../features/upkeep/history-reach.ts'
-import { compareAccess } from '../../features/users/access-comparison.ts'
-import { findUnable, nodeLoad, type UnableNode } from '../../reports/node-reports.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
 import { agentStatus } from '../agent/agent-state.ts'
 import type { ControlMethods, NodeStatus, Stopping } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
 import { NodeWaits } from '../host/errors.ts'
 import { flagVariables } from '../host/flag-variables.ts'
-import type { WithWorkers } from './workers.ts'
-
-export interface Controlled extends WithWorkers {
-  readonly historyReach: HistoryReach
-}
+import type { FeatureNode } from './feature.ts'
 
 /** The status waits this long for Postgres. Of a slower trial login, it has the result of the last one. */
 const postgresLimitMs = 1000
 
 /** Does nothing if the port is open already. */
-export async function openControl(node: Controlled): Promise<void> {
+export async function openControl(node: FeatureNode): Promise<void> {
   const { life, later, listeners, nodeFiles, controlToken: token } = node
   const { clock, logger } = node.services
   if (listeners.bound.cluster_listen_rpc) return
@@ -45,8 +36,8 @@ export async function openControl(node: Controlled): Promise<void> {
   await nodeFiles.publish(access, { clock, logger: logger.scope('node') })
 }
 
-function methodsOf(node: Controlled): ControlMethods {
-  const { agent, workers, later } = node
+function methodsOf(node: FeatureNode): ControlMethods {
+  const { agent, features, later } = node
   /** A data plane would show a cluster of one. */
   const wholeCluster = () => {
     if (node.datastore.uplink) throw new NeedsPostgres()
@@ -54,19 +45,13 @@ function methodsOf(node: Controlled): ControlMethods {
   }
   return {
     status: async (params) => {
-      const compares = params?.comparesAccess && node.life.state === 'serving'
-      const [accessDifferences, sameAddress, unableNodes] = await Promise.all([
-        compares && compareAccess(agent.cluster, node.services.random),
-        compares && findSameAddress(node),
-        compares && findOthersUnable(node),
+      const asksOthers = params?.comparesAccess === true && node.life.state === 'serving'
+      const [ofFeatures, sameAddress] = await Promise.all([
+        Promise.all(features.parts.map((part) => part.status?.(asksOthers))),
+        asksOthers ? findSameAddress(node) : [],
         params?.triesLogin && checkLogin(node),
       ])
-      return {
-        ...(await statusOf(node)),
-        ...(accessDifferences && { accessDifferences }),
-        ...(sameAddress && sameAddress.length > 0 && { sameAddress }),
-        ...(unableNodes && unableNodes.length > 0 && { unableNodes }),
-      }
+      return Object.assign(statusOf(node), ...ofFeatures, sameAddress.length > 0 && { sameAddress })
     },
     reload: async () => {
       assert(later.reloader, 'a node that starts takes no reload')
@@ -78,24 +63,22 @@ function methodsOf(node: Controlled): ControlMethods {
     positions: () => wholeCluster().positions(),
     ownPosition: () => agent.cluster.positions({ isReport: true }),
     reachability: () => wholeCluster().reachability(),
-    explain: (question) => explain(question, agent.store, workers, node.trafficNodes),
+    explain: (question) => features.named('explain').explain(question),
     verify: async (limitMs) => Object.fromEntries(await wholeCluster().verify(limitMs)),
     forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
     removeFailed: (prune) => wholeCluster().removeFailed(prune),
     rotateKey: async () => {
       const cluster = wholeCluster()
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()
-      await later.expected?.requireWritable()
+      await features.named('problems').expected.requireWritable()
       return cluster.rotateKey()
     },
   }
 }
 
-async function statusOf(node: Controlled): Promise<NodeStatus> {
+function statusOf(node: FeatureNode): NodeStatus {
   const { life, later } = node
-  const history = await node.historyReach.read()
   const waitsFor = later.waitingRoom?.reason
-  const activeKey = node.datastore.keyring.active?.id
   return {
     pid: process.pid,
     version: node.version,
@@ -108,14 +91,12 @@ async function statusOf(node: Controlled): Promise<NodeStatus> {
     ...agentStatus(node.agent),
     ...linkOf(node),
     ...(waitsFor !== undefined && { waitsFor }),
-    ...(history && { history }),
-    problems: later.problems?.problems.slice(0, problemsMax) ?? [],
-    ...(activeKey && { activeKey }),
+    problems: node.features.named('problems').all().slice(0, problemsMax),
     ...flagVariables(node.options.env ?? process.env),
   }
 }
 
-function linkOf({ datastore: { uplink } }: Controlled): Pick<NodeStatus, 'link'> {
+function linkOf({ datastore: { uplink } }: FeatureNode): Pick<NodeStatus, 'link'> {
   if (!uplink) return {}
   const { carrier = '', failure } = uplink
   if (!failure) return { link: { carrier } }
@@ -123,28 +104,19 @@ function linkOf({ datastore: { uplink } }: Controlled): Pick<NodeStatus, 'link'>
   return { link: { failure: { message, ...(hint && { hint }) } } }
 }
 
-async function findSameAddress({ agent, services }: Controlled): Promise<string[]> {
+async function findSameAddress({ agent, services }: FeatureNode): Promise<string[]> {
   if (agent.isAway()) return []
   const names = agent.cluster.nodesAtOwnAddress()
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
 
-async function findOthersUnable({ agent: { cluster } }: Controlled): Promise<UnableNode[]> {
-  const replies = await cluster.ask('report', undefined, {
-    isReport: true,
-    only: ({ name }) => name !== cluster.name,
-  })
-  const report = z.object({ value: z.object({ load: nodeLoad }) })
-  return findUnable([...replies].map(([name, reply]) => ({ name, ...report.safeParse(reply).data?.value })))
-}
-
 /** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
-async function checkLogin({ life, agent, datastore: { database }, services }: Controlled): Promise<void> {
+async function checkLogin({ life, agent, datastore: { database }, services }: FeatureNode): Promise<void> {
   if (!database || life.state !== 'serving' || agent.isAway()) return
   await waitAtMost(services.clock, postgresLimitMs, database.logins.check())
 }
 
-async function stopOnCommand({ life, agent }: Controlled, how: 'stop' | 'quit'): Promise<Stopping> {
+async function stopOnCommand({ life, agent }: FeatureNode, how: 'stop' | 'quit'): Promise<Stopping> {
   life.stop(how)
   if (life.state === 'starting') return { pauses: false }
   const { remainingMs: delayMs } = life.drainDelay

@@ -1,4 +1,6 @@
 // The datastore as the steps of a start see it: Postgres, or the control plane of a data plane.
+
+import assert from 'node:assert/strict'
 import type { Attachment, PeerHost } from '../../cluster/peers.ts'
 import type { CarriedLinks } from '../../cluster/relay/carried-links.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -50,4 +52,9 @@ export interface NodeDatastore extends AgentDatastore {
   readonly requireSchema: (plugins: readonly Plugin[]) => Promise<void>
   /** Applies rotated passwords and keys. */
   readonly takeSecrets: (config: Config) => void
+}
+
+/** Returns Postgres to code that never runs on a data plane, such as the Admin routes. */
+export function databaseOf({ database }: NodeDatastore): Database {
+  return database ?? assert.fail('a data plane has no Postgres')
 }

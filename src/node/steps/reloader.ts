@@ -1,6 +1,5 @@
 // Reads the settings, certificates and plugins again, and hands them to the parts of a node that serves.
 import { isDeepStrictEqual } from 'node:util'
-import { announcementOf } from '../../features/abilities/cluster-abilities.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   type Config,
@@ -15,17 +14,17 @@ import type { Reloaded } from '../control/control.ts'
 import { migrateDatastore } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'
 import { entitiesOf, findMissingPlugins, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import type { FeatureNode } from './feature.ts'
 import type { Reloading } from './later-parts.ts'
-import { statusSourcesOf, type WithMetrics } from './metrics.ts'
 import { type NodeSetup, readListenerSetup, retentionOf, withPlugins } from './node-setup.ts'
-import { sourcesOf } from './problems.ts'
+import { statusSourcesOf } from './readiness.ts'
 
 export class Reloader implements Reloading {
-  readonly #node: WithMetrics
+  readonly #node: FeatureNode
   /** Reloads run one after the other. */
   #latest: Promise<unknown> = Promise.resolve()
 
-  constructor(node: WithMetrics) {
+  constructor(node: FeatureNode) {
     this.#node = node
   }
 
@@ -56,7 +55,7 @@ export class Reloader implements Reloading {
     logSharedNames(services.logger.scope('node'), next.plugins, setup.plugins)
     Object.assign(setup, next)
     this.#tellParts()
-    await this.#node.agent.cluster.announcer.announce(announcementOf(setup))
+    await Promise.all(this.#node.features.parts.map((part) => part.reload?.()))
     await this.#node.linkCertificates?.refresh()
     services.logger.scope('node').info('reloaded', changed)
     return changed
@@ -97,15 +96,12 @@ export class Reloader implements Reloading {
     const node = this.#node
     const { config } = node.setup
     node.datastore.takeSecrets(config)
-    void node.problems.reload(sourcesOf(node.setup))
     node.agent.cluster.onKeysChanged()
-    node.later.jobs?.reload()
     node.resolver.expireAll()
     node.agent.keep(retentionOf(config))
     node.workers.setStallLimit(config.worker_timeout)
     node.later.admins?.reload()
     node.statusListener.serve(statusSourcesOf(node))
-    node.later.files?.retry()
   }
 }
 

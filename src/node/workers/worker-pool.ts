@@ -23,9 +23,7 @@ import { PluginCounters, pluginCounterNames } from '../../plugins/api/plugin-cou
 import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import { retryBudgetBuffer } from '../../proxy/outbound/retry-budget.ts'
-import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { type Counter, counterCount, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
-import type { WatchedRequests, WatchOrder } from '../../proxy/stats/request-watches.ts'
 import {
   forEachKind,
   resetSubjectGauges,
@@ -34,15 +32,12 @@ import {
   SubjectSlots,
   subjectCountersLength,
 } from '../../proxy/stats/subject-counters.ts'
-import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
-import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
-import type { SeriesTable } from './series-table.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
-import type { ProxySetup, WorkerActivity, WorkerSetup, WorkerStats } from './worker-protocol.ts'
+import type { ProxySetup, WorkerMethods, WorkerSetup, WorkerStats } from './worker-protocol.ts'
 import { WorkerThread } from './worker-thread.ts'
 
 export interface WorkerPoolOptions {
@@ -70,6 +65,10 @@ export interface WorkerPoolOptions {
   >
   readonly services: SystemServices
 }
+
+type WorkerMethod = keyof WorkerMethods
+type WorkerArgs<Method extends WorkerMethod> = Parameters<WorkerMethods[Method]>
+type WorkerResult<Method extends WorkerMethod> = Awaited<ReturnType<WorkerMethods[Method]>>
 
 /** A worker and its replacements, which continue its counters. */
 interface WorkerSlot {
@@ -249,28 +248,27 @@ export class WorkerPool {
     return new Histogram(loopDelayBoundsMs, this.#sum('loopDelay'))
   }
 
-  /** Adds what plugins have counted to `series`; without what a worker has that does not respond. */
-  async collectSeries(series: SeriesTable): Promise<void> {
-    const { metricsMs } = this.#options.answerLimits()
-    await Promise.allSettled(this.#threads().map((thread) => thread.collectSeries(series, metricsMs)))
-  }
-
-  /** Calls `add` for each worker, and does not wait long for one that does not respond. */
-  async collectActivity(add: (activity: WorkerActivity) => void, openSinceMs?: number): Promise<void> {
-    const { activityMs } = this.#options.answerLimits()
+  /**
+   * Calls `add` with the result of each worker. It does not wait long for a worker that blocks, whose result
+   * is added once it continues.
+   */
+  async collect<Method extends WorkerMethod>(
+    method: Method,
+    args: WorkerArgs<Method>,
+    add: (result: WorkerResult<Method>) => void,
+    limit: keyof AnswerLimits = 'activityMs',
+  ): Promise<void> {
+    const limitMs = this.#options.answerLimits()[limit]
     await Promise.allSettled(
-      this.#threads().map((thread) => thread.collectActivity(add, activityMs, openSinceMs)),
+      this.#threads().map((thread) =>
+        thread.limit(thread.rpc.call(method, ...args).then(add), limitMs, 'answer'),
+      ),
     )
   }
 
-  /** Starts or continues a watch in each worker. Like `collectActivity`. */
-  async collectWatched(order: WatchOrder, add: (watched: WatchedRequests) => void): Promise<void> {
-    const { activityMs } = this.#options.answerLimits()
-    await Promise.allSettled(this.#threads().map((thread) => thread.collectWatched(order, add, activityMs)))
-  }
-
-  endWatch(id: string): void {
-    for (const thread of this.#threads()) thread.endWatch(id)
+  /** Does not wait: a worker that blocks takes the call when it continues. */
+  notifyAll<Method extends WorkerMethod>(method: Method, ...args: WorkerArgs<Method>): void {
+    for (const thread of this.#threads()) thread.rpc.notify(method, ...args)
   }
 
   /** @throws {WorkerFailed} if a worker does not respond */
@@ -295,36 +293,41 @@ export class WorkerPool {
 
   /**
    * Asks one worker, as all do the same.
+   * @param act  completes "a worker thread did not"
    * @throws {WorkerFailed}
    */
-  async explain(question: Omit<ExplainedRequest, 'ports'>): Promise<RequestExplanation> {
+  async callOne<Method extends WorkerMethod>(
+    method: Method,
+    args: WorkerArgs<Method>,
+    { limitMs, act }: { readonly limitMs: number; readonly act: string },
+  ): Promise<WorkerResult<Method>> {
     const thread = this.#threads().find(({ isListening }) => isListening)
     if (!thread) throw new WorkerFailed('no worker thread serves requests')
-    const ports = { plain: this.portFor('http') ?? 80, tls: this.portFor('https') ?? 443 }
-    return thread.explain({ ...question, ports })
+    return thread.limit(thread.rpc.call(method, ...args), limitMs, act)
   }
 
-  /** Returns the counts of the workers that have answered. A thread that hangs keeps its connections. */
-  async endRequests(
-    owner: RequestOwner,
+  /**
+   * Calls the workers that can have requests. A worker that still loads has none, and may block for long.
+   * @returns `isComplete` is false if a worker has not answered, or hangs and so keeps its connections
+   */
+  async callServing<Method extends WorkerMethod>(
+    method: Method,
+    args: WorkerArgs<Method>,
     limitMs: number,
-  ): Promise<{ counts: EndedCounts[]; isComplete: boolean }> {
+  ): Promise<{ results: WorkerResult<Method>[]; isComplete: boolean }> {
+    const threads = this.#threads().filter(({ mayHaveRequests }) => mayHaveRequests)
     const outcomes = await Promise.allSettled(
-      this.#threads().map((thread) => thread.endRequests(owner, limitMs)),
+      threads.map((thread) => thread.limit(thread.rpc.call(method, ...args), limitMs, 'answer')),
     )
-    const answers = outcomes.filter((outcome) => outcome.status === 'fulfilled')
-    const isComplete = answers.length === outcomes.length && this.#hanging.size + this.#terminating === 0
-    return { counts: answers.flatMap(({ value }) => value ?? []), isComplete }
-  }
-
-  takeVaultFiles(files: VaultFiles): void {
-    for (const thread of this.#threads()) thread.takeVaultFiles(files)
+    const results = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value)
+    const isComplete = results.length === threads.length && this.#hanging.size + this.#terminating === 0
+    return { results, isComplete }
   }
 
   /** Tells each client, with its next response, to use another connection. */
   endKeepAlive(): void {
     this.#keepsAlive = false
-    for (const thread of this.#threads()) thread.endKeepAlive()
+    this.notifyAll('endKeepAlive')
   }
 
   /** Accepts no more requests and resolves once the open ones have finished, or `stop` has cut them. */
@@ -389,7 +392,7 @@ export class WorkerPool {
       clock,
       logger,
     })
-    if (!this.#keepsAlive) thread.endKeepAlive()
+    if (!this.#keepsAlive) thread.rpc.notify('endKeepAlive')
     slot.thread = thread
     slot.startedAtMs = clock.monotonic()
     void thread.ended.then((error) => {

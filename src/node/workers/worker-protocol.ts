@@ -105,7 +105,6 @@ export interface WorkerActivity {
   readonly open: readonly OpenCounts[]
   /** By the id of the address. */
   readonly targets: readonly CountsEntry<number>[]
-  readonly refusals: readonly RequestRecord[]
 }
 
 /** Methods of a worker that the agent calls, one after the other except for `close`. */
@@ -122,6 +121,8 @@ export interface WorkerMethods {
   takeSeries(): readonly SeriesGrowth[]
   /** @param openSinceMs  undefined to count no open requests */
   takeActivity(openSinceMs: number | undefined): WorkerActivity
+  /** Returns the requests that have failed or were refused since the last call. */
+  takeRefusals(): readonly RequestRecord[]
   takeWatched(order: WatchOrder): WatchedRequests
   endWatch(id: string): void
   answerPermits(replies: readonly PermitReply[]): void

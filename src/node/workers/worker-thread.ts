@@ -9,7 +9,6 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { threadTimes } from '../../base/os/process.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
-import type { VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { AgentLink, openLink } from '../../catalog/worker-link.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
@@ -20,18 +19,13 @@ import {
   PluginActivityTracker,
   pluginActivityBytes,
 } from '../../proxy/pipeline/plugin-activity-tracker.ts'
-import type { ExplainedRequest } from '../../proxy/request-explainer.ts'
 import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
-import type { WatchedRequests, WatchOrder } from '../../proxy/stats/request-watches.ts'
-import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
-import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
-import type { SeriesTable } from './series-table.ts'
 import { stackOf } from './stack.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'
-import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
+import type { ProxySetup, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
 
 export interface WorkerThreadOptions {
   readonly catalog: AgentCatalog
@@ -49,8 +43,6 @@ export interface WorkerThreadOptions {
  * that start on two cores, even listening can take over ten seconds.
  */
 const prepareLimitMs = 60_000
-/** Comparing 100,000 routes beside traffic takes up to a second. */
-const explainLimitMs = 10_000
 /** Interrupts wait for JavaScript: a thread that takes longer blocks outside of it. */
 const interruptLimitMs = 1000
 /** A profile begins with a list of all compiled code, which takes over a second on a busy machine. */
@@ -61,10 +53,10 @@ const profileMs = 50
 export class WorkerThread implements WatchedThread {
   /** Resolves when the thread has ended, with the error that ended it if there was one. */
   readonly ended: Promise<unknown>
+  readonly rpc: ThreadRpc<WorkerMethods>
   readonly #clock: Clock
   readonly #thread: Worker
   readonly #link: AgentLink
-  readonly #worker: ThreadRpc<WorkerMethods>
   readonly #prepared: Promise<string | undefined>
   readonly #loopDelay: Histogram
   readonly #counters: ProxyCounters
@@ -98,7 +90,7 @@ export class WorkerThread implements WatchedThread {
       name: 'troop worker',
     })
     const { threadId } = this.#thread
-    const ownPermits = permits.connect((replies) => this.#worker.notify('answerPermits', replies))
+    const ownPermits = permits.connect((replies) => this.rpc.notify('answerPermits', replies))
     const methods: AgentMethods = {
       ...rowWriter,
       count: countBatch,
@@ -108,7 +100,7 @@ export class WorkerThread implements WatchedThread {
         logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),
     }
     this.#link = new AgentLink({ end: agent, catalog, logger, onLost: () => void this.#thread.terminate() })
-    this.#worker = new ThreadRpc(
+    this.rpc = new ThreadRpc(
       this.#thread,
       methods,
       ({ message, hint }) => new WorkerFailed(message, { hint }),
@@ -116,7 +108,7 @@ export class WorkerThread implements WatchedThread {
     this.ended = this.#waitForExit()
     // Only the end of the thread closes its upstream requests.
     void this.ended.then(ownPermits.close)
-    this.#prepared = this.#worker.call('prepare')
+    this.#prepared = this.rpc.call('prepare')
     // A rejection before `prepare` is called must not end the process.
     this.#prepared.catch(() => undefined)
   }
@@ -126,7 +118,7 @@ export class WorkerThread implements WatchedThread {
    * @throws {WorkerFailed}
    */
   async prepare(): Promise<void> {
-    this.#name = await this.#limit(this.#prepared, prepareLimitMs, 'get ready')
+    this.#name = await this.limit(this.#prepared, prepareLimitMs, 'get ready')
   }
 
   /**
@@ -135,7 +127,7 @@ export class WorkerThread implements WatchedThread {
    */
   async open(listen: readonly Listener[]): Promise<readonly Listener[]> {
     this.#mayHaveRequests = true
-    const bound = await this.#limit(this.#worker.call('open', listen), prepareLimitMs, 'listen')
+    const bound = await this.limit(this.rpc.call('open', listen), prepareLimitMs, 'listen')
     this.#isListening = true
     return bound
   }
@@ -145,72 +137,22 @@ export class WorkerThread implements WatchedThread {
    * @throws {WorkerFailed}
    */
   async reload(proxy: ProxySetup): Promise<void> {
-    await this.#limit(this.#worker.call('reload', proxy), prepareLimitMs, 'reload')
-  }
-
-  /** @throws {WorkerFailed} */
-  explain(request: ExplainedRequest): Promise<RequestExplanation> {
-    return this.#limit(this.#worker.call('explain', request), explainLimitMs, 'explain the request')
-  }
-
-  /**
-   * Does not ask a worker that still loads, which may block it for long.
-   * @throws {WorkerFailed}
-   */
-  async endRequests(owner: RequestOwner, limitMs: number): Promise<EndedCounts | undefined> {
-    if (!this.#mayHaveRequests) return undefined
-    return this.#limit(this.#worker.call('endRequests', owner), limitMs, 'end the requests')
-  }
-
-  /** A worker that blocks takes them when it continues. */
-  takeVaultFiles(files: VaultFiles): void {
-    this.#worker.notify('takeVaultFiles', files)
-  }
-
-  /** Does not wait for the worker, which may block or have ended. */
-  endKeepAlive(): void {
-    this.#worker.call('endKeepAlive').catch(() => undefined)
+    await this.limit(this.rpc.call('reload', proxy), prepareLimitMs, 'reload')
   }
 
   /** Resolves once all requests have finished; `cut` limits their time. */
   async close(cut: boolean): Promise<void> {
-    await this.#worker.call('close', cut)
+    await this.rpc.call('close', cut)
   }
 
   /** @throws {WorkerFailed} */
   heap(): Promise<HeapInfo> {
-    return this.#limit(this.#thread.getHeapStatistics(), interruptLimitMs, 'tell its heap')
+    return this.limit(this.#thread.getHeapStatistics(), interruptLimitMs, 'tell its heap')
   }
 
-  /**
-   * Adds what plugins have counted to `series`. If the worker blocks, that happens once it continues.
-   * @throws {WorkerFailed}
-   */
-  async collectSeries(series: SeriesTable, limitMs: number): Promise<void> {
-    const collected = this.#worker.call('takeSeries').then((growths) => series.merge(growths))
-    await this.#limit(collected, limitMs, 'return its metrics')
-  }
-
-  /** Like `collectSeries`. */
-  async collectActivity(
-    add: (activity: WorkerActivity) => void,
-    limitMs: number,
-    openSinceMs?: number,
-  ): Promise<void> {
-    await this.#limit(this.#worker.call('takeActivity', openSinceMs).then(add), limitMs, 'return its traffic')
-  }
-
-  /** Like `collectSeries`. */
-  async collectWatched(
-    order: WatchOrder,
-    add: (watched: WatchedRequests) => void,
-    limitMs: number,
-  ): Promise<void> {
-    await this.#limit(this.#worker.call('takeWatched', order).then(add), limitMs, 'return its requests')
-  }
-
-  endWatch(id: string): void {
-    this.#worker.notify('endWatch', id)
+  /** False until it is told to listen. */
+  get mayHaveRequests(): boolean {
+    return this.#mayHaveRequests
   }
 
   /** False while it loads, which may block it for long. */
@@ -235,9 +177,9 @@ export class WorkerThread implements WatchedThread {
   /** The functions that it executes; undefined if it has ended or blocks outside of JavaScript. */
   async stack(): Promise<readonly string[] | undefined> {
     try {
-      const profile = await this.#limit(this.#thread.startCpuProfile(), profileStartLimitMs, 'show its stack')
+      const profile = await this.limit(this.#thread.startCpuProfile(), profileStartLimitMs, 'show its stack')
       await this.#clock.sleep(profileMs)
-      return stackOf(await this.#limit(profile.stop(), interruptLimitMs, 'show its stack'))
+      return stackOf(await this.limit(profile.stop(), interruptLimitMs, 'show its stack'))
     } catch {
       return undefined
     }
@@ -249,6 +191,12 @@ export class WorkerThread implements WatchedThread {
     await this.#thread.terminate()
   }
 
+  /** @throws {WorkerFailed} if `result` takes longer than `limitMs` */
+  limit<T>(result: Promise<T>, limitMs: number, act: string): Promise<T> {
+    const error = () => new WorkerFailed(`a worker thread did not ${act} within ${limitMs / 1000} s`)
+    return withTimeout(this.#clock, limitMs, result, error)
+  }
+
   #waitForExit(): Promise<unknown> {
     return new Promise((resolve) => {
       let cause: unknown
@@ -257,14 +205,9 @@ export class WorkerThread implements WatchedThread {
       })
       this.#thread.once('exit', (code) => {
         this.#link.close()
-        this.#worker.abort(new WorkerFailed(`a worker thread ended with code ${code}`, { cause }))
+        this.rpc.abort(new WorkerFailed(`a worker thread ended with code ${code}`, { cause }))
         resolve(cause)
       })
     })
-  }
-
-  #limit<T>(result: Promise<T>, limitMs: number, act: string): Promise<T> {
-    const error = () => new WorkerFailed(`a worker thread did not ${act} within ${limitMs / 1000} s`)
-    return withTimeout(this.#clock, limitMs, result, error)
   }
 }

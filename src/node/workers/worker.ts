@@ -67,6 +67,7 @@ import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
 import { forEachVariant, type Variants } from '../../reports/cluster-activity.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
+import type { RequestRecord } from '../../reports/request-record.ts'
 import type { PublicConfig } from '../../settings/config.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
@@ -271,8 +272,11 @@ class ProxyWorker implements WorkerMethods {
       diverted,
       open: sumOpen(open),
       targets: this.#targetCounts.take(),
-      refusals: this.#refusals.take(),
     }
+  }
+
+  takeRefusals(): readonly RequestRecord[] {
+    return this.#refusals.take()
   }
 
   takeWatched(order: WatchOrder): WatchedRequests {

@@ -10,12 +10,13 @@ import { createGatewayAdmin, type GatewayAdminOptions } from '../../../src/admin
 import { EventStreams } from '../../../src/admin/server/event-streams.ts'
 import { Redaction } from '../../../src/admin/server/redaction.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { activityRoutes } from '../../../src/features/activity/routes.ts'
 import { ConfigurationProcesses } from '../../../src/features/config-files/configuration-processes.ts'
 import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
 import { commonFields, defineEntity } from '../../../src/model/tables/define.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
+import { noActivity, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { plainDatabase } from '../../support/unguarded.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
@@ -68,8 +69,9 @@ describe('rights at the Admin API', () => {
       lookups: [],
       fields: { ...commonFields, name: { type: 'string', secret: true } },
     })
-    const activity = { ...standaloneAdminOptions.activity, searchedColumns: ['id', 'name'] }
-    await start({ readTokens: ['look'], tokens: ['all'], activity, redaction: new Redaction([doors]) })
+    const activity = { ...noActivity, searchedColumns: ['id', 'name'] }
+    const featureRoutes = () => activityRoutes(activity, new Redaction([doors]))
+    await start({ readTokens: ['look'], tokens: ['all'], featureRoutes })
     const status = async (query: string, token: string) =>
       (await ask(`/cluster/changes${query}`, { 'kong-admin-token': token })).status
     const statuses = [

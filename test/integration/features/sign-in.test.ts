@@ -3,6 +3,7 @@ import { Agent } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { SignInIssuer } from '../../../src/features/users/sign-in-issuer.ts'
+import { accessRoutes } from '../../../src/features/users/users.ts'
 import type { UserRow } from '../../../src/model/entities/users.ts'
 import { usersTable } from '../../../src/model/stored.ts'
 import type { SignInConf } from '../../../src/settings/sign-in-conf.ts'
@@ -61,7 +62,8 @@ describe('/auth', () => {
         find: (token_hash) => store.read(usersTable, { token_hash }) as Promise<UserRow | null>,
         watch: () => ({ end() {} }),
       },
-      signIn: given && signInIssuer.optionsOf(given),
+      hasSignIn: given !== undefined,
+      featureRoutes: (context) => accessRoutes(context, given && signInIssuer.optionsOf(given)),
     })
 
   async function reload(given: SignInConf | undefined): Promise<void> {

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { usersUnknown } from '../../../src/admin/server/errors.ts'
 import type { UserSource } from '../../../src/admin/server/user-request.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { accessRoutes } from '../../../src/features/users/users.ts'
 import type { UserRow } from '../../../src/model/entities/users.ts'
 import { usersTable } from '../../../src/model/stored.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
@@ -26,7 +27,14 @@ describe('users at the Admin API', () => {
       watch: () => ({ end() {} }),
     }
     const tokens = { tokens: ['ops:root'], readTokens: ['look'], verifyUser: (signed: string) => signed }
-    admin = await startGatewayAdmin({ store, plugins: [], clock, users, ...tokens })
+    admin = await startGatewayAdmin({
+      store,
+      plugins: [],
+      clock,
+      users,
+      featureRoutes: accessRoutes,
+      ...tokens,
+    })
   })
   afterEach(() => admin.stop())
 

@@ -1,7 +1,6 @@
 // Writes the pages that are generated from code: `npm run docs`. tidy.test.ts fails if one is outdated.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { familyGroups } from '../../../src/features/metrics/metric-families.ts'
 import type { Family } from '../../../src/features/metrics/metrics-snapshot.ts'
 import type { Setting } from '../../../src/settings/setting.ts'
 import { settingsList } from '../../../src/settings/settings.ts'
@@ -11,6 +10,7 @@ import type {
   HostileRequest,
 } from '../../integration/proxy/protocols/hostile/hostile-request.ts'
 import { hostileRequests } from '../../integration/proxy/protocols/hostile/hostile-requests.ts'
+import { metricGroups } from '../node/metric-groups.ts'
 import { readSources, root, type Source } from '../sources.ts'
 import { chartSchema } from './chart-schema.ts'
 import { contractLines, deviations } from './contract-lines.ts'
@@ -170,7 +170,7 @@ function describeValues(setting: Setting): string {
 }
 
 function metricsPage(): string {
-  const groups = familyGroups.map(({ title, families }) => {
+  const groups = metricGroups.map(({ title, families }) => {
     const rows = families.map(
       (family) =>
         `| ${familyName(family)}${family.type === 'histogram' ? ' (histogram)' : ''} | ${cell(family.help)} |`,
@@ -179,7 +179,7 @@ function metricsPage(): string {
   })
   return `# Metrics
 
-<!-- Made from src/features/metrics/metric-families.ts by "npm run docs". -->
+<!-- Made from src/features by "npm run docs". -->
 
 \`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It needs neither Postgres nor other
 nodes. [The guide](../guides/monitoring.md) has a scrape configuration, and [\`deploy/alerts.yml\`](../deploy/alerts.yml) has alerts.
@@ -205,7 +205,7 @@ function kong08Page(): string {
   )
 }
 
-function familyName({ name, labels }: Family): string {
+function familyName({ name, labels }: Pick<Family, 'name' | 'labels'>): string {
   return `\`${name}${labels.length > 0 ? `{${labels.join(',')}}` : ''}\``
 }
 

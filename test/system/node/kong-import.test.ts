@@ -1,5 +1,5 @@
-// Nodes and commands that take over a database of Kong. integration/features/kong-import.test.ts has the rows and
-// the conditions.
+// Nodes and commands that take over a database of Kong. integration/features/kong-import.test.ts has the rows
+// and the conditions.
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

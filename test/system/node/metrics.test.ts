@@ -2,9 +2,9 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { familyGroups } from '../../../src/features/metrics/metric-families.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { Exposition } from '../../support/node/exposition.ts'
+import { metricGroups } from '../../support/node/metric-groups.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 import { ask, begin, exchange } from '../../support/proxy/raw-http.ts'
@@ -58,7 +58,7 @@ describe('/metrics', () => {
       const answer = await node.ask('GET', '/metrics')
       expect(answer.status).to.equal(200)
       expect(answer.headers.get('content-type')).to.equal('text/plain; version=0.0.4; charset=utf-8')
-      const names = familyGroups.flatMap(({ families }) => families.map(({ name }) => name))
+      const names = metricGroups.flatMap(({ families }) => families.map(({ name }) => name))
       expect([...new Exposition(answer.text).families.keys()]).to.deep.equal(names)
       const head = await node.ask('HEAD', '/metrics')
       expect([head.status, head.text]).to.deep.equal([200, ''])

@@ -12,6 +12,7 @@ import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { SubjectCounts } from '../../../src/proxy/stats/subject-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { Exposition } from '../../support/node/exposition.ts'
+import { metricGroups } from '../../support/node/metric-groups.ts'
 
 const histogram = (...values: number[]) => {
   const made = new Histogram([5, 250])
@@ -34,10 +35,7 @@ const snapshot: MetricsSnapshot = {
   uptimeMs: 1500,
   targetLookups: new ProxyCounters(),
   closedRows: 0,
-  isKeyringInactive: false,
   assumesNoLag: false,
-  history: { oldestAtMs: 5000, limit: null },
-  jobFailures: [],
   droppedLines: 0,
   permits: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },
   plugins: new PluginCounters().all(),
@@ -64,7 +62,6 @@ const snapshot: MetricsSnapshot = {
   followed: { events: 6, transactions: 5, pulls: 4, loads: { start: 1 } },
   eventsPruned: 8,
   lostChanges: 0,
-  dataPlanes: [],
   linkCertificateEndsAtMs: undefined,
   copy: { state: 'complete' },
   members: { alive: 2, leaving: 0, left: 0, failed: 1 },
@@ -94,6 +91,7 @@ describe('the metrics of a node', () => {
   })
 
   it('have names with the prefix of the product and a unit', () => {
+    const families = metricGroups.flatMap((group) => group.families)
     expect(new Set(families.map(({ name }) => name)).size).to.equal(families.length)
     for (const { name, type } of families) {
       // Dashboards for Kong ask for these.

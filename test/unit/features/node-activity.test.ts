@@ -1,10 +1,11 @@
 import { expect } from 'chai'
 import { activityReplies } from '../../../src/features/activity/node-activity.ts'
+import { requestRecord } from '../../../src/features/requests/record-messages.ts'
 
 describe('replies of a node of 0.2.0', () => {
   it('are read without the reason of a refusal', () => {
     const request = { at: 1, id: null, method: 'GET', scheme: 'http', host: 'a.test', path: '/' }
-    const [refusal] = activityReplies.refusals.parse([{ ...request, route: null, status: 502, plugin: null }])
+    const refusal = requestRecord.parse({ ...request, route: null, status: 502, plugin: null })
     expect(refusal).to.include({ reason: null, address: null, consumer: null })
   })
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { endRequests, endRequestsAnswers } from '../../../src/features/end-requests/request-ender.ts'
+import { endEverywhere, endRequestsAnswers } from '../../../src/features/end-requests/request-ender.ts'
 import type { RequestOwner } from '../../../src/reports/ended-requests.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -20,17 +20,17 @@ describe('ending requests on all nodes', () => {
       head: () => Promise.reject(new Error()),
       headPosition: 9,
     }
-    expect(await endRequests({ cluster, isAway: () => false }, new ManualClock(), owner, 1000)).to.deep.equal(
-      {
-        ...owner,
-        requests: 2,
-        websockets: 4,
-        connections: 6,
-        applied: 1,
-        nodes: 4,
-        lagging: ['silent', 'old', 'hanging'],
-      },
-    )
+    expect(
+      await endEverywhere({ cluster, isAway: () => false }, new ManualClock(), owner, 1000),
+    ).to.deep.equal({
+      ...owner,
+      requests: 2,
+      websockets: 4,
+      connections: 6,
+      applied: 1,
+      nodes: 4,
+      lagging: ['silent', 'old', 'hanging'],
+    })
   })
 
   it('asks the nodes within the time limit although Postgres hangs', async () => {
@@ -44,18 +44,20 @@ describe('ending requests on all nodes', () => {
       head: () => new Promise<never>(() => {}),
       headPosition: 9,
     }
-    const ended = endRequests({ cluster, isAway: () => false }, clock, owner, 1000)
+    const ended = endEverywhere({ cluster, isAway: () => false }, clock, owner, 1000)
     clock.advance(500)
     await ended
     expect(asked).to.deep.equal([{ owner, position: 9, limitMs: 1000 }])
   })
 
   it('ends the requests of a node that lacks an earlier change, but does not confirm', async () => {
-    const answers = endRequestsAnswers({
-      waitForPosition: (position) =>
-        position <= 8 ? Promise.resolve() : Promise.reject(new Error('not reached')),
-      workers: () => ({ endRequests: async () => ({ counts: [counts], isComplete: true }) }),
-    })
+    const answers = endRequestsAnswers(
+      {
+        waitForPosition: (position) =>
+          position <= 8 ? Promise.resolve() : Promise.reject(new Error('not reached')),
+      },
+      { callServing: async () => ({ results: [counts] as never, isComplete: true }) },
+    )
     const answerAt = (position: number) => answers['end-requests']?.({ owner, position, limitMs: 1000 })
     expect(await answerAt(8)).to.deep.equal({ ...counts, isComplete: true })
     expect(await answerAt(9)).to.deep.equal({ ...counts, isComplete: false })

@@ -95,13 +95,24 @@ export function requireFreePaths(routes: readonly AdminOperation[]): void {
 }
 
 /**
- * Adds a route whose path was free in a released version. A plugin that has the path keeps it, so that its
- * node still starts.
+ * Adds the routes of features. The path of a new route was free in a released version, so a plugin that has
+ * the path keeps it, and its node still starts.
  */
-export function addUnlessTaken(routes: AdminOperation[], route: AdminOperation, logger: Logger): void {
-  if (routes.some(({ path }) => overlap(path, route.path)))
-    logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
-  else routes.push(route)
+export function addUnlessTaken(
+  routes: AdminOperation[],
+  added: readonly AdminOperation[],
+  logger: Logger,
+): void {
+  const ofPlugins = routes.filter(({ plugin }) => plugin !== undefined)
+  for (const route of added) {
+    if (route.isReserved || !ofPlugins.some(({ path }) => overlap(path, route.path))) routes.push(route)
+    else logger.warn('an Admin route of Troop is absent: a plugin has its path', { route: nameOf(route) })
+  }
+}
+
+/** Marks routes whose paths no release has left to plugins. A plugin with such a path is refused. */
+export function reserved(routes: readonly AdminOperation[]): AdminOperation[] {
+  return routes.map((route) => ({ ...route, isReserved: true }))
 }
 
 /**

@@ -2,9 +2,9 @@
 import type { RouterContext } from '@koa/router'
 import { describeError } from '../../../base/errors.ts'
 import { isStorable } from '../../../base/text.ts'
-import type { ActivityView } from '../../../features/activity/routes.ts'
 import { findNodes, type ListedNode } from '../../../reports/node-lookup.ts'
 import type { ClusterPositions, FailedNodes } from '../../../reports/node-reports.ts'
+import type { ActivityView } from '../activity-view.ts'
 import {
   type AdminOperation,
   booleanSchema,

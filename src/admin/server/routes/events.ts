@@ -1,6 +1,6 @@
 // /cluster/events: the change log, as pages or as a stream.
 import type { RouterContext } from '@koa/router'
-import type { ActivityView } from '../../../features/activity/routes.ts'
+import type { ActivityView } from '../activity-view.ts'
 import {
   type AdminOperation,
   booleanSchema,

@@ -1,13 +1,14 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect } from 'chai'
-import { ChangeLog } from '../../../../src/admin/history/change-log.ts'
+import type { RouteContext } from '../../../../src/admin/kong3/admin.ts'
 import { describeError } from '../../../../src/base/errors.ts'
+import { endRequestsRoute } from '../../../../src/features/end-requests/routes.ts'
 import { shippedParts } from '../../../../src/node/host/plugins.ts'
 import type { AdminRoute } from '../../../../src/plugins/api/admin.ts'
 import { definePlugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
 import { joinPlugins } from '../../../../src/plugins/api/plugin-loader.ts'
 import { MemoryStore } from '../../../../src/testing/memory-store.ts'
-import { standalonePluginRoutes } from '../../../../src/testing/standalone-admin.ts'
+import { standaloneAdminOptions, standalonePluginRoutes } from '../../../../src/testing/standalone-admin.ts'
 import { startBench } from '../../../../src/testing/testing.ts'
 import { type GatewayAdmin, startGatewayAdmin } from '../../../support/admin/gateway-admin.ts'
 
@@ -22,8 +23,10 @@ const route = (method: AdminRoute['method'], path: string, handle?: AdminRoute['
 
 /** With these parts, the API has the paths that came after 0.3.0. No test calls them. */
 const laterParts = {
-  changeLog: new ChangeLog(undefined as never),
-  endRequests: () => Promise.reject(new Error('not expected')),
+  featureRoutes: (context: RouteContext) => [
+    ...standaloneAdminOptions.featureRoutes(context),
+    endRequestsRoute({} as never),
+  ],
 }
 
 function start(...adminRoutes: AdminRoute[]): Promise<GatewayAdmin> {

@@ -32,7 +32,7 @@ describe('purges of proxy-cache', () => {
         clock,
       })
       const host = hosts.routesOf([]).find(({ plugin }) => plugin === 'proxy-cache')?.host as AdminHost
-      nodes.set(name, { cache, host, answers: pluginAnswers(() => hosts), isAway: false })
+      nodes.set(name, { cache, host, answers: pluginAnswers(hosts), isAway: false })
       store(name)
     }
   })

@@ -1,0 +1,43 @@
+// Names the nodes that have a row and cannot run it: in plans, in the responses to writes, and in
+// `troop status`.
+
+import { z } from 'zod'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
+import { Question } from '../../cluster/question.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import { databaseOf } from '../../node/steps/node-datastore.ts'
+import type { UnableNode } from '../../reports/node-reports.ts'
+import { findUnable, nodeLoad } from '../../reports/node-reports.ts'
+import { takesTraffic } from '../../settings/roles.ts'
+import { announcementOf, ClusterAbilities, referenceAnswers } from './cluster-abilities.ts'
+
+const loadQuestion = new Question('report', z.undefined(), z.object({ load: nodeLoad }))
+
+export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, datastore, vaultSources }) => {
+  const announce = () => cluster.announcer.announce(announcementOf(setup))
+  const storedVaults = () => catalog.rows(gatewayTables.vaults)
+  return {
+    abilities: new ClusterAbilities({
+      cluster,
+      readProxying: () => new PostgresRegistry(databaseOf(datastore)).readProxying(),
+      plugins: () => setup.plugins,
+    }),
+    answers: takesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
+    async status(asksOthers: boolean) {
+      const unableNodes = asksOthers ? await findOthersUnable(cluster) : []
+      return unableNodes.length > 0 ? { unableNodes } : {}
+    },
+    start: announce,
+    reload: announce,
+  }
+})
+
+async function findOthersUnable(cluster: Cluster): Promise<UnableNode[]> {
+  const reports = await loadQuestion.ask(cluster, undefined, {
+    isReport: true,
+    only: ({ name }) => name !== cluster.name,
+  })
+  return findUnable([...reports].map(([name, report]) => ({ name, ...report })))
+}

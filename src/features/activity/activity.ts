@@ -1,0 +1,70 @@
+// The changes, traffic, problems and targets of all nodes, which `troop overview` and the Admin UI show.
+
+import { readTransactions } from '../../admin/history/transaction-search.ts'
+import type { RouteContext } from '../../admin/kong3/admin.ts'
+import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
+import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import { pageUrl } from '../../node/listeners/admin-apis.ts'
+import type { FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import { databaseOf } from '../../node/steps/node-datastore.ts'
+import { problemsMax } from '../../reports/row-problem.ts'
+import { takesTraffic } from '../../settings/roles.ts'
+import { ClusterActivity } from './cluster-activity.ts'
+import type { ActivityReply } from './node-activity.ts'
+import { activityAnswers, NodeActivity } from './node-activity.ts'
+import { activityRoutes } from './routes.ts'
+
+export const activity = defineFeature((node) => {
+  const { setup, services, life, agent, datastore } = node
+  /** Undefined while the node starts; it then counts as not answering. */
+  let own: NodeActivity | undefined
+  const view = new ClusterActivity({
+    cluster: agent.cluster,
+    transactions: (request) => readTransactions(databaseOf(datastore), request),
+    upstreams: () => (own && takesTraffic(setup.config) ? own.upstreams() : storedUpstreams(agent.catalog)),
+    clock: services.clock,
+  })
+  const routes = ({ redaction }: Pick<RouteContext, 'redaction'>) => reserved(activityRoutes(view, redaction))
+  return {
+    view,
+    load: () => own?.load(),
+    answers: activityAnswers(() => own),
+    routes,
+    kong08Routes: routes,
+    start() {
+      own = life.resources.use('activity', createOwn(node))
+      own.start()
+    },
+  }
+})
+
+function createOwn(node: FeatureNode): NodeActivity {
+  const { agent, workers, upstreams, features, listeners, setup, services } = node
+  const { cluster } = agent
+  return new NodeActivity({
+    workers,
+    upstreams,
+    takesTraffic: takesTraffic(setup.config),
+    clock: services.clock,
+    arrivals: () => cluster.arrivals.all,
+    problems: () => features.named('problems').all().slice(0, problemsMax),
+    addresses: () => ({
+      adminUrl: pageUrl(listeners.bound, cluster.address),
+      proxyPort: workers.portFor('http') ?? 0,
+    }),
+  })
+}
+
+/** Returns the upstreams without any verdicts, which the other nodes add. */
+function storedUpstreams(catalog: AgentCatalog): ActivityReply<'upstreams'> {
+  const targets = Map.groupBy(catalog.rows(gatewayTables.targets), ({ upstream }) => upstream)
+  return catalog.rows(gatewayTables.upstreams).map(({ id, name }) => ({
+    id: String(id),
+    name: String(name),
+    targets: new Set(targets.get(id)?.map(({ target }) => target)).size,
+    unhealthy: [],
+    failing: [],
+  }))
+}

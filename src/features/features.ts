@@ -1,0 +1,38 @@
+// All features of a node (docs/internals/contributing.md). They start in this order, and stop in reverse.
+
+import type { FeatureList } from '../node/steps/feature.ts'
+import { abilities } from './abilities/abilities.ts'
+import { activity } from './activity/activity.ts'
+import { configFiles } from './config-files/config-files.ts'
+import { dataPlanes } from './data-planes/data-planes.ts'
+import { endRequests } from './end-requests/end-requests.ts'
+import { explain } from './explain/explain.ts'
+import { keyring } from './keyring/keyring.ts'
+import { kongImport } from './kong-import/kong-import.ts'
+import { metrics } from './metrics/metrics.ts'
+import { plugins } from './plugins/plugins.ts'
+import { problems } from './problems/problems.ts'
+import { requests } from './requests/requests.ts'
+import { targetHealth } from './target-health/target-health.ts'
+import { upkeep } from './upkeep/upkeep.ts'
+import { users } from './users/users.ts'
+
+export const features = {
+  upkeep,
+  kongImport,
+  // The files may use a plugin that this node lacked in its last run, so it announces its plugins first.
+  abilities,
+  configFiles,
+  keyring,
+  // The first check of the stored rows must see the applied files.
+  problems,
+  targetHealth,
+  activity,
+  requests,
+  endRequests,
+  explain,
+  users,
+  dataPlanes,
+  metrics,
+  plugins,
+} satisfies FeatureList

@@ -1,0 +1,57 @@
+// The parts of plugins that run in the main thread: Admin routes, questions to all nodes, and jobs.
+
+import type { FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import { byEntity } from '../../node/workers/row-writer.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { PluginHosts, pluginAnswers } from './plugin-hosts.ts'
+import { PluginJobs } from './plugin-jobs.ts'
+
+export const plugins = defineFeature(createPlugins, [
+  {
+    group: 'Configuration',
+    name: 'troop_plugin_job_failures',
+    type: 'gauge',
+    help: 'Failures in a row of the background job of a plugin. For acme, `subject` is the name that gets no certificate.',
+    labels: ['plugin', 'subject'],
+    read: async ({ jobs }) =>
+      (jobs?.failures ?? []).map(({ plugin, subject, count }) => ({
+        labels: { plugin, subject },
+        value: count,
+      })),
+  },
+])
+
+function createPlugins(node: FeatureNode) {
+  const { setup, services, life, agent, workers, datastore } = node
+  const hosts = new PluginHosts({
+    ...services,
+    cluster: agent.cluster,
+    plugins: () => setup.plugins,
+    writer: byEntity(node.writer),
+    responseCache: workers.responseCache,
+  })
+  const jobs =
+    datastore.database &&
+    new PluginJobs({
+      ...services,
+      agent,
+      database: datastore.database,
+      hosts,
+      plugins: () => setup.plugins,
+      config: () => setup.config,
+      vaultSources: node.vaultSources,
+      authorities: () => setup.proxy.upstreamTls.authorities,
+      outgoingProxy: () => setup.proxy.outgoingProxy,
+    })
+  return {
+    jobs,
+    routesOf: (loaded: readonly Plugin[]) => hosts.routesOf(loaded),
+    answers: pluginAnswers(hosts),
+    problems: () => jobs?.problems ?? [],
+    // A job can make another server call the proxy's ports.
+    onProxyOpen: () => jobs && life.resources.use('jobs of plugins', jobs).start(),
+    reload: () => jobs?.reload(),
+    onVaultFilesChanged: () => jobs?.onVaultFilesChanged(),
+  }
+}

@@ -1,0 +1,96 @@
+// The problems that `troop status` and the Admin UI list: those of stored rows, of the node, and of all
+// features.
+
+import { waitAtMost } from '../../base/clock.ts'
+import { api } from '../../kong08/entities/api.ts'
+import { gatewayTables } from '../../model/stored.ts'
+import type { FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import type { NodeSetup } from '../../node/steps/node-setup.ts'
+import { hasOnlyRoutes } from '../../node/steps/readiness.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
+import { appliedNames, isDbless } from '../../settings/config.ts'
+import { ExpectedConfiguration } from './expected-configuration.ts'
+import { IdlePlugins } from './idle-plugins.ts'
+import { lagProblems } from './lag-problems.ts'
+import type { ProblemSources } from './problem-monitor.ts'
+import { ProblemMonitor } from './problem-monitor.ts'
+import { loginProblems, problemSources } from './problem-sources.ts'
+
+/**
+ * The start waits this long for the check of stored rows, so that `troop status` has its result. A large one
+ * goes on.
+ */
+const firstScanMs = 500
+
+export const problems = defineFeature((node) => {
+  const { options, setup, life, agent, datastore } = node
+  const { clock, logger } = node.services
+  const expected = createExpected(node)
+  const idlePlugins = new IdlePlugins({
+    store: agent.store,
+    log: agent.events,
+    hasOnlyRoutes: () => hasOnlyRoutes(node),
+  })
+  // Before a node has read the datastore, its lack of a configuration or of an active key is no problem.
+  let isStarted = false
+  const monitor = new ProblemMonitor({
+    catalog: agent.catalog,
+    log: agent.events,
+    readSuspects: datastore.suspects.readAll,
+    otherProblems: () => (isStarted ? node.features.parts.flatMap((part) => part.problems?.() ?? []) : []),
+    vaultSources: node.vaultSources,
+    clock,
+    logger: logger.scope('node'),
+  })
+  return {
+    expected,
+    monitor,
+    all: () => monitor.problems,
+    problems: () => [...expected.problems, ...idlePlugins.problems, ...problemsOfNode(node)],
+    async start() {
+      const firstRead = life.resources.use('expected configuration', expected).start()
+      if (expected.lack && !agent.isAway()) await firstRead
+      for (const { reason } of expected.problems) options.report(`Warning: ${reason}`)
+      if (datastore.database) life.resources.use('idle plugins', idlePlugins).start()
+      isStarted = true
+      await waitAtMost(clock, firstScanMs, life.resources.use('problems', monitor).start(sourcesOf(setup)))
+    },
+    reload: () => void monitor.reload(sourcesOf(setup)),
+    onVaultFilesChanged: () => monitor.onVaultFilesChanged(),
+  }
+})
+
+function createExpected(node: FeatureNode): ExpectedConfiguration {
+  const { agent, services } = node
+  const { config } = node.setup
+  const hasEntities = async () => (await agent.store.count(...Object.values(gatewayTables))) > 0
+  return new ExpectedConfiguration({
+    notes: node.datastore.notes,
+    log: agent.events,
+    isConfigured: () => agent.catalog.hasRows(gatewayTables.routes) || agent.catalog.hasRows(api),
+    hasEntities: isDbless(config) && appliedNames(config).length === 0 ? hasEntities : undefined,
+    waived: config.kong_import ? [] : ['import-refused'],
+    clock: services.clock,
+    logger: services.logger.scope('node'),
+  })
+}
+
+function problemsOfNode(node: FeatureNode): RowProblem[] {
+  return [
+    ...lagProblems(node.agent),
+    ...node.lostChanges.problems,
+    ...(node.vault?.problems ?? []),
+    ...loginProblems(node.datastore.database?.logins.refusal),
+    ...(node.linkCertificates?.problems ?? []),
+  ]
+}
+
+function sourcesOf({ config, plugins, pluginFailures, proxy, adminPair }: NodeSetup): ProblemSources {
+  return problemSources({
+    config,
+    plugins,
+    pluginFailures,
+    pairs: { ssl: proxy.pair, admin_api_ssl: adminPair },
+  })
+}

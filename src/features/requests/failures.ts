@@ -1,0 +1,92 @@
+// `troop failures`: each node keeps its last failed and refused requests, and one node asks all for them.
+
+import { z } from 'zod'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { AskingCluster } from '../../cluster/question.ts'
+import { deliveryOf, Question } from '../../cluster/question.ts'
+import type { WorkerPool } from '../../node/workers/worker-pool.ts'
+import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
+import type { RefusalList } from '../../reports/cluster-activity.ts'
+import type { RequestFilter } from '../../reports/request-filter.ts'
+import { fitsFilter } from '../../reports/request-filter.ts'
+import type { RequestRecord } from '../../reports/request-record.ts'
+import { listedMax, serviceError } from '../../reports/request-record.ts'
+import { fitMessage, requestFilter, requestRecord } from './record-messages.ts'
+import type { RequestSelection } from './request-stream.ts'
+
+const params = z.object({
+  /** Nodes of 0.2.0 do not ask for these, and would show them as responses of the gateway. */
+  withServiceErrors: z.boolean().default(false),
+  filter: requestFilter.default({}),
+})
+const question = new Question('refusals', params, z.array(requestRecord))
+
+/** A worker that dies loses the records of this long a time, at most. */
+const collectEveryMs = 60_000
+
+/** Returns the newest first. */
+export async function findFailures(
+  cluster: AskingCluster,
+  { filter, node: selected }: RequestSelection,
+  withServiceErrors: boolean,
+): Promise<RefusalList> {
+  const only = ({ name }: { readonly name: string }) => name === (selected ?? name)
+  const answers = await question.ask(cluster, { withServiceErrors, filter }, { isReport: true, only })
+  // Nodes before 0.5.0 do not filter.
+  const data = [...answers].flatMap(([node, records = []]) =>
+    records.filter((record) => fitsFilter(filter, record)).map((record) => ({ ...record, node })),
+  )
+  return {
+    data: data.reverse().sort((one, other) => other.at - one.at),
+    unanswered: deliveryOf(answers).lagging,
+  }
+}
+
+export class NodeFailures {
+  /** A node that still starts counts as not answering. */
+  readonly answers = question.answerWith(async ({ filter, withServiceErrors }) => {
+    if (!this.#timer) return null
+    await this.#collect()
+    return this.#find(filter, withServiceErrors)
+  })
+  readonly #workers: Pick<WorkerPool, 'collect'>
+  readonly #clock: Clock
+  #records: RequestRecord[] = []
+  #timer: Timer | undefined
+
+  constructor(workers: Pick<WorkerPool, 'collect'>, clock: Clock) {
+    this.#workers = workers
+    this.#clock = clock
+  }
+
+  start(): void {
+    this.#timer = this.#clock.after(collectEveryMs, () => {
+      this.start()
+      void this.#collect()
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  #collect(): Promise<void> {
+    return this.#workers.collect('takeRefusals', [], (taken) => {
+      this.#records = keepRecent([...this.#records, ...taken].sort((a, b) => a.at - b.at))
+    })
+  }
+
+  /** Returns the records that fit the filter, oldest first. */
+  #find(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
+    const found = this.#records.filter(
+      (record) => (withServiceErrors || record.reason !== serviceError) && fitsFilter(filter, record),
+    )
+    // If the message is too small, the failures and then the newest requests get its room.
+    const isFailure = ({ status }: RequestRecord) => Number(status >= 500)
+    const urgentFirst = keepRecent(found, { failures: listedMax, refusals: listedMax })
+      .reverse()
+      .sort((a, b) => isFailure(b) - isFailure(a))
+    const fitting = new Set(fitMessage(urgentFirst))
+    return found.filter((record) => fitting.has(record))
+  }
+}

@@ -1,0 +1,26 @@
+// `troop tail` and `troop failures`: the requests of all nodes (docs/reference/requests.md).
+
+import type { RouteContext } from '../../admin/kong3/admin.ts'
+import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import type { FeaturePart } from '../../node/steps/feature-part.ts'
+import { ClusterTail } from './cluster-tail.ts'
+import { findFailures, NodeFailures } from './failures.ts'
+import { NodeWatches, tailMethod } from './node-watches.ts'
+import type { TailOptions } from './request-stream.ts'
+import { refusalsRoute, requestsRoute } from './routes.ts'
+
+export const requests = defineFeature(({ agent: { cluster }, workers, life, services }): FeaturePart => {
+  const watches = new NodeWatches(workers, services.clock)
+  const failures = new NodeFailures(workers, services.clock)
+  const nodeNames = () => cluster.nodeNames()
+  const openTail = (options: TailOptions) => new ClusterTail(cluster, services.random.hex(16), options)
+  const failureRoutes = (admin: Pick<RouteContext, 'store' | 'copy'>) =>
+    reserved([refusalsRoute({ ...admin, nodeNames }, (...asked) => findFailures(cluster, ...asked))])
+  return {
+    answers: { ...failures.answers, [tailMethod]: (params) => watches.answer(params) },
+    routes: (admin) => [...failureRoutes(admin), requestsRoute({ ...admin, nodeNames, openTail })],
+    kong08Routes: failureRoutes,
+    start: () => life.resources.use('failures', failures).start(),
+  }
+})

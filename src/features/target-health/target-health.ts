@@ -1,0 +1,59 @@
+// The health of targets in the Admin API, and the marks by which a person overrules it on all nodes.
+
+import { z } from 'zod'
+import type { RouteContext } from '../../admin/kong3/admin.ts'
+import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
+import { withCopyReads } from '../../admin/server/copy-reads.ts'
+import type { Row } from '../../base/json.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { Question } from '../../cluster/question.ts'
+import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
+import { nodeIdOf } from '../../node/host/node-id.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import { takesTraffic } from '../../settings/roles.ts'
+import type { NodeHealth, TargetHealthSource } from './routes.ts'
+import { upstreamHealthRoutes } from './routes.ts'
+import { TargetMarks } from './target-marks.ts'
+
+const address = z.object({ ip: z.string(), port: z.int(), weight: z.number(), health: z.string() })
+const target = z.object({
+  target: z.custom<Row>((row) => typeof row === 'object' && row !== null),
+  health: z.string(),
+  host: z.string(),
+  port: z.int(),
+  dns: z.string().optional(),
+  addresses: z.array(address).readonly(),
+})
+
+/** A node without a proxy does not know this question. */
+const question = new Question(
+  'upstream-health',
+  z.object({ upstream: z.string() }),
+  z.object({ isServing: z.boolean(), isChecked: z.boolean(), targets: z.array(target).readonly() }),
+)
+
+export const targetHealth = defineFeature(({ setup, services, agent: { cluster }, upstreams, datastore }) => {
+  const marks = new TargetMarks(upstreams)
+  const hasProxy = takesTraffic(setup.config)
+  const ownAnswer = question.answerWith(({ upstream }) => {
+    const found = upstreams.find(upstream)
+    return found ? { isServing: found.isServing, isChecked: found.isChecked, targets: found.targets } : null
+  })
+  const source: TargetHealthSource = {
+    health: (upstream) => upstreams.find(upstream),
+    healthElsewhere: hasProxy ? undefined : (upstream) => healthElsewhere(cluster, upstream),
+    mark: (mark) => marks.set(cluster, mark),
+  }
+  return {
+    collectMarks: () => marks.collect(cluster),
+    answers: { ...marks.answers, ...(hasProxy && ownAnswer) },
+    routes: (admin: RouteContext) =>
+      reserved(withCopyReads({ ...admin, targetHealth: source }, upstreamHealthRoutes)),
+    start: () => marks.adopt(cluster, services.clock, datastore.readMarks),
+  }
+})
+
+async function healthElsewhere(cluster: Cluster, upstream: string): Promise<NodeHealth | undefined> {
+  const reply = await askTrafficNode(cluster, question, { upstream })
+  return reply && { nodeId: nodeIdOf(reply.node), found: reply.answer }
+}

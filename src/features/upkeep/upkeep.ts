@@ -1,0 +1,50 @@
+// The upkeep of Postgres: deletes expired rows, builds the indexes of the log, and tells how far back the
+// history reaches.
+
+import { ChangeLog } from '../../admin/history/change-log.ts'
+import { entitiesOf } from '../../node/host/plugins.ts'
+import type { FeatureNode } from '../../node/steps/feature.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import { retentionOf } from '../../node/steps/node-setup.ts'
+import { HistoryReach } from './history-reach.ts'
+import { LogIndexer } from './log-indexer.ts'
+import { Sweeper } from './sweeper.ts'
+
+export const upkeep = defineFeature(createUpkeep, [
+  {
+    group: 'Changes',
+    name: 'troop_log_oldest_timestamp_seconds',
+    type: 'gauge',
+    help: 'Time of the oldest event in the change log. History and undo reach back to it.',
+    labels: [],
+    async read({ historyReach }) {
+      const history = await historyReach.read()
+      return [{ labels: {}, value: history && history.oldestAtMs / 1000 }]
+    },
+  },
+])
+
+function createUpkeep({ setup, services, life, agent, datastore: { database } }: FeatureNode) {
+  const { clock, logger } = services
+  const historyReach = new HistoryReach({
+    read: async () => database && new ChangeLog(database, retentionOf(setup.config)).reach(),
+    isAway: () => life.state !== 'serving' || agent.isAway(),
+    clock,
+  })
+  return {
+    historyReach,
+    async status() {
+      const history = await historyReach.read()
+      return history ? { history } : {}
+    },
+    start() {
+      if (!database) return
+      const entities = () => entitiesOf(setup.plugins)
+      const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
+      life.resources.use('sweeper', sweeper).start()
+      const isAway = () => agent.isAway()
+      const indexer = new LogIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
+      life.resources.use('log indexer', indexer).start()
+    },
+  }
+}

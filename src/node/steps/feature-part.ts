@@ -1,0 +1,65 @@
+// The part of a feature that runs on a node: all that it adds to that node (docs/internals/contributing.md).
+
+import type { RunApart } from '../../admin/declarative/configuration-service.ts'
+import type { RouteContext } from '../../admin/kong3/admin.ts'
+import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
+import type { ActivityView } from '../../admin/server/activity-view.ts'
+import type { AdminOperation } from '../../admin/server/admin-operation.ts'
+import type { GuardOptions } from '../../admin/server/guard.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import type { Database } from '../../datastore/postgres/database.ts'
+import type { Kong08RouteContext } from '../../kong08/admin/admin.ts'
+import type { NodeAbilities } from '../../model/row-needs.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import type { NodeLoad } from '../../reports/node-reports.ts'
+import type { RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
+import type { NodeStatus } from '../control/control.ts'
+
+/** The node calls each hook on all features, in the order of their list. */
+export interface FeaturePart {
+  /** Answers the questions of all nodes; see `Question`. They can arrive before `start`. */
+  readonly answers?: Answers
+  /** Returns routes of Kong 3's Admin API. Each reload calls it again; a data plane never does. */
+  routes?(admin: RouteContext): readonly AdminOperation[]
+  /** Like `routes`, for the Admin API of Kong 0.8. */
+  kong08Routes?(admin: Kong08RouteContext): readonly AdminOperation[]
+  /** Returns the present problems, which `troop status` and the Admin UI list. */
+  problems?(): readonly RowProblem[]
+  /**
+   * Returns members of `troop status`, also while the node starts.
+   * @param asksOthers  false if the status must not wait for other nodes
+   */
+  status?(asksOthers: boolean): Promise<Partial<NodeStatus>>
+  /** Runs after the migrations, before the node registers. It runs again if Postgres fails meanwhile. */
+  prepare?(database: Database): Promise<void>
+  /**
+   * Runs when the node has joined, before the proxy opens its ports. The feature registers its stop with
+   * `life.resources`.
+   */
+  start?(): unknown
+  /** Runs when the proxy takes requests, before the Admin APIs open. */
+  onProxyOpen?(): void
+  /** Runs when a reload has replaced the members of `setup`. */
+  reload?(): unknown
+  /** Runs when a node that has started from its local copy reaches the datastore. */
+  onDatastoreReturned?(): void
+  onVaultFilesChanged?(): void
+}
+
+/** The steps of a start call these features by name, so a list that lacks one does not compile. */
+export interface NamedParts {
+  readonly abilities: { readonly abilities: NodeAbilities }
+  readonly activity: { readonly view: ActivityView; load(): NodeLoad | undefined }
+  readonly configFiles: { readonly runApart: RunApart }
+  readonly explain: { explain(question: RequestQuestion): Promise<RequestExplanation> }
+  readonly metrics: { text(): Promise<string> }
+  readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
+  readonly problems: {
+    all(): readonly RowProblem[]
+    /** See features/problems/expected-configuration.ts. */
+    readonly expected: { readonly lack: string | undefined; requireWritable(): Promise<void> }
+  }
+  readonly targetHealth: { collectMarks(): Promise<unknown> }
+  readonly users: { access(): Pick<GuardOptions, 'users' | 'origins' | 'hasSignIn'> }
+}
