@@ -5,7 +5,8 @@ import { isObject } from '../../src/base/json.ts'
 import { failureOf, type Reply } from '../../src/cli/admin-client.ts'
 import { adminFlags, deliveryOf } from '../../src/cli/admin-command.ts'
 import { nameArg, UsersCommand } from '../../src/cli/users-command.ts'
-import { type CreatedUser, roleNames } from '../../src/reports/users.ts'
+import type { CreatedUser } from '../../src/reports/user-reports.ts'
+import { roleNames } from '../../src/reports/users.ts'
 
 export class UsersAdd extends UsersCommand {
   static override summary = 'Add a user of the Admin API, and print its token'

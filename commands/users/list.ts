@@ -3,7 +3,7 @@ import { adminFlags } from '../../src/cli/admin-command.ts'
 import { spanCell } from '../../src/cli/cells.ts'
 import { type Column, tableLines, unknownCell } from '../../src/cli/table.ts'
 import { UsersCommand } from '../../src/cli/users-command.ts'
-import type { User } from '../../src/reports/users.ts'
+import type { User } from '../../src/reports/user-reports.ts'
 
 /** The limit of one request. */
 const sizeMax = 1000

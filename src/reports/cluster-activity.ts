@@ -1,273 +1,224 @@
-// Responses of the Admin API about the running cluster, as the page reads them. Members are only ever added.
-// Times are milliseconds since 1970.
-import type { Row } from '../base/json.ts'
-import type { Position } from '../base/stamp.ts'
-import type { RequestRecord } from './request-record.ts'
-import type { RowProblem } from './row-problem.ts'
+// Responses of the Admin API about the running cluster. Members are only ever added.
+import { z } from 'zod'
+import { anyObject, count, countOrNull, flag, listOf, text, textOrNull, texts, time } from './member-types.ts'
+import { requestRecord } from './request-schemas.ts'
+import { rowProblem } from './row-problem.ts'
+import { forEachVariant, overdueMs, slowMs } from './traffic-terms.ts'
 
-export type MemberState = {
-  readonly name: string
-  readonly address: string
-  readonly status: string
-  /** Start of the status, as this node saw it. */
-  readonly since: number
-}
+export const memberStatuses = ['alive', 'leaving', 'left', 'failed']
 
-/** Null stands for unknown, as with a node that does not answer. */
-export type MemberDetails = MemberState & {
-  readonly answers: boolean
-  /** See the setting `role`. */
-  readonly role: string | null
-  readonly version: string | null
-  readonly uptime_ms: number | null
-  readonly applied: Position | null
-  readonly lag: number | null
-  readonly open_requests: number | null
-  /** Counts of the last 5 minutes. Errors have a status from 500. */
-  readonly requests: number | null
-  readonly errors: number | null
-  /** Null also if other machines can't reach it. */
-  readonly admin_url: string | null
-  readonly proxy_port: number | null
-  /** The last time, in ms since 1970, at which the node confirmed that it misses no change. */
-  readonly confirmed_at: number | null
-  /** See `CopyState`. */
-  readonly copy: string | null
-  readonly copy_error: string | null
-  /** The time at which the node started from its copy; null if it does not run from that. */
-  readonly resumed_at: number | null
-}
+export const listedMember = z.object({
+  name: text,
+  address: text,
+  status: text.meta({ enum: memberStatuses }),
+})
 
-export type MemberList = {
-  readonly data: readonly MemberDetails[]
-  readonly total: number
-  /** Name of the node that answers. */
-  readonly node: string
-  readonly head: Position
-}
+const memberState = listedMember.extend({
+  since: time.describe('the start of the status as this node saw it, in milliseconds since 1970'),
+})
+export type MemberState = z.infer<typeof memberState>
 
-/** Lists the nodes whose part is missing from a response. */
-export type Unanswered = { readonly unanswered: readonly string[] }
+const memberDetails = memberState.extend({
+  answers: flag.describe('if false, the unknown members are null'),
+  role: textOrNull.describe('`traditional`, `control_plane` or `data_plane`'),
+  version: textOrNull,
+  uptime_ms: countOrNull,
+  applied: countOrNull,
+  lag: countOrNull,
+  open_requests: countOrNull,
+  requests: countOrNull.describe('in the last 5 minutes'),
+  errors: countOrNull.describe('the part of `requests` with a status from 500'),
+  admin_url: textOrNull.describe('null if other machines cannot reach the Admin API'),
+  proxy_port: countOrNull,
+  confirmed_at: time.nullable().describe('when the node last confirmed that it misses no change'),
+  copy: textOrNull.describe('the state of the local copy: `off`, `filling`, `complete` or `failed`'),
+  copy_error: textOrNull,
+  resumed_at: time.nullable().describe('when the node started from its copy; null unless it runs from it'),
+})
+export type MemberDetails = z.infer<typeof memberDetails>
 
-/** An event with masked secrets. */
-export type ShownEvent = {
-  readonly position: Position
-  readonly first: Position
-  readonly at: number
-  readonly entity: string
-  readonly operation: string
-  readonly actor: string | null
-  /** Only the first event of a transaction can have it. */
-  readonly message?: string
-  readonly changed?: readonly string[]
-  readonly old: Row | null
-  readonly new: Row | null
-}
+export const memberList = z.object({
+  data: listOf(memberDetails),
+  total: count,
+  node: text.describe('the name of the node that answers'),
+  head: count,
+})
+export type MemberList = z.infer<typeof memberList>
 
-/** A transaction. */
-export type Change = {
-  /** Position of its last event, as in `X-Troop-Position`. */
-  readonly position: Position
-  readonly first: Position
-  /** Its first event, or the first that matches the search. */
-  readonly event: ShownEvent
-  /** The node that took the write; null if unknown. */
-  readonly writer: string | null
-  /** By node, the ms from the commit until it had the change. Nodes keep these for their last 50 changes. */
-  readonly nodes: Readonly<Record<string, number>>
-  /** Only on request. The largest count comes first. */
-  readonly counts?: readonly EventCount[]
-}
+const fromAllNodes = z.object({ unanswered: texts.describe('the nodes whose part is missing') })
+export type Unanswered = z.infer<typeof fromAllNodes>
 
-/** How many events of a transaction have this entity and operation. */
-export type EventCount = Pick<ShownEvent, 'entity' | 'operation'> & { readonly count: number }
+const rowImage = anyObject.nullable().describe('the row, with secrets as `******`')
 
-/** Writes the users of sign-ins and sign-outs. The blank keeps a token from having this name. */
-export const signInActor = 'single sign-on'
+export const shownEvent = z.object({
+  position: count,
+  first: count.describe("the position of its transaction's first event"),
+  at: time,
+  entity: text,
+  operation: text,
+  actor: textOrNull.describe('the author, if the writer has named one'),
+  message: text.exactOptional().describe('only the first event of a transaction can have it'),
+  schema: count,
+  changed: texts.exactOptional().describe('the columns that an update has changed'),
+  old: rowImage,
+  new: rowImage,
+})
+export type ShownEvent = z.infer<typeof shownEvent>
 
-/** The first two are the actors of node/workers/row-writer.ts and features/upkeep/sweeper.ts. */
-export const automaticActors = ['plugins', 'expiry', signInActor]
+const eventCount = z.object({ entity: text, operation: text, count })
+export type EventCount = z.infer<typeof eventCount>
 
-export type ChangeList = Unanswered & {
-  /** Newest first. */
-  readonly data: readonly Change[]
-  /** The value of `before` for the next page; null at the end of the log. */
-  readonly before: Position | null
-}
+/** A transaction. Nodes keep the times in `nodes` for their last 50 changes. */
+const change = z.object({
+  position: count.describe('the position of its last event, as in `X-Troop-Position`'),
+  first: count,
+  event: shownEvent.describe('its first event, or the first that matches the search'),
+  writer: textOrNull.describe('the node that took the write; null if unknown'),
+  nodes: z.record(text, count).describe('by node, the ms from the commit until it had the change'),
+  counts: listOf(eventCount).exactOptional().describe('only on request; the largest count comes first'),
+})
+export type Change = z.infer<typeof change>
 
-export type TrafficFigures = {
-  readonly requests: number
-  /** Requests with an outcome from 500. */
-  readonly errors: number
-  /** Requests with an outcome from 400 to 499. */
-  readonly client_errors: number
-  /** Estimated from a histogram; null without requests. */
-  readonly p50_ms: number | null
-  readonly p99_ms: number | null
-}
+export const changeList = fromAllNodes.extend({
+  data: listOf(change).describe('newest first'),
+  before: countOrNull.describe('the value of `before` for the next page; null at the end of the log'),
+})
+export type ChangeList = z.infer<typeof changeList>
 
-/** The figures of the last 5 minutes. */
-export type RecentTraffic = TrafficFigures & {
-  /** Over the current and the previous minute. */
-  readonly requests_per_s: number
-}
+const outcomes = z.object({
+  requests: count,
+  errors: count.describe('requests with an outcome from 500'),
+  client_errors: count.describe('requests with an outcome from 400 to 499'),
+})
 
-export type TrafficMinute = TrafficFigures & {
-  readonly at: number
-  /** Below 60 for the current minute, and for the one in which the nodes started. */
-  readonly seconds: number
-}
+const latency = z.number().nullable().describe('estimated from a histogram; null without requests')
 
-/** One value for each of the two destinations of the plugin canary. */
-export type Variants<T> = { readonly canary: T; readonly original: T }
+const trafficFigures = outcomes.extend({ p50_ms: latency, p99_ms: latency })
+export type TrafficFigures = z.infer<typeof trafficFigures>
 
-export type Variant = keyof Variants<unknown>
+const recentTraffic = trafficFigures.extend({
+  requests_per_s: z.number().describe('over the current and the previous minute'),
+})
+export type RecentTraffic = z.infer<typeof recentTraffic>
 
-export function forEachVariant<T>(make: (variant: keyof Variants<T>) => T): Variants<T> {
-  return { canary: make('canary'), original: make('original') }
-}
+const trafficMinute = trafficFigures.extend({
+  at: time,
+  seconds: z.number().describe('below 60 for the current minute, and for the one in which the nodes started'),
+})
+export type TrafficMinute = z.infer<typeof trafficMinute>
 
-export type Traffic = Unanswered & {
-  /** Oldest first. */
-  readonly minutes: readonly TrafficMinute[]
-  readonly recent: RecentTraffic
-  /** The part of the recent latency before requests go upstream; null for one route. */
-  readonly gateway_p99_ms: number | null
-  /** The last 5 minutes of a route that had the plugin canary in that time. */
-  readonly variants?: Variants<TrafficFigures>
-}
+const byVariant = <Value extends z.ZodType>(value: Value) =>
+  z.object(forEachVariant(() => value)).exactOptional()
 
-export type RouteTraffic = RecentTraffic & { readonly id: string }
+export const traffic = fromAllNodes.extend({
+  minutes: listOf(trafficMinute).describe('oldest first'),
+  recent: recentTraffic.describe('the last 5 minutes'),
+  gateway_p99_ms: latency.describe('the recent latency before requests go upstream; null for one route'),
+  variants: byVariant(trafficFigures).describe('the last 5 minutes of a route that had the plugin canary'),
+})
+export type Traffic = z.infer<typeof traffic>
 
-export type RouteTrafficList = Unanswered & {
-  /** Routes with errors first, then the busiest. */
-  readonly data: readonly RouteTraffic[]
-}
+const routeTraffic = recentTraffic.extend({ id: text })
+export type RouteTraffic = z.infer<typeof routeTraffic>
 
-export type ResponseCounts = Pick<TrafficFigures, 'requests' | 'errors' | 'client_errors'> & {
-  /** The part of `requests` that took longer than `slowMs`. This member and the next are missing if 0. */
-  readonly slow?: number
-  /** Requests for a canary that went to the original, by `upstream_fallback`. */
-  readonly diverted?: number
-  /** Requests that have gone to the service and not ended. They are no part of `requests`. */
-  readonly open?: number
-  /** The part of `open` without a head from the service. */
-  readonly waiting?: number
-  /** The part of `waiting` that has waited for longer than `overdueMs`. */
-  readonly overdue?: number
-}
+export const routeTrafficList = fromAllNodes.extend({
+  data: listOf(routeTraffic).describe('routes with errors first, then the busiest'),
+})
+export type RouteTrafficList = z.infer<typeof routeTrafficList>
 
-/** It is a bound of the routes' buckets. */
-export const slowMs = 3000
-/** It lies well above `slowMs`, so that a service that gets a little slower does not seem to hang. */
-export const overdueMs = 5000
+const countUnlessZero = count.exactOptional()
 
-/** The responses of some time. */
-export type Responses = {
-  readonly seconds: number
-  readonly all: ResponseCounts
-  /** Requests that no route or API has taken, and that got a status from 400. */
-  readonly unrouted: number
-  /** By id, for the busiest routes. */
-  readonly routes: Readonly<Record<string, ResponseCounts>>
-  /**
-   * The requests that the plugin canary has sent on, by the id of the route. Missing without such requests.
-   */
-  readonly variants?: Variants<Responses['routes']>
-}
+const responseCounts = outcomes.extend({
+  slow: countUnlessZero.describe(`the part of \`requests\` that took over ${slowMs} ms`),
+  diverted: countUnlessZero.describe('requests for a canary that `upstream_fallback` sent to the original'),
+  open: count.exactOptional().describe('requests that are still at the service; no part of `requests`'),
+  waiting: count.exactOptional().describe('the part of `open` without a head from the service'),
+  overdue: count.exactOptional().describe(`the part of \`waiting\` that has waited over ${overdueMs} ms`),
+})
+export type ResponseCounts = z.infer<typeof responseCounts>
 
-export type ResponseList = Unanswered & {
-  /** The counts begin with the minute of this time. */
-  readonly since: number
-  readonly data: readonly (Responses & { readonly node: string })[]
-}
+const countsByRoute = z.record(text, responseCounts).describe('by id, for the busiest routes')
 
-/** Routes with a larger share of errors come first in lists. */
-export const errorShareMax = 0.01
+const responses = z.object({
+  seconds: z.number(),
+  all: responseCounts,
+  unrouted: count.describe('requests that no route or API has taken, and that got a status from 400'),
+  routes: countsByRoute,
+  variants: byVariant(countsByRoute).describe('the requests that the plugin canary has sent on, if any'),
+})
+export type Responses = z.infer<typeof responses>
 
-/** True for a route or a target that counts as failing. */
-export function hasManyErrors({ errors, requests }: Pick<TrafficFigures, 'errors' | 'requests'>): boolean {
-  return errors > requests * errorShareMax
-}
+export const responseList = fromAllNodes.extend({
+  since: time.describe('the counts begin with the minute of this time, in milliseconds since 1970'),
+  data: listOf(responses.extend({ node: text })),
+})
+export type ResponseList = z.infer<typeof responseList>
 
-/**
- * The response of `GET /cluster/refusals`: the records of requests with a status from 500, and of requests
- * that the gateway or a plugin has refused with 4xx.
- */
-export type RefusalList = Unanswered & {
-  /** Newest first. */
-  readonly data: readonly (RequestRecord & { readonly node: string })[]
-}
+/** Requests with a status from 500, and requests that the gateway or a plugin has refused with 4xx. */
+export const refusalList = fromAllNodes.extend({
+  data: listOf(requestRecord.extend({ node: text })).describe('newest first'),
+})
+export type RefusalList = z.infer<typeof refusalList>
 
-/** A time in which an address got no requests. */
-export type Outage = {
-  readonly from: number
-  /** Null while it lasts. */
-  readonly to: number | null
-  /** `probe`, `request` or `admin`. */
-  readonly by: string
-  /** `tcp`, `timeout` or `http`; null for a verdict by hand. */
-  readonly failure: string | null
-}
+export const problemList = fromAllNodes.extend({
+  data: listOf(rowProblem.extend({ nodes: texts })).describe('problems that close come first'),
+})
+export type ProblemList = z.infer<typeof problemList>
 
-/** A probe or a request that has failed at an address. */
-export type AddressFailure = {
-  readonly at: number
-  /** `probe` or `request`. */
-  readonly by: string
-  /** `tcp`, `timeout` or `http`. */
-  readonly failure: string
-  /** A text for people, such as `status 503` or `TLS failed: self-signed certificate`. */
-  readonly reason: string
-}
+/** A time in which an address got no requests. Nodes send it to each other, too. */
+export const outage = z.object({
+  from: z.number().describe('milliseconds since 1970'),
+  to: z.number().nullable().describe('null while the outage lasts'),
+  by: text.describe('`probe`, `request` or `admin`'),
+  failure: textOrNull.describe('`tcp`, `timeout` or `http`; null for a verdict by hand'),
+})
+export type Outage = z.infer<typeof outage>
+
+/** A probe or a request that has failed at an address. Nodes send it to each other, too. */
+export const addressFailure = z.object({
+  at: z.number().describe('milliseconds since 1970'),
+  by: text.describe('`probe` or `request`'),
+  failure: text.describe('`tcp`, `timeout` or `http`'),
+  reason: text.describe('for people, such as `status 503` or `TLS failed: self-signed certificate`'),
+})
+export type AddressFailure = z.infer<typeof addressFailure>
 
 /** The standbys of an upstream are `serving` while they take the place of its primaries. */
 export const standbyUses = ['waiting', 'serving'] as const
 export type StandbyUse = (typeof standbyUses)[number]
 
 /** One address of a target. A target whose name has no address is listed once, without one. */
-export type TargetState = {
-  readonly id: string
-  readonly target: string
-  readonly address: string | null
-  readonly weight: number
-  /** Only a standby has it. It is `serving` if any node says so. */
-  readonly standby?: StandbyUse
-  readonly open_requests: number
-  /** Start of its watch by the node whose `outages` these are. */
-  readonly since: number
-  /** The nodes that send it no requests. */
-  readonly unhealthy_on: readonly string[]
-  /** Those of the last hour, as the first of these nodes saw them, or else the node that answers. */
-  readonly outages: readonly Outage[]
-  /**
-   * The newest one that these nodes know, or else that any node knows. It stays after the address has
-   * recovered.
-   */
-  readonly last_failure?: AddressFailure & { readonly node: string }
-  /** Each attempt counts, and one without a response is an error. Probes and nodes of 0.2.0 are left out. */
-  readonly recent: RecentTraffic
-}
+const targetState = z.object({
+  id: text,
+  target: text,
+  address: textOrNull,
+  weight: count,
+  standby: z.enum(standbyUses).exactOptional().describe('only for a standby; `serving` if any node says so'),
+  open_requests: count,
+  since: time.describe('when the node that reports `outages` began to watch, in milliseconds since 1970'),
+  unhealthy_on: texts.describe('the nodes that send it no requests'),
+  outages: listOf(outage).describe('the last hour on the first node of `unhealthy_on`, or else on this node'),
+  /** The newest failure on the nodes of `unhealthy_on`, or else on any node. It stays after a recovery. */
+  last_failure: addressFailure.extend({ node: text }).exactOptional(),
+  /** Probes and nodes of 0.2.0 are left out. */
+  recent: recentTraffic.describe('the attempts of the last 5 minutes; one without a response is an error'),
+})
+export type TargetState = z.infer<typeof targetState>
 
-export type ProblemList = Unanswered & {
-  /** Those that close come first. */
-  readonly data: readonly (RowProblem & { readonly nodes: readonly string[] })[]
-}
+export const targetList = fromAllNodes.extend({
+  data: listOf(targetState),
+  nodes: count.describe('the number of nodes that take traffic and have answered'),
+})
+export type TargetList = z.infer<typeof targetList>
 
-export type TargetList = Unanswered & {
-  readonly data: readonly TargetState[]
-  /** The number of nodes that take traffic and have answered. */
-  readonly nodes: number
-}
+const upstreamSummary = z.object({
+  id: text,
+  name: text,
+  targets: count,
+  unhealthy: texts.describe('targets that at least one node finds unhealthy'),
+  failing: texts.describe('other targets, which fail too many recent requests of at least one node'),
+})
+export type UpstreamSummary = z.infer<typeof upstreamSummary>
 
-export type UpstreamSummary = {
-  readonly id: string
-  readonly name: string
-  readonly targets: number
-  /** Targets that at least one node finds unhealthy. */
-  readonly unhealthy: readonly string[]
-  /** Other targets, which fail too many recent requests of at least one node. */
-  readonly failing: readonly string[]
-}
-
-export type UpstreamList = Unanswered & { readonly data: readonly UpstreamSummary[] }
+export const upstreamList = fromAllNodes.extend({ data: listOf(upstreamSummary) })
+export type UpstreamList = z.infer<typeof upstreamList>

@@ -1,7 +1,7 @@
 // Files that a gateway is to be like, and what that changes, as the Admin API and the command line tell it.
 // Members are only ever added.
 import { z } from 'zod'
-import type { Json } from '../base/json.ts'
+import { anyJson, count, countOrNull, flag, text, textOrNull } from './member-types.ts'
 
 /** The reason for a change. It is one line, as terminals print it. */
 export const changeMessage = z
@@ -10,97 +10,77 @@ export const changeMessage = z
   .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'expected one line without control characters')
 
 /** A position of the log, or a time in ISO 8601 with its zone. */
-export const moment = z.union([z.int().min(0), z.iso.datetime({ offset: true })])
+export const moment = z.union([count, z.iso.datetime({ offset: true })])
 export type Moment = z.infer<typeof moment>
 
 export const configurationRequest = z.object({
-  files: z.array(z.object({ name: z.string(), text: z.string() })).min(1),
-  /** The files are all there is: other rows are deleted. */
-  prune: z.boolean().default(false),
-  /** Rows with all these tags are what the files manage: those that they lack are deleted. */
-  tags: z.array(z.string().min(1)).default([]),
-  /** Leaves out plugins and entities that this gateway does not have. */
-  skip_unknown: z.boolean().default(false),
-  /** Fills `$X` and `${X}` too, not only decK's `${{ env "DECK_X" }}`. */
-  env: z.boolean().default(false),
-  /** The variables that the files name. */
-  environment: z.record(z.string(), z.string()).default({}),
-  /** Position of a plan: refuses to touch what has changed since. */
-  planned_at: z.int().min(0).exactOptional(),
-  /** Only for a plan: compares the files with the configuration as it was then. */
-  at: moment.exactOptional(),
-  message: changeMessage.exactOptional(),
-  /** Copies the tokens of applications, too, if the files are converted APIs. */
-  api_tokens: z.boolean().default(false),
-  /** Adds `routes` to the report. */
-  list_routes: z.boolean().default(false),
-  /** Limit of the wait for the nodes, after the commit. */
-  timeout_ms: z.int().min(0).max(600_000).default(10_000),
+  files: z.array(z.object({ name: text, text })).min(1),
+  prune: flag.default(false).describe('the files are all there is: other rows are deleted'),
+  tags: z.array(text.min(1)).default([]).describe('the files manage and prune rows with all these tags'),
+  skip_unknown: flag.default(false).describe('leaves out plugins and entities that this gateway lacks'),
+  env: flag.default(false).describe("fills `$X` too, with or without braces, not only decK's form"),
+  environment: z.record(text, text).default({}).describe('the variables that the files name'),
+  planned_at: count.exactOptional().describe("a plan's position: refuses to touch rows changed since"),
+  at: moment.exactOptional().describe('only for a plan: compares with the configuration as it was then'),
+  message: changeMessage.exactOptional().describe('the reason for the change, which its history shows'),
+  api_tokens: flag.default(false).describe('copies tokens of applications, if the files are converted APIs'),
+  list_routes: flag.default(false).describe('names in `routes` the routes that the change touches'),
+  timeout_ms: count.max(600_000).default(10_000).describe('the time to wait for the nodes after the commit'),
 })
 export type ConfigurationRequest = z.infer<typeof configurationRequest>
 
-const json = z.custom<Json>((value) => value !== undefined)
-
 export const reportedChange = z.object({
-  /** `create`, `update` or `delete`. */
-  action: z.string(),
-  /** For example `services`. */
-  entity: z.string(),
-  id: z.string(),
-  name: z.string().nullable(),
-  /** As people call it: `plugin cors on route refunds`. */
-  label: z.string(),
-  /** By name, dots between records. Secrets are masked. */
-  fields: z.record(z.string(), z.object({ old: json, new: json })),
+  action: text.describe('`create`, `update` or `delete`'),
+  entity: text.describe('for example `services`'),
+  id: text,
+  name: textOrNull,
+  label: text.describe('as people call it: `plugin cors on route refunds`'),
+  fields: z.record(text, z.object({ old: anyJson, new: anyJson })).describe('by dotted name; secrets masked'),
 })
 export type ReportedChange = z.infer<typeof reportedChange>
 
-const reportedError = z.object({
-  code: z.string(),
-  message: z.string(),
-  hint: z.string().nullable(),
-  file: z.string().nullable(),
-  line: z.number().nullable(),
-  /** Counts from 1. Absent without a line, and in the reports of older nodes. */
-  column: z.number().exactOptional(),
-  entity: z.string().nullable(),
-  field: z.string().nullable(),
+export const reportedError = z.object({
+  code: text,
+  message: text,
+  hint: textOrNull,
+  file: textOrNull,
+  line: countOrNull,
+  column: count.exactOptional().describe('counts from 1; absent without a line, and from older nodes'),
+  entity: textOrNull,
+  field: textOrNull,
 })
 export type ReportedError = z.infer<typeof reportedError>
 
 /** A route that can respond differently after a change. */
 const touchedRoute = z.object({
-  id: z.string(),
-  name: z.string().nullable(),
-  /** `create`, `update` or `delete`; null if the route takes the same requests as before. */
-  action: z.string().nullable(),
-  /** Set if the change adds or changes the route's canary: `only` if nothing else in it touches the route. */
-  canary: z.enum(['only', 'also']).exactOptional(),
+  id: text,
+  name: textOrNull,
+  action: textOrNull.describe('`create`, `update` or `delete`; null if it takes the same requests as before'),
+  canary: z
+    .enum(['only', 'also'])
+    .exactOptional()
+    .describe('set if its canary is new or changed; `only` if nothing else touches the route'),
 })
 export type TouchedRoute = z.infer<typeof touchedRoute>
 
 export const configurationReport = z.object({
-  /** `saved`, `unchanged`, `planned`, `refused` or `unknown`. */
-  outcome: z.string(),
-  /** Of the change, or of the plan. */
-  position: z.number().nullable(),
-  /** Of the log at `position`, which tells a saved change from one that gets its position after a restore. */
-  digest: z.string().exactOptional(),
-  /** How many nodes have it, and of how many. */
-  applied: z.number().nullable(),
-  nodes: z.number().nullable(),
-  lagging: z.array(z.string()),
-  /** The lagging nodes that have failed, and have no fresh heartbeat. Missing if no node lags. */
-  failed: z.array(z.string()).exactOptional(),
-  create: z.number(),
-  update: z.number(),
-  delete: z.number(),
-  keep: z.number(),
+  outcome: text.describe('`saved`, `unchanged`, `planned`, `refused` or `unknown`'),
+  position: countOrNull.describe('the position of the change, or of the plan'),
+  digest: text.exactOptional().describe("the log's digest at `position`; a restore can reuse a position"),
+  applied: countOrNull.describe('how many of the `nodes` have the change'),
+  nodes: countOrNull,
+  lagging: z.array(text),
+  failed: z
+    .array(text)
+    .exactOptional()
+    .describe('lagging nodes that have failed and have no fresh heartbeat; absent if none lags'),
+  create: count,
+  update: count,
+  delete: count,
+  keep: count,
   changes: z.array(reportedChange),
   errors: z.array(reportedError),
-  /** What may be meant, such as `$KEY` as a key. */
-  warnings: z.array(reportedError),
-  /** Only for a request with `list_routes`. */
-  routes: z.array(touchedRoute).exactOptional(),
+  warnings: z.array(reportedError).describe('doubtful values that may be meant, such as `$KEY` as a key'),
+  routes: z.array(touchedRoute).exactOptional().describe('only for a request with `list_routes`'),
 })
 export type ConfigurationReport = z.infer<typeof configurationReport>

@@ -1,18 +1,16 @@
 // The entities whose rows people give to consumers, as the Admin API lists them. Members are only ever added.
+import { z } from 'zod'
+import { flag, listOf, text, textOrNull, texts } from './member-types.ts'
 
-export type CredentialEntity = {
-  /** As in `/schemas`. */
-  readonly name: string
-  /** As events name it. */
-  readonly table: string
-  /** The last parts of the paths of all rows, and of the rows of one consumer. */
-  readonly paths: { readonly all: string; readonly owned: string }
-  /** The unique field that addresses a row besides its id. It may be a secret. */
-  readonly key: string | null
-  /** The fields whose values are secret. */
-  readonly secrets: readonly string[]
-  /** True if its rows can have a `ttl`. */
-  readonly expires?: boolean
-}
+const credentialEntity = z.object({
+  name: text.describe('its name in `/schemas`'),
+  table: text.describe('its name in events'),
+  paths: z.object({ all: text, owned: text }).describe("the last path segment for all rows and a consumer's"),
+  key: textOrNull.describe('the unique field that addresses a row besides its id; it may be a secret'),
+  secrets: texts.describe('the fields whose values are secret'),
+  expires: flag.exactOptional().describe('true if its rows can have a `ttl`'),
+})
+export type CredentialEntity = z.infer<typeof credentialEntity>
 
-export type CredentialEntityList = { readonly data: readonly CredentialEntity[] }
+export const credentialEntityList = z.object({ data: listOf(credentialEntity) })
+export type CredentialEntityList = z.infer<typeof credentialEntityList>

@@ -1,5 +1,6 @@
 // The call that ends the open requests of a consumer or a route, and its report (docs/reference/overload.md).
 import { z } from 'zod'
+import { count, text } from './member-types.ts'
 
 export const ownerKinds = ['consumer', 'route'] as const
 
@@ -7,16 +8,13 @@ export const ownerKinds = ['consumer', 'route'] as const
  * The owner whose requests end. One name can stand for several rows, for example a deleted one and its
  * successor.
  */
-export const requestOwner = z.object({ kind: z.enum(ownerKinds), ids: z.array(z.string()) })
+export const requestOwner = z.object({ kind: z.enum(ownerKinds), ids: z.array(text) })
 export type RequestOwner = z.infer<typeof requestOwner>
 
 export const endedCounts = z.object({
-  /** Over HTTP/1.1 and HTTP/2, gRPC calls included. */
-  requests: z.int(),
-  /** With other upgraded connections. */
-  websockets: z.int(),
-  /** Of stream routes. */
-  connections: z.int(),
+  requests: count.describe('over HTTP/1.1 and HTTP/2, gRPC calls included'),
+  websockets: count.describe('with other upgraded connections'),
+  connections: count.describe('of stream routes'),
 })
 export type EndedCounts = z.infer<typeof endedCounts>
 
@@ -24,9 +22,9 @@ export type EndedCounts = z.infer<typeof endedCounts>
 export const endedReport = z.object({
   ...requestOwner.shape,
   ...endedCounts.shape,
-  applied: z.int(),
-  nodes: z.int(),
-  lagging: z.array(z.string()),
+  applied: count,
+  nodes: count,
+  lagging: z.array(text).describe('the nodes that have not confirmed'),
 })
 export type EndedReport = z.infer<typeof endedReport>
 

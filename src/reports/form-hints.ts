@@ -1,16 +1,17 @@
 // The facts from the declarations that forms need, and that Kong's schema documents have no place for.
 // Members are only ever added.
+import { z } from 'zod'
+import { text, texts } from './member-types.ts'
 
-export type FormHint = {
-  readonly purpose?: string
-  readonly group?: string
-  /** The paths of the fields that a form shows at once, such as `config.minute`. */
-  readonly usual_fields?: readonly string[]
-  readonly fields_without_effect: readonly string[]
-}
+const formHint = z.object({
+  purpose: text.exactOptional(),
+  group: text.exactOptional(),
+  usual_fields: texts.exactOptional().describe('the fields that a form shows at once, e.g. `config.minute`'),
+  fields_without_effect: texts,
+})
+export type FormHint = z.infer<typeof formHint>
 
-/** Both members are keyed by the names that `/schemas` has. */
-export type FormHints = {
-  readonly entities: Readonly<Record<string, FormHint>>
-  readonly plugins: Readonly<Record<string, FormHint>>
-}
+const hintsByName = z.record(text, formHint).describe('by the names that `/schemas` has')
+
+export const formHints = z.object({ entities: hintsByName, plugins: hintsByName })
+export type FormHints = z.infer<typeof formHints>

@@ -2,35 +2,31 @@
 // added.
 import { z } from 'zod'
 import { reportedChange } from './configuration-change.ts'
+import { count, countOrNull, text, textOrNull } from './member-types.ts'
 
 const historyEntry = z.object({
-  /** Of its last event. People name the change by it. */
-  position: z.number(),
-  first: z.number(),
-  /** ISO 8601. */
-  at: z.string(),
-  actor: z.string().nullable(),
-  message: z.string().nullable(),
-  /** The number of its rows that match the request. `changes` may have only some of them. */
-  rows: z.number(),
+  position: count.describe('the position of its last event, by which people name the change'),
+  first: count,
+  at: text.meta({ format: 'date-time' }),
+  actor: textOrNull,
+  message: textOrNull,
+  rows: count.describe('the number of its rows that match; `changes` may have only some of them'),
   changes: z.array(reportedChange),
 })
 export type HistoryEntry = z.infer<typeof historyEntry>
 
 export const historyPage = z.object({
-  /** Newest first. Fewer than were asked for does not mean that these are the last. */
-  data: z.array(historyEntry),
-  /** The value of `until` for the next page; null at the end. */
-  until: z.number().nullable(),
+  data: z.array(historyEntry).describe('newest first; a short page need not be the last'),
+  until: countOrNull.describe('the value of `until` for the next page; null at the end'),
 })
 export type HistoryPage = z.infer<typeof historyPage>
 
 export const configurationDifference = z.object({
-  from: z.number(),
-  to: z.number(),
-  create: z.number(),
-  update: z.number(),
-  delete: z.number(),
+  from: count,
+  to: count,
+  create: count,
+  update: count,
+  delete: count,
   changes: z.array(reportedChange),
 })
 export type ConfigurationDifference = z.infer<typeof configurationDifference>

@@ -1,41 +1,36 @@
 // The keyring as the Admin API shows it. No report has a key, only ids. Members are only ever added.
+import { z } from 'zod'
+import { count, countOrNull, flag, listOf, text, textOrNull, texts } from './member-types.ts'
 
-export type KeyReport = {
-  readonly id: string
-  /** The nodes that have it in their settings. */
-  readonly nodes: readonly string[]
-  /** For a former key: the log has events under it up to this position. Otherwise null. */
-  readonly needed_until: number | null
-}
+const keyReport = z.object({
+  id: text,
+  nodes: texts.describe('the nodes that have the key in their settings'),
+  needed_until: countOrNull.describe('for a former key: the log has events under it up to this position'),
+})
+export type KeyReport = z.infer<typeof keyReport>
 
-export type ActivationReport = {
-  /** Null if the keyring is being switched off. */
-  readonly key: string | null
-  readonly done: number
-  /** Null while the activation waits for open writes. */
-  readonly rows: number | null
-}
+const activationReport = z.object({
+  key: textOrNull.describe('null if the keyring is being switched off'),
+  done: count,
+  rows: countOrNull.describe('null while the activation waits for open writes'),
+})
+export type ActivationReport = z.infer<typeof activationReport>
 
-export type KeyringReport = {
-  readonly active: string | null
-  /** The position of the last activation in the log, or 0. */
-  readonly position: number
-  /** The keys of the answering node. */
-  readonly ids: readonly string[]
-  /** The active key, the keys that any node has, and those that the log needs. */
-  readonly keys: readonly KeyReport[]
-  /** The registered nodes, and those among them that have not answered. */
-  readonly nodes: readonly string[]
-  readonly unanswered: readonly string[]
-  /** The number of rows that an activation would rewrite. Null while one runs on the answering node. */
-  readonly rows: number | null
-  readonly activation: ActivationReport | null
-}
+export const keyringReport = z.object({
+  active: textOrNull,
+  position: count.describe('the position of the last activation in the log, or 0'),
+  ids: texts.describe('the keys of this node'),
+  keys: listOf(keyReport).describe('the active key, the keys of all nodes, and the keys that the log needs'),
+  nodes: texts.describe('the registered nodes'),
+  unanswered: texts,
+  rows: countOrNull.describe('the rows that an activation would rewrite; null while one runs on this node'),
+  activation: activationReport.nullable().describe('the activation that runs on this node'),
+})
+export type KeyringReport = z.infer<typeof keyringReport>
 
-/** The response of `POST /keyring/activate`. */
-export type Activated = {
-  readonly active: string | null
-  readonly rows: number
-  /** False if the cluster's key was not replaced, so that `troop cluster rotate-key` is due. */
-  readonly cluster_key_replaced: boolean
-}
+export const activated = z.object({
+  active: textOrNull,
+  rows: count,
+  cluster_key_replaced: flag.describe('if false, `troop cluster rotate-key` is due'),
+})
+export type Activated = z.infer<typeof activated>

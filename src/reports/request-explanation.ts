@@ -1,7 +1,7 @@
 // What the gateway would do with a request, as the Admin API and the command line tell it. Members are only
 // ever added.
 import { z } from 'zod'
-import { isObject, type Json, type JsonObject } from '../base/json.ts'
+import { anyJson, anyObject, count, countOrNull, flag, listOf, text, textOrNull } from './member-types.ts'
 
 /** RFC 9110, 5.6.2. */
 const token = /^[\w!#$%&'*+.^`|~-]+$/
@@ -13,18 +13,18 @@ function areHeaders(headers: Readonly<Record<string, string | readonly string[]>
 
 /** A request that is not sent. */
 export const requestQuestion = z.object({
-  method: z.string().regex(token, 'must be a word').default('GET'),
-  url: z.string().regex(/^https?:\/\/[^/?#\s@]+(?:[/?#][^\s\p{Cc}]*)?$/iu, 'must be like https://host/path'),
-  /** By name. */
+  method: text.regex(token, 'must be a word').default('GET'),
+  url: text.regex(/^https?:\/\/[^/?#\s@]+(?:[/?#][^\s\p{Cc}]*)?$/iu, 'must be like https://host/path'),
   headers: z
-    .record(z.string(), z.union([z.string(), z.array(z.string())]))
+    .record(text, z.union([text, z.array(text)]))
     .refine(areHeaders, 'must have valid names, and values of one line')
     .default({}),
-  body: z.string().exactOptional(),
-  /** Name or id of the consumer that authentication would find. */
-  consumer: z.string().exactOptional(),
-  /** Address of the client. */
-  from: z.union([z.ipv4(), z.ipv6()], 'must be an IP address').default('127.0.0.1'),
+  body: text.exactOptional(),
+  consumer: text.exactOptional().describe('name or id of the consumer that authentication would find'),
+  from: z
+    .union([z.ipv4(), z.ipv6()], 'must be an IP address')
+    .default('127.0.0.1')
+    .describe('address of the client'),
 })
 export type RequestQuestion = z.infer<typeof requestQuestion>
 
@@ -34,71 +34,49 @@ export interface Asker {
   readonly isReader?: boolean
 }
 
-const reference = z.object({ id: z.string(), name: z.string().nullable() })
+const reference = z.object({ id: text, name: textOrNull })
 export type Reference = z.infer<typeof reference>
 
 const explainedPlugin = z.object({
-  id: z.string(),
-  name: z.string(),
-  /** The scope of the configuration: `route`, `service`, `consumer`, `consumer_group`, `api` or `all`. */
-  on: z.string(),
-  /** The name of that group. */
-  consumer_group: z.string().exactOptional(),
-  /** `passes`, `answers`, `refuses`, `unknown`, or `skipped` after an earlier plugin's answer. */
-  outcome: z.string(),
-  reason: z.string().nullable(),
-  /** Secrets are masked. */
-  config: z.custom<JsonObject>((value) => isObject(value as Json)),
+  id: text,
+  name: text,
+  on: text.describe('its scope: `route`, `service`, `consumer`, `consumer_group`, `api` or `all`'),
+  consumer_group: text.exactOptional().describe('the name of the group that is its scope'),
+  outcome: text.describe('`passes`, `answers`, `refuses`, `unknown`, or `skipped` after an earlier answer'),
+  reason: textOrNull,
+  config: anyObject.describe('secrets are masked'),
 })
 export type ExplainedPlugin = z.infer<typeof explainedPlugin>
 
 const closeMatch = z.object({
-  /** Null for an API. */
-  route: reference.nullable(),
+  route: reference.nullable().describe('null for an API'),
   api: reference.nullable(),
-  /** The attribute that keeps it from matching; `priority` if it matches, too. */
-  lacks: z.string(),
-  reason: z.string(),
+  lacks: text.describe('the attribute that keeps it from matching; `priority` if it matches, too'),
+  reason: text,
 })
 export type CloseMatch = z.infer<typeof closeMatch>
 
 export const requestExplanation = z.object({
-  /** `served`, `answered` by a plugin, `refused` or `unmatched`. */
-  outcome: z.string(),
-  /** Of the gateway's own response. */
-  status: z.int().nullable(),
-  message: z.string().nullable(),
-  /**
-   * Only if the request would be shed: the service, API or route with the most open requests, as in
-   * `service orders`.
-   */
-  crowded_by: z.string().exactOptional(),
-  /** What the request and its route or API have in common. */
-  reason: z.string().nullable(),
-  /** Of the log. */
-  position: z.int(),
+  outcome: text.describe('`served`, `answered` by a plugin, `refused` or `unmatched`'),
+  status: countOrNull.describe("the status of the gateway's own response"),
+  message: textOrNull,
+  crowded_by: text.exactOptional().describe('if shed: the service, API or route with most open requests'),
+  reason: textOrNull.describe('what the request and its route or API have in common'),
+  position: count.describe('the position of the log'),
   route: reference.nullable(),
-  /** Of Kong 0.8's model. */
-  api: reference.nullable(),
+  api: reference.nullable().describe('an API of Kong 0.8'),
   service: reference.nullable(),
   consumer: reference.nullable(),
-  /** Host and port. */
-  target: z.string().nullable(),
-  url: z.string().nullable(),
-  /** Of an upstream; `target` is one of the healthy ones. */
-  targets: z
-    .array(z.object({ address: z.string(), isHealthy: z.boolean(), isStandby: z.boolean().exactOptional() }))
-    .readonly()
-    .default([]),
-  /** In the order in which they run. */
-  plugins: z.array(explainedPlugin).readonly(),
-  /** The disabled configurations for all callers that would apply to the route. Absent if empty. */
-  disabled_plugins: z
-    .array(explainedPlugin.pick({ id: true, name: true, on: true }))
-    .readonly()
-    .exactOptional(),
-  /** The closest first. */
-  close: z.array(closeMatch).readonly(),
-  errors: z.array(z.json()).readonly(),
+  target: textOrNull.describe('host and port'),
+  url: textOrNull,
+  targets: listOf(z.object({ address: text, isHealthy: flag, isStandby: flag.exactOptional() }))
+    .default([])
+    .describe('the addresses of an upstream; `target` is a healthy one'),
+  plugins: listOf(explainedPlugin).describe('in the order in which they run'),
+  disabled_plugins: listOf(explainedPlugin.pick({ id: true, name: true, on: true }))
+    .exactOptional()
+    .describe('the disabled configurations for all callers that would apply to the route; absent if empty'),
+  close: listOf(closeMatch).describe('the closest first'),
+  errors: listOf(anyJson),
 })
 export type RequestExplanation = z.infer<typeof requestExplanation>

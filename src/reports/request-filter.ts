@@ -1,23 +1,10 @@
 // Selects requests for `troop failures` and `troop tail`.
-import type { RequestRecord } from './request-record.ts'
 
-/** All members must fit. Wire format: a node ignores members that it does not know. */
-export type RequestFilter = {
-  /** The start of a request's id. */
-  readonly id?: string | undefined
-  /**
-   * Route, service and consumer are lists of ids. One name can stand for a consumer of services and one of
-   * APIs.
-   */
-  readonly route?: readonly string[] | undefined
-  readonly service?: readonly string[] | undefined
-  readonly consumer?: readonly string[] | undefined
-  readonly client?: string | undefined
-  /** The start of the path, in the form of `encodedPath`. */
-  readonly path?: string | undefined
-  readonly status?: readonly [least: number, most: number] | undefined
-  readonly slowerThanMs?: number | undefined
-}
+import type { z } from 'zod'
+import type { RequestRecord } from './request-record.ts'
+import type { requestFilter } from './request-schemas.ts'
+
+export type RequestFilter = z.infer<typeof requestFilter>
 
 type Owner = { readonly id?: unknown } | null | undefined
 

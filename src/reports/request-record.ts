@@ -1,8 +1,10 @@
 // The record of a request that has ended. Nodes keep the records of failed and refused requests, and make
 // others only while somebody watches (docs/reference/requests.md). Members are only ever added. The Admin UI
 // and the workers use this file, so it must not load a schema.
-import { escapeControls } from '../base/text.ts'
+
+import type { z } from 'zod'
 import type { Reference } from './request-explanation.ts'
+import type { requestRecord } from './request-schemas.ts'
 
 /** The `reason` of a request that its service has answered with a status from 500. */
 export const serviceError = 'service-error'
@@ -14,50 +16,7 @@ export const shed = 'shed'
 export const clientClosedRequest = 499
 
 /** A record has no query, no header but the host, and no body. All its strings have passed `recordText`. */
-export type RequestRecord = {
-  /** The arrival of the request, in milliseconds since 1970. */
-  readonly at: number
-  /** The value of `X-Kong-Request-Id`; null for requests to APIs. */
-  readonly id: string | null
-  readonly method: string
-  readonly scheme: string
-  readonly host: string
-  readonly path: string
-  readonly route: Reference | null
-  /** The outcome, as the metrics count it: a response that breaks after the status 200 has 502. */
-  readonly status: number
-  /** The plugin that refused the request, or failed. */
-  readonly plugin: string | null
-  /**
-   * Why an upstream failed, such as `refused`; `service-error`; `shed`; or the code of an error in the
-   * gateway. Null for a request that was served, or refused as configured. Nodes of 0.2.0 report neither
-   * this member nor the next two.
-   */
-  readonly reason: string | null
-  /** Host and port of the last attempt; null if the request was sent nowhere. */
-  readonly address: string | null
-  readonly consumer: Reference | null
-  /**
-   * Only with the reason `shed`: the service, API or route with the most open requests in the worker, as in
-   * `service orders`.
-   */
-  readonly crowded_by?: string
-  /** `client` and all members after it are null from nodes before 0.5.0. */
-  readonly client: string | null
-  readonly attempts: number | null
-  /** The position of the change log at which the request was matched. */
-  readonly position: number | null
-  readonly service: Reference | null
-  readonly api: string | null
-  readonly protocol: string | null
-  /** The status that the client got. */
-  readonly sent_status: number | null
-  readonly body_bytes: number | null
-  readonly duration_ms: number | null
-  readonly upstream_status: number | null
-  readonly upstream_ms: number | null
-  readonly trace_id: string | null
-}
+export type RequestRecord = z.infer<typeof requestRecord>
 
 /**
  * A node lists so many failures, and as many refusals, since the Admin UI asks all nodes every few seconds. A
@@ -67,17 +26,6 @@ export const listedMax = 100
 
 /** The first version that streams requests and filters the failed ones. */
 export const recordsVersion = '0.5.0'
-
-/** Clients choose method, host and path. */
-const textBytesMax = 500
-
-const textBytes = new Uint8Array(textBytesMax)
-
-/** Makes a string short, and harmless in a terminal. A second call changes nothing. */
-export function recordText(text: string): string {
-  const escaped = escapeControls(text.slice(0, textBytesMax))
-  return escaped.slice(0, new TextEncoder().encodeInto(escaped, textBytes).read)
-}
 
 export type LoggedRequest = ReturnType<typeof loggedRequestOf>
 

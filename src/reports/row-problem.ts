@@ -1,22 +1,14 @@
 // A stored row that a node can't run, or soon can't. Wire format: members are only ever added.
 import { z } from 'zod'
+import { flag, text, textOrNull } from './member-types.ts'
 
 export const rowProblem = z.object({
-  /**
-   * The name of one of Kong 3's entities, `api_…` for a table of Kong 0.8, `settings` for a file of the node,
-   * or `datastore`.
-   */
-  entity: z.string(),
-  /** Of the row, or the name of the setting or of the report of lost changes. */
-  id: z.string(),
-  name: z.string().nullable(),
-  field: z.string().nullable(),
-  /**
-   * True if the requests that the row concerns get 503, or if a credential lets nobody in. False for a
-   * warning.
-   */
-  closes: z.boolean(),
-  reason: z.string(),
+  entity: text.describe('an entity, `api_…` for a table of Kong 0.8, `settings` for a file, or `datastore`'),
+  id: text.describe('the id of the row, or the name of the setting or of the report of lost changes'),
+  name: textOrNull,
+  field: textOrNull,
+  closes: flag.describe('its requests get 503, or the credential lets nobody in; false for a warning'),
+  reason: text,
 })
 export type RowProblem = z.infer<typeof rowProblem>
 

@@ -3,34 +3,28 @@
 import { z } from 'zod'
 import { isStorable } from '../base/text.ts'
 import { configurationReport, configurationRequest, moment } from './configuration-change.ts'
+import { count, flag, text, textOrNull } from './member-types.ts'
 
-const position = z.int().min(0)
 /** An empty one would choose all changes. */
-const filter = z.string().min(1).refine(isStorable, 'has a character that cannot be stored')
+const filter = text.min(1).refine(isStorable, 'has a character that cannot be stored')
 
 export const undoRequest = z
   .strictObject({
-    /** Any position of the change, or of the first change of a range. */
-    position: position.exactOptional(),
-    /** The undo is refused unless the log has this digest at `position`. */
+    position: count.exactOptional().describe('any position of the change, or of the first of a range'),
     digest: z
       .string()
       .regex(/^[0-9a-f]{64}$/, 'expected 64 lower-case hex digits')
-      .exactOptional(),
-    /** Any position of the last change of a range. With `since`, it can be a time. */
-    until: moment.exactOptional(),
-    /** In place of `position`: the changes after this, as the history lists them. */
-    since: moment.exactOptional(),
-    /** With `since` or `position`: only the changes of this author, see admin/history/authors.ts. */
-    actor: filter.exactOptional(),
-    /** With `since` or `position`: only the changes of a row that has all these tags. */
-    tags: z.array(filter).min(1).exactOptional(),
-    /** With `name`, in place of `position`: the last change of this entity. For example `routes`. */
-    entity: z.string().min(1).exactOptional(),
-    /** Its name or id. */
-    name: z.string().min(1).exactOptional(),
-    /** Agrees to the `openings` of the plan. */
-    allow_opening: z.boolean().default(false),
+      .exactOptional()
+      .describe('the undo is refused unless the log has this digest at `position`'),
+    until: moment.exactOptional().describe('any position of the last change; with `since` also a time'),
+    since: moment.exactOptional().describe('in place of `position`: the changes after this position or time'),
+    actor: filter
+      .exactOptional()
+      .describe('only the changes of this author; a part of a name if nobody has exactly this one'),
+    tags: z.array(filter).min(1).exactOptional().describe('only the changes of a row with all these tags'),
+    entity: text.min(1).exactOptional().describe('with `name`: the last change of an entity, e.g. `routes`'),
+    name: text.min(1).exactOptional().describe('the name or id of the entity'),
+    allow_opening: flag.default(false).describe('agrees to the `openings` of the plan'),
     ...configurationRequest.pick({ message: true, planned_at: true, timeout_ms: true }).shape,
   })
   .refine(
@@ -75,29 +69,24 @@ export function nameOfRange({ position, until = position, only }: UndoRange): st
 }
 
 const undoneChange = z.object({
-  /** Of its last event. */
-  position: z.number(),
-  actor: z.string().nullable(),
-  /** UTC, as ISO 8601. */
-  at: z.string(),
+  position: count.describe('the position of its last event'),
+  actor: textOrNull,
+  at: text.describe('UTC, as ISO 8601'),
 })
 export type UndoneChange = z.infer<typeof undoneChange>
 
 /** A part of an undo that can let requests pass that are refused now. */
 const opening = z.object({
-  /** `guard` for a plugin, a route or a service, and `credential` for a row that a guard may read. */
-  kind: z.string(),
-  entity: z.string(),
-  id: z.string(),
-  label: z.string(),
-  /** A whole clause: `plugin key-auth on route orders is deleted`. */
-  message: z.string(),
+  kind: text.describe('`guard` for a plugin, route or service; `credential` for a row that a guard may read'),
+  entity: text,
+  id: text,
+  label: text,
+  message: text.describe('a whole clause: `plugin key-auth on route orders is deleted`'),
 })
 export type Opening = z.infer<typeof opening>
 
 export const undoReport = configurationReport.extend({
-  /** The changes that are taken back, the oldest first. */
-  undoes: z.array(undoneChange),
+  undoes: z.array(undoneChange).describe('the changes that are taken back, the oldest first'),
   openings: z.array(opening),
 })
 export type UndoReport = z.infer<typeof undoReport>

@@ -1,5 +1,4 @@
-// The administrators of a gateway, their roles and their rights, as the Admin API shows them. Members are
-// only ever added.
+// The roles, rights and names of administrators. Workers and the Admin UI use this file, so it loads no zod.
 
 /** In rising order: each right includes those before it. */
 export const rights = ['none', 'read', 'consumers', 'admin', 'users'] as const
@@ -23,35 +22,11 @@ export const roleNames = Object.keys(roles) as readonly Role[]
 /** The name of a sign-in is this prefix and the person's `admin_claim`. No other user has a colon. */
 export const signInPrefix = 'oidc:'
 
-export type User = {
-  readonly id: string
-  /** Unique, except that a person has one sign-in for each browser tab. */
-  readonly name: string
-  readonly enabled: boolean
-  readonly comment: string | null
-  readonly roles: readonly Role[]
-  /** Seconds since 1970. */
-  readonly created_at: number
-  readonly updated_at: number
-  /** Seconds until the user expires; null if it never does. */
-  readonly ttl: number | null
-  /** Both are null unless the user is a sign-in by OpenID Connect. */
-  readonly issuer: string | null
-  readonly subject: string | null
-}
+/** Writes the users of sign-ins and sign-outs. The blank keeps a token from having this name. */
+export const signInActor = 'single sign-on'
 
-/** The response that creates a user has its token, if Troop has made it. No other response has. */
-export type CreatedUser = User & { readonly user_token?: string }
-
-/** The response of `GET /userinfo`. */
-export type UserInfo = {
-  /** `token` is a token of the node's settings. */
-  readonly kind: 'user' | 'sign-in' | 'token'
-  /** Null for a token without a name. */
-  readonly name: string | null
-  readonly roles: readonly Role[]
-  readonly ttl: number | null
-}
+/** The first two are the actors of node/workers/row-writer.ts and features/upkeep/sweeper.ts. */
+export const automaticActors = ['plugins', 'expiry', signInActor]
 
 /** Returns the name that events record. It has a prefix, since some bare names have a meaning: `plugins`. */
 export function actorOfUser(name: string): string {

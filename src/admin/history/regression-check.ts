@@ -1,12 +1,8 @@
 // The regression check of `--watch`: compares the shares of errors, refusals and hanging requests before and
 // after a change. docs/reference/history.md lists the guarantees for users.
-import {
-  forEachVariant,
-  type ResponseCounts,
-  type Responses,
-  type Variants,
-} from '../../reports/cluster-activity.ts'
+import type { ResponseCounts, Responses } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
+import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import { noCounts, sumRoutes } from './response-tally.ts'
 
 /** `count` of `requests` were of the kind of a rise. */

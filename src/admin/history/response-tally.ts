@@ -1,10 +1,6 @@
 // Adds up the responses of all nodes, from repeated readings of their counts.
-import {
-  forEachVariant,
-  type ResponseCounts,
-  type ResponseList,
-  type Responses,
-} from '../../reports/cluster-activity.ts'
+import type { ResponseCounts, ResponseList, Responses } from '../../reports/cluster-activity.ts'
+import { forEachVariant } from '../../reports/traffic-terms.ts'
 
 export const noCounts: ResponseCounts = { requests: 0, errors: 0, client_errors: 0 }
 const noResponses: Responses = { seconds: 0, all: noCounts, unrouted: 0, routes: {} }

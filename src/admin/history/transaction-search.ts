@@ -5,7 +5,8 @@ import type { Database } from '../../datastore/postgres/database.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import { type LoggedChange, pageLimits, toLoggedChange } from '../../event-log/event-pages.ts'
 import { usersTable } from '../../model/stored.ts'
-import { automaticActors, type EventCount } from '../../reports/cluster-activity.ts'
+import type { EventCount } from '../../reports/cluster-activity.ts'
+import { automaticActors } from '../../reports/users.ts'
 
 export interface TransactionRequest {
   /** Only transactions that begin before this position; undefined for the newest. */

@@ -1,7 +1,8 @@
 // Steps shared by the routes that apply files and the routes that undo changes.
 import type { RouterContext } from '@koa/router'
-import type { ZodType } from 'zod'
+import { type ZodType, z } from 'zod'
 import type { ConfigurationResult } from '../declarative/configuration-service.ts'
+import { jsonResponse, type RouteResponse } from '../server/admin-operation.ts'
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'
 import { badRequest } from '../server/errors.ts'
 import { send } from '../server/reply.ts'
@@ -19,6 +20,11 @@ export function parseRequest<Request>(schema: ZodType<Request>, input: unknown):
     path.length > 0 ? `${path.join('.')}: ${message}` : message,
   )
   throw badRequest(faults.join('; '))
+}
+
+/** A refusal has the report, or only a message if the request itself is wrong. */
+export function refusalResponse(description: string, report: ZodType): RouteResponse {
+  return jsonResponse(`${description}; nothing was changed`, report.or(z.object({ message: z.string() })))
 }
 
 /** Waits for the nodes if something was written, and adds to the report which of them have it. */

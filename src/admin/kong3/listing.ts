@@ -1,5 +1,6 @@
 // Pages of rows: `size`, `offset` and `tags`, and the address of the next page.
 import type { Context } from 'koa'
+import { z } from 'zod'
 import { type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import type { IdPage } from '../../datastore/rows/store.ts'
 import { invalidOption } from '../../model/errors.ts'
@@ -78,4 +79,9 @@ export function parseOffset(
 function parseList(offset: string): readonly Json[] | undefined {
   const json = tryParseJson(Buffer.from(offset, 'base64url').toString())
   return Array.isArray(json) ? json : undefined
+}
+
+/** Declares the result of `pageBody`. */
+export function pageSchema(item: z.ZodType): z.ZodType {
+  return z.object({ data: z.array(item), next: z.string().nullable(), offset: z.string().exactOptional() })
 }

@@ -1,11 +1,15 @@
 // Route definitions, from which the router dispatches and `/openapi.json` is generated.
 
 import type { RouterContext } from '@koa/router'
+import type { ZodType } from 'zod'
 import type { JsonObject } from '../../base/json.ts'
 import type { Right } from '../../reports/users.ts'
 
 /** JSON Schema 2020-12, as in OpenAPI 3.1. */
 export type Schema = JsonObject
+
+/** Reports have a zod schema, which becomes JSON Schema when `/openapi.json` is first asked for. */
+export type Declaration = Schema | ZodType
 
 export interface AdminOperation {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
@@ -14,7 +18,8 @@ export interface AdminOperation {
   readonly summary: string
   /** Without the parameters that all routes share. */
   readonly parameters?: readonly Parameter[]
-  readonly body?: Body
+  /** A zod schema describes both JSON and forms. */
+  readonly body?: Body | ZodType
   /** For a route with another limit than the usual 10 MB. Its handler reads the body with this limit. */
   readonly bodyBytesMax?: number
   /** By status, without the errors that all routes share. A string is the description of an error. */
@@ -39,7 +44,7 @@ export interface Parameter {
   readonly in: 'path' | 'query' | 'header'
   readonly name: string
   readonly description: string
-  readonly schema: Schema
+  readonly schema: Declaration
 }
 
 export interface Body {
@@ -53,7 +58,7 @@ export interface RouteResponse {
   /** Described in openapi.ts. */
   readonly headers?: readonly ResponseHeader[]
   /** By media type; undefined without a body. */
-  readonly content?: Readonly<Record<string, Schema>>
+  readonly content?: Readonly<Record<string, Declaration>>
 }
 
 export type ResponseHeader =
@@ -68,7 +73,7 @@ export const jsonType = 'application/json'
 
 export function jsonResponse(
   description: string,
-  schema: Schema,
+  schema: Declaration,
   headers: readonly ResponseHeader[] = [],
 ): RouteResponse {
   return { description, headers, content: { [jsonType]: schema } }
@@ -83,11 +88,11 @@ export function pathParameter(name: string, description: string): Parameter {
   return { in: 'path', name, description, schema: { type: 'string' } }
 }
 
-export function queryParameter(name: string, description: string, schema: Schema): Parameter {
+export function queryParameter(name: string, description: string, schema: Declaration): Parameter {
   return { in: 'query', name, description, schema }
 }
 
-export function headerParameter(name: string, description: string, schema: Schema = text): Parameter {
+export function headerParameter(name: string, description: string, schema: Declaration = text): Parameter {
   return { in: 'header', name, description, schema }
 }
 
@@ -96,10 +101,6 @@ export function objectOf(
   optional: Readonly<Record<string, Schema>> = {},
 ): Schema {
   return { type: 'object', required: Object.keys(required), properties: { ...required, ...optional } }
-}
-
-export function nullable(type: string): Schema {
-  return { type: [type, 'null'] }
 }
 
 export const text: Schema = { type: 'string' }

@@ -1,9 +1,12 @@
 // Generates the OpenAPI document from the routes and the field tables of entities and plugins.
+
+import { z } from 'zod'
 import type { JsonObject } from '../../base/json.ts'
 import {
   type AdminOperation,
   type Body,
   count,
+  type Declaration,
   headerParameter,
   jsonResponse,
   jsonType,
@@ -157,15 +160,22 @@ function isWriteResponse(response: RouteResponse | string): boolean {
 }
 
 function parameterObject({ in: place, name, description, schema }: Parameter): JsonObject {
-  return { in: place, name, description, ...(place === 'path' && { required: true }), schema }
+  return {
+    in: place,
+    name,
+    description,
+    ...(place === 'path' && { required: true }),
+    schema: schemaOf(schema, 'input'),
+  }
 }
 
-function bodyObject({ json, form }: Body): JsonObject {
+function bodyObject(body: Body | z.ZodType): JsonObject {
+  const { json, form } = body instanceof z.ZodType ? { json: body, form: body } : body
   return {
     content: {
-      [jsonType]: { schema: json },
-      'application/x-www-form-urlencoded': { schema: form },
-      'multipart/form-data': { schema: form },
+      [jsonType]: { schema: schemaOf(json, 'input') },
+      'application/x-www-form-urlencoded': { schema: schemaOf(form, 'input') },
+      'multipart/form-data': { schema: schemaOf(form, 'input') },
     },
   }
 }
@@ -179,9 +189,30 @@ function responseObject(response: RouteResponse | string): JsonObject {
       ['X-Request-ID', ...headers].map((name) => [name, reference('headers', name)]),
     ),
     ...(content && {
-      content: Object.fromEntries(Object.entries(content).map(([type, schema]) => [type, { schema }])),
+      content: Object.fromEntries(
+        Object.entries(content).map(([type, schema]) => [type, { schema: schemaOf(schema, 'output') }]),
+      ),
     }),
   }
+}
+
+/** @param io  a member with a default is optional in an input, and always present in an output */
+function schemaOf(declared: Declaration, io: 'input' | 'output'): Schema {
+  if (!(declared instanceof z.ZodType)) return declared
+  const { $schema: _, ...schema } = z.toJSONSchema(declared, {
+    io,
+    unrepresentable: 'any',
+    override({ jsonSchema }) {
+      // A client must accept the members that later versions add.
+      if (io === 'output' && jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties
+      if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum
+      if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum
+      // In OpenAPI, `readOnly` bans a member from requests, and a pattern loses its flags.
+      delete jsonSchema.readOnly
+      delete jsonSchema.pattern
+    },
+  })
+  return schema as Schema
 }
 
 function reference(kind: string, name: string): JsonObject {

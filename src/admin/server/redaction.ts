@@ -9,6 +9,7 @@ import { usersTable } from '../../model/stored.ts'
 import { commonFields, type Table, type TableFields } from '../../model/tables/define.ts'
 import { holdsSecret, maskTable } from '../../model/tables/masks.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
+import type { ShownEvent } from '../../reports/cluster-activity.ts'
 import { includesRight, type Right } from '../../reports/users.ts'
 
 /** Field tables of stored plugin configurations. */
@@ -50,7 +51,7 @@ export class Redaction {
    * Replaces secrets by `******`. Updates list the `changed` columns, so that a new secret is noticeable.
    * @param right  of the caller. Below `admin`, it sees only the texts that are declared as no secrets.
    */
-  show(event: LoggedChange, right: Right = 'users'): JsonObject {
+  show(event: LoggedChange, right: Right = 'users'): ShownEvent {
     const { position, first, at, entity, operation, actor = null, message, schema } = event
     const [before, after] = [imageOf(event, event.old), imageOf(event, event.new)]
     return {

@@ -1,7 +1,8 @@
 // The outcome of `config apply --watch`, for programs and in words.
 import { type Rise, requestsMin, type Share, totalOf } from '../../admin/history/regression-check.ts'
-import type { ResponseCounts, Variants } from '../../reports/cluster-activity.ts'
+import type { ResponseCounts } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
+import type { Variants } from '../../reports/traffic-terms.ts'
 import type { UndoReport } from '../../reports/undo.ts'
 import { shortNodeName } from '../cluster/convergence.ts'
 import type { Severity } from '../printer.ts'

@@ -13,24 +13,23 @@ import type { Arrival } from '../../cluster/delivery/recent-arrivals.ts'
 import type { Member } from '../../cluster/membership/member.ts'
 import { latencyBoundsMs } from '../../proxy/stats/proxy-counters.ts'
 import { figuresOf, quantileOf, routeBoundsMs, sumCounts } from '../../proxy/stats/traffic-counts.ts'
-import type { Change } from '../../reports/cluster-activity.ts'
-import {
-  errorShareMax,
-  forEachVariant,
-  type MemberList,
-  type MemberState,
-  type ProblemList,
-  type RecentTraffic,
-  type ResponseList,
-  type RouteTraffic,
-  type RouteTrafficList,
-  type TargetList,
-  type TargetState,
-  type Traffic,
-  type Unanswered,
-  type UpstreamList,
+import type {
+  Change,
+  MemberList,
+  MemberState,
+  ProblemList,
+  RecentTraffic,
+  ResponseList,
+  RouteTraffic,
+  RouteTrafficList,
+  TargetList,
+  TargetState,
+  Traffic,
+  Unanswered,
+  UpstreamList,
 } from '../../reports/cluster-activity.ts'
 import { describeProblem } from '../../reports/row-problem.ts'
+import { errorShareMax, forEachVariant } from '../../reports/traffic-terms.ts'
 import {
   type ActivityMethod,
   type ActivityQuestion,

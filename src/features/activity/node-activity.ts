@@ -12,9 +12,10 @@ import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { AddressReport } from '../../proxy/balancing/monitored-upstream.ts'
 import { type OpenCounts, sumOpen } from '../../proxy/stats/open-counts.ts'
 import { countsOf, figuresOf } from '../../proxy/stats/traffic-counts.ts'
-import { hasManyErrors, standbyUses } from '../../reports/cluster-activity.ts'
+import { addressFailure, outage, standbyUses } from '../../reports/cluster-activity.ts'
 import type { NodeLoad } from '../../reports/node-reports.ts'
 import { type RowProblem, rowProblem } from '../../reports/row-problem.ts'
+import { hasManyErrors } from '../../reports/traffic-terms.ts'
 import {
   minuteMs,
   nodeResponses,
@@ -27,8 +28,6 @@ import {
 
 /** The reply about targets of a node that takes no traffic, and so does not check them. */
 export const noProxy = 'no-proxy'
-
-const name = z.string().nullable()
 
 /**
  * The replies by method. Wire format: fields may only be added, with a default for the replies of older
@@ -54,18 +53,14 @@ export const activityReplies = {
       z.object({
         id: z.string(),
         target: z.string(),
-        address: name,
+        address: z.string().nullable(),
         weight: z.number(),
         standby: z.enum(standbyUses).exactOptional(),
         open: z.int(),
         since: z.number(),
         isHealthy: z.boolean(),
-        outages: z
-          .array(z.object({ from: z.number(), to: z.number().nullable(), by: z.string(), failure: name }))
-          .readonly(),
-        lastFailure: z
-          .object({ at: z.number(), by: z.string(), failure: z.string(), reason: z.string() })
-          .exactOptional(),
+        outages: z.array(outage).readonly(),
+        lastFailure: addressFailure.exactOptional(),
         recent: recentCounts.default({ counts: [], perSecond: 0 }),
       }),
     )

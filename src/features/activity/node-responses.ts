@@ -2,7 +2,8 @@
 import { addCounts, noCounts } from '../../admin/history/response-tally.ts'
 import type { OpenCounts } from '../../proxy/stats/open-counts.ts'
 import { type Counts, type CountsEntry, figuresOf, slowerThan } from '../../proxy/stats/traffic-counts.ts'
-import { type ResponseCounts, type Responses, slowMs, type Variant } from '../../reports/cluster-activity.ts'
+import type { ResponseCounts, Responses } from '../../reports/cluster-activity.ts'
+import { slowMs, type Variant } from '../../reports/traffic-terms.ts'
 import type { ActivityReply } from './node-activity.ts'
 
 export function responsesOfNode(reply: ActivityReply<'responses'>): Responses {

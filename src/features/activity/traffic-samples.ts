@@ -11,7 +11,7 @@ import {
   routesMax,
   sumCounts,
 } from '../../proxy/stats/traffic-counts.ts'
-import { forEachVariant, type Variants } from '../../reports/cluster-activity.ts'
+import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 
 export const minuteMs = 60_000
 const minutesMax = 60

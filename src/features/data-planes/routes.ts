@@ -1,19 +1,12 @@
 // /clustering: the data planes, in the forms that Kong's control planes give them.
 
-import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
-import {
-  type AdminOperation,
-  count,
-  jsonResponse,
-  nullable,
-  objectOf,
-  queryParameter,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { z } from 'zod'
+import { pageBody, pageSchema, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
+import { type AdminOperation, jsonResponse, queryParameter } from '../../admin/server/admin-operation.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
-import type { JsonObject } from '../../base/json.ts'
 import { kongVersion } from '../../base/os/version.ts'
+import { anyObject, count, text } from '../../reports/member-types.ts'
 
 export interface ListedDataPlane {
   /** The `node_id` of its metrics. */
@@ -44,27 +37,21 @@ export interface DataPlaneSource {
   refresh(some: readonly ListedDataPlane[]): Promise<readonly ListedDataPlane[]>
 }
 
-const dataPlane = objectOf({
-  id: text,
+const briefDataPlane = z.object({
   hostname: text,
   ip: text,
-  last_seen: { ...count, description: 'seconds since 1970' },
-  config_hash: { ...text, description: 'as `configuration_hash` in its `/status`' },
-  updated_at: count,
-  ttl: { ...count, description: 'seconds until a silent one is removed' },
-  version: { ...text, description: 'of Kong' },
-  sync_status: {
-    ...text,
-    enum: ['normal', 'plugin_set_incompatible', 'unknown'],
-    description: '`unknown` if it does not answer',
-  },
-  labels: { type: 'object' },
-  troop: objectOf({ name: text, version: text }),
+  last_seen: count.describe('seconds since 1970'),
+  config_hash: text.describe('as `configuration_hash` in its `/status`'),
 })
-const page = objectOf(
-  { data: { type: 'array', items: dataPlane }, next: nullable('string') },
-  { offset: text },
-)
+const dataPlane = briefDataPlane.extend({
+  id: text,
+  updated_at: count,
+  ttl: count.describe('seconds until a silent data plane is removed'),
+  version: text.describe('the version of Kong'),
+  sync_status: z.enum(['normal', 'plugin_set_incompatible', 'unknown']).describe('`unknown` if it is silent'),
+  labels: anyObject,
+  troop: z.object({ name: text, version: text }),
+})
 const failures = { 400: 'This node is no control plane', 503: 'The datastore is away' }
 
 /** @param source  undefined unless this node is a control plane */
@@ -82,7 +69,7 @@ function pageRoute(given: DataPlaneSource | undefined): AdminOperation {
       queryParameter('size', 'data planes per page', { type: 'integer', minimum: 1 }),
       queryParameter('offset', 'from the page before', text),
     ],
-    responses: { 200: jsonResponse('A page, in the order of the ids', page), ...failures },
+    responses: { 200: jsonResponse('A page, in the order of the ids', pageSchema(dataPlane)), ...failures },
     async handle(ctx) {
       const source = requireControlPlane(given)
       const size = parseSize(ctx)
@@ -103,7 +90,7 @@ function statusRoute(given: DataPlaneSource | undefined): AdminOperation {
     path: '/clustering/status',
     summary: 'The data planes in an older form',
     right: 'read',
-    responses: { 200: jsonResponse('All at once, by id', { type: 'object' }), ...failures },
+    responses: { 200: jsonResponse('All at once, by id', z.record(text, briefDataPlane)), ...failures },
     async handle(ctx) {
       const source = requireControlPlane(given)
       const all = await source.refresh(await source.list())
@@ -120,11 +107,16 @@ function requireControlPlane(source: DataPlaneSource | undefined): DataPlaneSour
   )
 }
 
-function describeBriefly({ hostname, address, seenAt, configHash }: ListedDataPlane): JsonObject {
+function describeBriefly({
+  hostname,
+  address,
+  seenAt,
+  configHash,
+}: ListedDataPlane): z.infer<typeof briefDataPlane> {
   return { hostname, ip: address, last_seen: seenAt, config_hash: configHash }
 }
 
-function describe(one: ListedDataPlane): JsonObject {
+function describe(one: ListedDataPlane): z.infer<typeof dataPlane> {
   const { id, name, version, seenAt, ttl, isLinked, lacksPlugins } = one
   const syncStatus = lacksPlugins ? 'plugin_set_incompatible' : 'normal'
   return {

@@ -6,14 +6,7 @@ import { z } from 'zod'
 import { SubjectUnknown } from '../../admin/history/errors.ts'
 import { findPresentOrDeleted, type HistorySources } from '../../admin/history/subject.ts'
 import { readInput } from '../../admin/kong3/input.ts'
-import {
-  type AdminOperation,
-  count,
-  jsonResponse,
-  objectOf,
-  type Schema,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { type AdminOperation, jsonResponse } from '../../admin/server/admin-operation.ts'
 import { nameNodes } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -26,6 +19,7 @@ import { consumer as apiConsumer } from '../../model/tables/consumer.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import {
   type EndedReport,
+  endedReport,
   endTimeoutsMs,
   hasEnded,
   ownerKinds,
@@ -54,29 +48,14 @@ const ownerTables = {
 
 const ownerName = z.string().min(1).refine(isStorable, 'has a character that cannot be stored').optional()
 const callInput = z.strictObject({
-  consumer: ownerName,
-  route: ownerName,
-  timeout_ms: z.coerce.number().min(endTimeoutsMs.min).max(endTimeoutsMs.max).default(endTimeoutsMs.default),
-})
-
-const texts: Schema = { type: 'array', items: text }
-const body = objectOf(
-  {},
-  {
-    consumer: { ...text, description: 'username or id, also of a deleted consumer' },
-    route: { ...text, description: 'name or id, also of a deleted route; in place of `consumer`' },
-    timeout_ms: { ...count, default: endTimeoutsMs.default, description: 'time to wait for the nodes' },
-  },
-)
-const report = objectOf({
-  kind: text,
-  ids: texts,
-  requests: count,
-  websockets: count,
-  connections: count,
-  applied: count,
-  nodes: count,
-  lagging: { ...texts, description: 'nodes that have not confirmed' },
+  consumer: ownerName.describe('username or id, also of a deleted consumer'),
+  route: ownerName.describe('name or id, also of a deleted route; in place of `consumer`'),
+  timeout_ms: z.coerce
+    .number()
+    .min(endTimeoutsMs.min)
+    .max(endTimeoutsMs.max)
+    .default(endTimeoutsMs.default)
+    .describe('the time to wait for the nodes'),
 })
 
 export function endRequestsRoute(options: EndRequestsOptions): AdminOperation {
@@ -84,9 +63,9 @@ export function endRequestsRoute(options: EndRequestsOptions): AdminOperation {
     method: 'post',
     path: '/end-requests',
     summary: 'End the open requests, WebSockets and connections of a consumer or a route, on all nodes',
-    body: { json: body, form: body },
+    body: callInput,
     responses: {
-      200: jsonResponse('The numbers of ended requests', report, ['X-Troop-Applied', 'X-Troop-Lagging']),
+      200: jsonResponse('The numbers of ended requests', endedReport, ['X-Troop-Applied', 'X-Troop-Lagging']),
       400: 'A field is unknown or wrong',
       404: 'Neither the gateway nor its log has the consumer or the route',
       503: 'The datastore is away, so a name cannot be looked up',

@@ -1,13 +1,7 @@
 // POST /explain: what would happen to a request, without sending it.
 
 import { readInput } from '../../admin/kong3/input.ts'
-import {
-  type AdminOperation,
-  jsonResponse,
-  objectOf,
-  type Schema,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { type AdminOperation, jsonResponse } from '../../admin/server/admin-operation.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { isReader } from '../../admin/server/rights.ts'
@@ -15,24 +9,12 @@ import {
   type Asker,
   type RequestExplanation,
   type RequestQuestion,
+  requestExplanation,
   requestQuestion,
 } from '../../reports/request-explanation.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer */
 export type Explain = (question: RequestQuestion & Asker) => Promise<RequestExplanation>
-
-const question = objectOf(
-  { url: text },
-  {
-    method: text,
-    headers: { type: 'object' },
-    body: text,
-    consumer: { ...text, description: 'name or id; spares its credentials' },
-    from: { ...text, description: 'address of the client' },
-  },
-)
-
-const list: Schema = { type: 'array', items: { type: 'object' } }
 
 export function explainRoute(explain: Explain): AdminOperation {
   return {
@@ -40,9 +22,9 @@ export function explainRoute(explain: Explain): AdminOperation {
     path: '/explain',
     summary: 'Which route takes a request, and why; nothing is sent or counted',
     right: 'read',
-    body: { json: question, form: question },
+    body: requestQuestion,
     responses: {
-      200: jsonResponse('What would happen', objectOf({ outcome: text, plugins: list, close: list })),
+      200: jsonResponse('What would happen', requestExplanation),
       400: 'The question is wrong',
       404: 'There is no such consumer',
     },

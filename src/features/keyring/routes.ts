@@ -1,44 +1,16 @@
 // /keyring: the keys that seal secrets, and the one operation that switches on, rotates and switches off.
 
+import { z } from 'zod'
 import { writeHeaders } from '../../admin/kong3/entity-routes.ts'
 import { readInput } from '../../admin/kong3/input.ts'
-import {
-  type AdminOperation,
-  booleanSchema,
-  count,
-  jsonResponse,
-  nullable,
-  objectOf,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { type AdminOperation, jsonResponse } from '../../admin/server/admin-operation.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
-import type { Activated } from '../../reports/keyring.ts'
+import { type Activated, activated, keyringReport } from '../../reports/keyring.ts'
+import { text } from '../../reports/member-types.ts'
 import type { KeyringOperator } from './keyring-operator.ts'
-
-const names = { type: 'array', items: text }
-const key = objectOf({
-  id: text,
-  nodes: { ...names, description: 'the nodes that have it' },
-  needed_until: { ...nullable('integer'), description: 'the log needs a former key up to this position' },
-})
-const report = objectOf({
-  active: nullable('string'),
-  position: { ...count, description: 'of the last activation, or 0' },
-  ids: { ...names, description: 'the keys of this node' },
-  keys: { type: 'array', items: key },
-  nodes: names,
-  unanswered: names,
-  rows: { ...nullable('integer'), description: 'that an activation would rewrite' },
-  activation: {
-    ...nullable('object'),
-    description: '`key`, `done` and `rows` of one that runs on this node',
-  },
-})
-const request = objectOf({ key: { ...text, description: 'the id of a key, or `none`' } })
-const activated = objectOf({ active: nullable('string'), rows: count, cluster_key_replaced: booleanSchema })
 
 /** Each node loads all rows again, which takes longer than applying a change. */
 const reloadLimitMs = 60_000
@@ -50,14 +22,14 @@ export function keyringRoutes(keyring: KeyringOperator, options: DeliveryOptions
       path: '/keyring',
       summary: 'The active key, the nodes that have each key, and the keys that the log needs',
       right: 'read',
-      responses: { 200: jsonResponse('Ids, and no key', report), 503: 'The datastore is away' },
+      responses: { 200: jsonResponse('Ids, and no key', keyringReport), 503: 'The datastore is away' },
       handle: async (ctx) => send(ctx, 200, await keyring.report()),
     },
     {
       method: 'post',
       path: '/keyring/activate',
       summary: 'Seals all secrets with a key, or stores them in clear again; other writes wait meanwhile',
-      body: { json: request, form: request },
+      body: z.object({ key: text.describe('the id of a key, or `none`') }),
       responses: {
         200: jsonResponse('The key is active', activated, writeHeaders),
         400: 'No id is given',

@@ -11,7 +11,8 @@ import type { RequestFilter } from '../../reports/request-filter.ts'
 import { fitsFilter } from '../../reports/request-filter.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { listedMax, serviceError } from '../../reports/request-record.ts'
-import { fitMessage, requestFilter, requestRecord } from './record-messages.ts'
+import { requestFilter, requestRecord } from '../../reports/request-schemas.ts'
+import { fitMessage } from './record-messages.ts'
 import type { RequestSelection } from './request-stream.ts'
 
 const params = z.object({

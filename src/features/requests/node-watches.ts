@@ -4,7 +4,8 @@ import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
-import { fitMessage, requestFilter, requestRecord } from './record-messages.ts'
+import { requestFilter, requestRecord } from '../../reports/request-schemas.ts'
+import { fitMessage } from './record-messages.ts'
 
 export const tailMethod = 'tail'
 

@@ -1,20 +1,14 @@
 // /cluster/requests: the requests of all nodes, live. /cluster/refusals: their last failures.
 
-import {
-  type AdminOperation,
-  count,
-  nullable,
-  objectOf,
-  queryParameter,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { type AdminOperation, queryParameter } from '../../admin/server/admin-operation.ts'
 import { parseFlag } from '../../admin/server/event-query.ts'
 import type { EventStreams } from '../../admin/server/event-streams.ts'
 import { actorOf, knownParametersOf } from '../../admin/server/request.ts'
 import { nameOfActor } from '../../base/actor.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { RefusalList } from '../../reports/cluster-activity.ts'
-import { listOf, report, time } from '../activity/routes.ts'
+import { type RefusalList, refusalList } from '../../reports/cluster-activity.ts'
+import { flag, text } from '../../reports/member-types.ts'
+import { report } from '../activity/routes.ts'
 import { filterParameters, readSelection, type SelectionSources } from './request-query.ts'
 import type { RequestSelection, RequestStreamOptions, RequestTail, TailOptions } from './request-stream.ts'
 import { RequestStream } from './request-stream.ts'
@@ -69,42 +63,10 @@ export function refusalsRoute(
 ): AdminOperation {
   return report('/cluster/refusals', 'The last failed and refused requests of each node, newest first', {
     parameters: [
-      queryParameter('service_errors', 'also the responses of services with a status from 500', {
-        type: 'boolean',
-      }),
+      queryParameter('service_errors', 'also the responses of services with a status from 500', flag),
       ...filterParameters,
     ],
-    members: {
-      data: listOf(
-        objectOf({
-          at: time,
-          node: text,
-          id: nullable('string'),
-          method: text,
-          scheme: text,
-          host: text,
-          path: text,
-          route: nullable('object'),
-          status: count,
-          plugin: nullable('string'),
-          reason: nullable('string'),
-          address: nullable('string'),
-          consumer: nullable('object'),
-          client: nullable('string'),
-          attempts: nullable('integer'),
-          position: nullable('integer'),
-          service: nullable('object'),
-          api: nullable('string'),
-          protocol: nullable('string'),
-          sent_status: nullable('integer'),
-          body_bytes: nullable('integer'),
-          duration_ms: nullable('number'),
-          upstream_status: nullable('integer'),
-          upstream_ms: nullable('number'),
-          trace_id: nullable('string'),
-        }),
-      ),
-    },
+    schema: refusalList,
     refusals: { 404: 'A name is unknown' },
     async read(given, ctx) {
       const withServiceErrors = parseFlag('service_errors', given.service_errors)

@@ -1,16 +1,15 @@
 // The health of an upstream's targets as this node sees it, and verdicts by hand, which hold on all nodes.
 
 import { isIP } from 'node:net'
+import { z } from 'zod'
 import { EntityReader } from '../../admin/kong3/entity-reader.ts'
 import { queryOf } from '../../admin/kong3/listing.ts'
 import { nothingFound, refuse } from '../../admin/kong3/refusal.ts'
 import {
   type AdminOperation,
   jsonResponse,
-  objectOf,
   pathParameter,
   queryParameter,
-  text,
 } from '../../admin/server/admin-operation.ts'
 import { nameNodes, type WriteDelivery } from '../../admin/server/delivery.ts'
 import { AdminError } from '../../admin/server/errors.ts'
@@ -21,6 +20,7 @@ import type { Store } from '../../datastore/rows/store.ts'
 import { formatTarget } from '../../model/entities/targets.ts'
 import type { ModelContext } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
+import { anyObject, listOf, text } from '../../reports/member-types.ts'
 
 export interface AddressHealth {
   readonly ip: string
@@ -75,6 +75,11 @@ export interface UpstreamHealthOptions extends ModelContext {
   readonly targetHealth: TargetHealthSource
 }
 
+/** With `balancer_health`, the report has the second form. */
+const healthReport = z
+  .object({ data: listOf(anyObject), next: z.null(), node_id: text })
+  .or(z.object({ data: anyObject }))
+
 const verdicts = ['healthy', 'unhealthy'] as const
 
 export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly AdminOperation[] {
@@ -97,7 +102,7 @@ export function upstreamHealthRoutes(options: UpstreamHealthOptions): readonly A
       queryParameter('balancer_health', '1 for the upstream as a whole', text),
     ],
     responses: {
-      200: jsonResponse('All targets', objectOf({ data: {}, node_id: text })),
+      200: jsonResponse('All targets', healthReport),
       404: 'There is no such upstream',
       503: 'This node has no proxy, and no node that has one answers',
     },

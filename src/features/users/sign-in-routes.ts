@@ -2,8 +2,9 @@
 // nothing before the issuer has vouched for a person, so any node can finish what another has begun.
 import { hash } from 'node:crypto'
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
 import { writeHeaders } from '../../admin/kong3/entity-routes.ts'
-import { type AdminOperation, jsonResponse, objectOf, text } from '../../admin/server/admin-operation.ts'
+import { type AdminOperation, jsonResponse } from '../../admin/server/admin-operation.ts'
 import type { AdminServerOptions } from '../../admin/server/admin-server.ts'
 import { badRequest, forbidden, SignInUnavailable, unauthorized } from '../../admin/server/errors.ts'
 import { signInPath } from '../../admin/server/guard.ts'
@@ -12,11 +13,11 @@ import { parametersOf, userOf } from '../../admin/server/request.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields } from '../../base/logs/logger.ts'
-import { signInActor } from '../../reports/cluster-activity.ts'
-import { signInPrefix } from '../../reports/users.ts'
+import { text } from '../../reports/member-types.ts'
+import { createdUser } from '../../reports/user-reports.ts'
+import { signInActor, signInPrefix } from '../../reports/users.ts'
 import { type ClaimRules, groupsOf, personOf } from './person.ts'
 import { UserApi, type UserApiOptions } from './user-api.ts'
-import { userSchema } from './user-routes.ts'
 
 export interface SignInOptions {
   readonly rules: ClaimRules
@@ -61,7 +62,6 @@ export function signInRoutes(options: SignInOptions, deps: Deps): readonly Admin
   const signIns = new SignIns(options, deps)
   const common = { path: signInPath, right: 'none' } as const
   const attempt = { state: text, nonce: text, verifier: text }
-  const returned = objectOf({ search: text, ...attempt })
   return [
     {
       ...common,
@@ -69,7 +69,7 @@ export function signInRoutes(options: SignInOptions, deps: Deps): readonly Admin
       summary: 'Begins a sign-in by OpenID Connect',
       isOpen: true,
       responses: {
-        200: jsonResponse("The issuer's page, and the secrets to keep", objectOf({ url: text, ...attempt })),
+        200: jsonResponse("The issuer's page, and the secrets to keep", z.object({ url: text, ...attempt })),
         503: 'The issuer is away',
       },
       handle: (ctx) => signIns.begin(ctx),
@@ -79,10 +79,10 @@ export function signInRoutes(options: SignInOptions, deps: Deps): readonly Admin
       method: 'post',
       summary: 'Finishes a sign-in with the query that the issuer gave the browser',
       isOpen: true,
-      body: { json: returned, form: returned },
+      body: z.object({ search: text, ...attempt }),
       bodyBytesMax,
       responses: {
-        201: jsonResponse('The sign-in, with its token', userSchema, writeHeaders),
+        201: jsonResponse('The sign-in, with its token', createdUser, writeHeaders),
         400: 'A member is missing',
         401: 'The issuer has refused the sign-in, or its answer is of another one',
         403: 'The person has no role or no usable name, or the Host or Origin is foreign',

@@ -14,7 +14,8 @@ import { hasExpired, hashToken, newToken, ttlOf, type UserRow } from '../../mode
 import { uniqueViolation } from '../../model/errors.ts'
 import { usersTable } from '../../model/stored.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import type { CreatedUser, Role, User } from '../../reports/users.ts'
+import type { CreatedUser, User } from '../../reports/user-reports.ts'
+import type { Role } from '../../reports/users.ts'
 
 export interface UserApiOptions extends DeliveryOptions {
   readonly store: Store

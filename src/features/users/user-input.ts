@@ -12,7 +12,8 @@ import type { GatewayModel } from '../../model/model.ts'
 import type { Entity, Fields } from '../../model/schema.ts'
 import { isMeantAsReference } from '../../model/tables/reference-text.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import { type Role, roleNames, type User } from '../../reports/users.ts'
+import type { User } from '../../reports/user-reports.ts'
+import { type Role, roleNames } from '../../reports/users.ts'
 import type { NewUser, UserChange } from './user-api.ts'
 
 const roles = set(text({ ...required, one_of: roleNames }), { ...required, default: [] })

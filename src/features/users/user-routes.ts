@@ -1,18 +1,10 @@
 // /rbac/users: the administrators and their roles, by Kong Enterprise's paths. /userinfo: the caller.
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
 import { pageParameters, writeHeaders } from '../../admin/kong3/entity-routes.ts'
 import { readInput } from '../../admin/kong3/input.ts'
-import {
-  type AdminOperation,
-  booleanSchema,
-  count,
-  jsonResponse,
-  nullable,
-  objectOf,
-  pathParameter,
-  type Schema,
-  text,
-} from '../../admin/server/admin-operation.ts'
+import { pageSchema } from '../../admin/kong3/listing.ts'
+import { type AdminOperation, jsonResponse, pathParameter } from '../../admin/server/admin-operation.ts'
 import { AdminError } from '../../admin/server/errors.ts'
 import { KnownTokens, type TokenOptions } from '../../admin/server/known-tokens.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -21,32 +13,19 @@ import { isReader } from '../../admin/server/rights.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ttlOf } from '../../model/entities/users.ts'
 import type { GatewayModel } from '../../model/model.ts'
-import { isRole, type Role, roleNames, roles, type User, type UserInfo } from '../../reports/users.ts'
+import { listOf, text } from '../../reports/member-types.ts'
+import { createdUser, shownUser, type User, type UserInfo, userInfo } from '../../reports/user-reports.ts'
+import { isRole, type Role, roles } from '../../reports/users.ts'
 import { UserApi, type UserApiOptions } from './user-api.ts'
 import { parseChange, parseNewUser, parseRoles } from './user-input.ts'
 
-const roleList: Schema = { type: 'array', items: { ...text, enum: roleNames } }
-const ttl: Schema = { ...nullable('integer'), description: 'seconds until the user expires' }
-const changeable = { enabled: booleanSchema, comment: nullable('string'), roles: roleList, ttl }
-
-export const userSchema = objectOf(
-  {
-    id: text,
-    name: text,
-    ...changeable,
-    created_at: count,
-    updated_at: count,
-    issuer: { ...nullable('string'), description: 'of a sign-in' },
-    subject: { ...nullable('string'), description: 'of a sign-in' },
-  },
-  { user_token: { ...text, description: 'only in the response that creates the user' } },
-)
-const rolesSchema = objectOf({
-  roles: { type: 'array', items: objectOf({ name: text, comment: text }) },
-  user: userSchema,
+const userChange = shownUser.pick({ enabled: true, comment: true, roles: true, ttl: true }).partial()
+const newUser = userChange.extend({
+  name: text,
+  user_token: text.min(32).optional().describe('by default Troop makes one'),
 })
+const rolesSchema = z.object({ roles: listOf(z.object({ name: text, comment: text })), user: shownUser })
 
-const bodyOf = (json: Schema) => ({ json, form: json })
 const keyOf = ({ params }: RouterContext) => params.rbac_users as string
 
 const list = { path: '/rbac/users', right: 'users' } as const
@@ -69,26 +48,22 @@ export function userRoutes(
   model: GatewayModel,
 ): readonly AdminOperation[] {
   const api = new UserApi(options)
-  const token = { ...text, minLength: 32, description: 'by default Troop makes one' }
   return [
     {
       ...list,
       method: 'get',
       summary: 'Lists users and sign-ins',
       parameters: pageParameters.filter(({ name }) => name !== 'tags'),
-      responses: {
-        200: jsonResponse('A page', objectOf({ data: { type: 'array', items: userSchema } })),
-        ...refusals,
-      },
+      responses: { 200: jsonResponse('A page', pageSchema(shownUser)), ...refusals },
       handle: async (ctx) => send(ctx, 200, await api.list(ctx)),
     },
     {
       ...list,
       method: 'post',
       summary: 'Adds a user',
-      body: bodyOf(objectOf({ name: text }, { user_token: token, ...changeable })),
+      body: newUser,
       responses: {
-        201: jsonResponse('The new user', userSchema, writeHeaders),
+        201: jsonResponse('The new user', createdUser, writeHeaders),
         409: 'The name or the token is taken',
         ...refusals,
       },
@@ -104,15 +79,15 @@ export function userRoutes(
       ...item,
       method: 'get',
       summary: 'Shows a user',
-      responses: { 200: jsonResponse('The user', userSchema), ...refusals },
+      responses: { 200: jsonResponse('The user', shownUser), ...refusals },
       handle: async (ctx) => send(ctx, 200, await api.read(keyOf(ctx))),
     },
     {
       ...item,
       method: 'patch',
       summary: 'Changes a user',
-      body: bodyOf(objectOf({}, changeable)),
-      responses: { 200: jsonResponse('The user as it is now', userSchema, writeHeaders), ...refusals },
+      body: userChange,
+      responses: { 200: jsonResponse('The user as it is now', shownUser, writeHeaders), ...refusals },
       async handle(ctx) {
         const given = await readInput(ctx)
         send(
@@ -138,7 +113,7 @@ export function userRoutes(
 
 function roleRoutes(api: UserApi, model: GatewayModel): readonly AdminOperation[] {
   const common = { ...item, path: `${item.path}/roles` }
-  const body = bodyOf(objectOf({ roles: { anyOf: [roleList, { ...text, description: 'with commas' }] } }))
+  const body = z.object({ roles: shownUser.shape.roles.or(text.describe('with commas')) })
   const changeRoles = async (
     ctx: RouterContext,
     combine: (held: readonly Role[], given: readonly Role[]) => readonly Role[],
@@ -185,15 +160,12 @@ function showRoles(user: User) {
 }
 
 export function userInfoRoute(clock: Clock): AdminOperation {
-  const kind = { ...text, enum: ['user', 'sign-in', 'token'] }
   return {
     method: 'get',
     path: '/userinfo',
     summary: 'The name and the roles of the caller',
     right: 'none',
-    responses: {
-      200: jsonResponse('The caller', objectOf({ kind, name: nullable('string'), roles: roleList, ttl })),
-    },
+    responses: { 200: jsonResponse('The caller', userInfo) },
     handle: (ctx) => send(ctx, 200, describeCaller(ctx, clock.now())),
   }
 }

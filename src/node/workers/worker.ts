@@ -64,10 +64,10 @@ import {
   SubjectSlots,
 } from '../../proxy/stats/subject-counters.ts'
 import { BusiestCounts } from '../../proxy/stats/traffic-counts.ts'
-import { forEachVariant, type Variants } from '../../reports/cluster-activity.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
 import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
+import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'

@@ -2,9 +2,10 @@
 // decoding and escaping, so it is made only for the few requests of a flood that are kept.
 import type { Position } from '../../base/stamp.ts'
 import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
+import { recordText } from '../../reports/record-text.ts'
 import type { Reference } from '../../reports/request-explanation.ts'
 import type { FilteredRequest } from '../../reports/request-filter.ts'
-import { type RequestRecord, recordText } from '../../reports/request-record.ts'
+import type { RequestRecord } from '../../reports/request-record.ts'
 import type { AccessEntry } from '../access-log/line-formats.ts'
 import { readableText } from '../http/readable-text.ts'
 import { parseTarget } from '../http/url.ts'

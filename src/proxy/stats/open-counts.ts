@@ -1,5 +1,6 @@
 // Counts the requests that have no outcome yet. Workers count them only when asked, so requests pay nothing.
-import { overdueMs, type Variant } from '../../reports/cluster-activity.ts'
+
+import { overdueMs, type Variant } from '../../reports/traffic-terms.ts'
 import { routesMax } from './traffic-counts.ts'
 
 /** `ResponseCounts` explains the numbers. */

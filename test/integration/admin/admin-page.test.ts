@@ -52,6 +52,10 @@ describe('page of the Admin API', () => {
     expect((await ask('/', { ...browser, 'if-none-match': String(headers.etag) })).status).to.equal(304)
   })
 
+  it('takes only the types of reports, and so has no zod', async () => {
+    expect(String((await ask('/', browser)).body).includes('_zod')).to.equal(false)
+  })
+
   it('may run its own script and style alone', async () => {
     const { headers, body } = await ask('/', browser)
     const policy = String(headers['content-security-policy']).split('; ')

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { readTransactions, type TransactionRequest } from '../../../src/admin/history/transaction-search.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
-import { signInActor } from '../../../src/reports/cluster-activity.ts'
+import { signInActor } from '../../../src/reports/users.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'

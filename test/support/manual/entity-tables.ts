@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { EntityApi } from '../../../src/admin/kong3/entity-api.ts'
 import { entityRoutes } from '../../../src/admin/kong3/entity-routes.ts'
-import { schemaRef } from '../../../src/admin/server/admin-operation.ts'
+import { type Body, schemaRef } from '../../../src/admin/server/admin-operation.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { identity } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
@@ -80,7 +80,8 @@ ${fieldTable(own)}
 function pathsOf({ name, key, keyWithin }: Entity): string {
   const paths = routes
     .filter(
-      ({ method, body }) => method === 'post' && isDeepStrictEqual(body?.json, schemaRef(`${name}-body`)),
+      ({ method, body }) =>
+        method === 'post' && isDeepStrictEqual((body as Body | undefined)?.json, schemaRef(`${name}-body`)),
     )
     .map(({ path }) => path.replace(/:\w+/, '{id}'))
   const all = `Admin API: ${inCode(paths)}.`

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { activityReplies } from '../../../src/features/activity/node-activity.ts'
-import { requestRecord } from '../../../src/features/requests/record-messages.ts'
+import { requestRecord } from '../../../src/reports/request-schemas.ts'
 
 describe('replies of a node of 0.2.0', () => {
   it('are read without the reason of a refusal', () => {

@@ -2,9 +2,16 @@
 // dialect.
 
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
 import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
-import { type ConfigurationRequest, configurationRequest } from '../../../reports/configuration-change.ts'
+import {
+  type ConfigurationRequest,
+  configurationReport,
+  configurationRequest,
+  reportedError,
+} from '../../../reports/configuration-change.ts'
+import { anyObject, listOf, text } from '../../../reports/member-types.ts'
 import type { CopiedFile } from '../../declarative/configuration.ts'
 import {
   type Ask,
@@ -14,15 +21,7 @@ import {
   type ServiceOptions,
 } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
-import {
-  type AdminOperation,
-  count,
-  jsonResponse,
-  objectOf,
-  queryParameter,
-  type Schema,
-  text,
-} from '../../server/admin-operation.ts'
+import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { AuditLog } from '../../server/audit-log.ts'
 import { readBody } from '../../server/body.ts'
 import { type CopyReadOptions, copyHeader, orFromCopy } from '../../server/copy-reads.ts'
@@ -34,6 +33,7 @@ import {
   deliverResult,
   parseRequest,
   type ResultOptions,
+  refusalResponse,
   sendResult,
   statusOf,
 } from '../configuration-results.ts'
@@ -42,42 +42,12 @@ import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
 import { momentParameter, parseMoment } from './history.ts'
 
-const list: Schema = { type: 'array', items: { type: 'object' } }
-const request = objectOf(
-  {
-    files: { type: 'array', items: objectOf({ name: text, text }) },
-  },
-  {
-    prune: { type: 'boolean', description: 'delete what the files lack' },
-    tags: { type: 'array', items: text, description: 'the files manage what has all of these' },
-    skip_unknown: { type: 'boolean' },
-    env: { type: 'boolean' },
-    api_tokens: {
-      type: 'boolean',
-      description: 'copy tokens of applications, if the files are converted APIs',
-    },
-    list_routes: { type: 'boolean', description: 'name in `routes` the routes that the change touches' },
-    environment: { type: 'object' },
-    planned_at: count,
-    at: {
-      type: ['integer', 'string'],
-      description: 'of a plan: compare with the configuration at this position or time',
-    },
-    message: { ...text, description: 'the reason for the change, which its history shows' },
-    timeout_ms: count,
-  },
-)
-const report = objectOf({
-  outcome: text,
-  create: count,
-  update: count,
-  delete: count,
-  keep: count,
-  changes: list,
-  errors: list,
-})
-const described = jsonResponse('What changes', report)
-const refused = 'The files have errors, which are in `errors`; nothing was changed'
+const described = jsonResponse('What changes', configurationReport)
+const refused = refusalResponse('The files have errors, which are in `errors`', configurationReport)
+const outdated = refusalResponse('The plan is out of date', configurationReport)
+const exported = z.object({ config: text })
+const converted = exported.extend({ notes: listOf(reportedError) })
+const loaded = configurationReport.omit({ routes: true }).catchall(anyObject)
 
 /** A file has up to 16 MB, and escapes in JSON can double that. */
 const bodyBytesMax = 40 * 2 ** 20
@@ -135,7 +105,7 @@ export function configurationRoutes(
       path: '/config/plan',
       summary: 'What would change if the gateway were as files say; changes nothing',
       right: 'read',
-      body: { json: request, form: request },
+      body: configurationRequest,
       bodyBytesMax,
       responses: { 200: described, 400: refused },
       async handle(ctx) {
@@ -146,9 +116,9 @@ export function configurationRoutes(
       method: 'post',
       path: '/config/apply',
       summary: 'Makes the gateway what files say, all or nothing',
-      body: { json: request, form: request },
+      body: configurationRequest,
       bodyBytesMax,
-      responses: { 200: described, 400: refused, 409: 'The plan is out of date; nothing was changed' },
+      responses: { 200: described, 400: refused, 409: outdated },
       async handle(ctx) {
         sendResult(ctx, await apply(ctx, await readRequest(ctx)))
       },
@@ -164,7 +134,7 @@ export function configurationRoutes(
         momentParameter('at', 'the configuration as it was then'),
       ],
       responses: {
-        200: jsonResponse('The file', objectOf({ config: text })),
+        200: jsonResponse('The file', exported),
         404: 'The log does not have `at`',
       },
       // The copy has no past.
@@ -175,7 +145,7 @@ export function configurationRoutes(
       path: '/config/from-apis',
       summary: 'The APIs of Kong 0.8 as a file of services and routes, with their secrets',
       responses: {
-        200: jsonResponse('The file, and what means something else', objectOf({ config: text, notes: list })),
+        200: jsonResponse('The file, and what means something else', converted),
       },
       async handle(ctx) {
         sendExport(ctx, { ...(await run(Number.POSITIVE_INFINITY, (service) => service.exportApis())) })
@@ -185,14 +155,14 @@ export function configurationRoutes(
       method: 'post',
       path: '/config',
       summary: 'Replaces the whole configuration by a file, as Kong without a database does',
-      body: { json: objectOf({}, { config: text }), form: objectOf({}, { config: text }) },
+      body: exported.partial(),
       bodyBytesMax,
       parameters: [
         queryParameter('check_hash', '1 for status 304 if nothing changes', text),
         queryParameter('flatten_errors', '1 for errors by entity, in `flattened_errors`', text),
       ],
       responses: {
-        201: jsonResponse('What has changed, and the entities of the file by kind and id', report),
+        201: jsonResponse('What has changed, and the entities of the file by kind and id', loaded),
         304: { description: 'With `check_hash`: the gateway is as the file says already' },
         400: 'The file has errors; nothing was changed',
       },

@@ -3,19 +3,16 @@ import type { RouterContext } from '@koa/router'
 import { splitList } from '../../../base/list.ts'
 import { isStorable } from '../../../base/text.ts'
 import { type Moment, moment } from '../../../reports/configuration-change.ts'
+import { configurationDifference, historyPage } from '../../../reports/history.ts'
+import { count, flag, text } from '../../../reports/member-types.ts'
 import { type HistoryRequest, readHistory } from '../../history/change-history.ts'
 import { readDifference } from '../../history/past.ts'
 import type { HistorySources } from '../../history/subject.ts'
 import {
   type AdminOperation,
-  booleanSchema,
-  count,
   jsonResponse,
-  nullable,
-  objectOf,
   type Parameter,
   queryParameter,
-  text,
 } from '../../server/admin-operation.ts'
 import { badRequest } from '../../server/errors.ts'
 import { parseFlag, parseInteger, parsePosition } from '../../server/event-query.ts'
@@ -45,10 +42,10 @@ const historyParameters = [
   queryParameter(
     'all',
     'also sessions, tokens, sign-ins, and other writes of plugins and of the expiry',
-    booleanSchema,
+    flag,
   ),
-  queryParameter('size', 'changes a page', { ...count, default: sizeDefault }),
-  queryParameter('rows', 'rows of each change', { ...count, default: rowsDefault }),
+  queryParameter('size', 'changes a page', count.default(sizeDefault)),
+  queryParameter('rows', 'rows of each change', count.default(rowsDefault)),
   queryParameter('skip', 'rows of each change that are left out before these', count),
 ]
 
@@ -56,22 +53,6 @@ const differenceParameters = [
   momentParameter('from', 'needed'),
   momentParameter('to', 'by default the present'),
 ]
-
-const changes = { type: 'array', items: { type: 'object' }, description: 'as in a plan, secrets as `******`' }
-const entry = objectOf({
-  position: count,
-  first: count,
-  at: { ...text, format: 'date-time' },
-  actor: nullable('string'),
-  message: nullable('string'),
-  rows: { ...count, description: 'the number of its rows that match' },
-  changes,
-})
-const page = objectOf({
-  data: { type: 'array', items: entry },
-  until: { ...nullable('integer'), description: 'for the next page; null at the end' },
-})
-const difference = objectOf({ from: count, to: count, create: count, update: count, delete: count, changes })
 
 export function historyRoutes(sources: HistorySources): readonly AdminOperation[] {
   const sourcesFor = (ctx: RouterContext) => ({
@@ -87,7 +68,7 @@ export function historyRoutes(sources: HistorySources): readonly AdminOperation[
       right: 'read',
       parameters: historyParameters,
       responses: {
-        200: jsonResponse('One entry for each transaction', page),
+        200: jsonResponse('One entry for each transaction', historyPage),
         400: 'A parameter is unknown or wrong',
         404: 'The log does not have the entity or the change',
       },
@@ -102,7 +83,7 @@ export function historyRoutes(sources: HistorySources): readonly AdminOperation[
       right: 'read',
       parameters: differenceParameters,
       responses: {
-        200: jsonResponse('The changes that lead from one to the other', difference),
+        200: jsonResponse('The changes that lead from one to the other', configurationDifference),
         400: 'A parameter is unknown or wrong',
         404: 'The log does not have one of them',
       },

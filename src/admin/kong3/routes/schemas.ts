@@ -6,7 +6,8 @@ import type { GatewayModel } from '../../../model/model.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { isHiddenField, isSecretField } from '../../../model/secrets/masked-row.ts'
 import { tableOf } from '../../../model/stored.ts'
-import type { CredentialEntity } from '../../../reports/credential-entities.ts'
+import { type CredentialEntity, credentialEntityList } from '../../../reports/credential-entities.ts'
+import { formHints } from '../../../reports/form-hints.ts'
 import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
 import { hasRight, requireRight } from '../../server/rights.ts'
@@ -45,7 +46,7 @@ export function schemaRoutes(model: GatewayModel, plugins: readonly PluginType[]
       path: '/schemas/forms/hints',
       summary: 'Lists the purpose, group and usual fields of each plugin, and the fields without effect',
       right: 'read',
-      responses: { 200: jsonResponse('The hints, by entity and by plugin', { type: 'object' }) },
+      responses: { 200: jsonResponse('The hints, by entity and by plugin', formHints) },
       handle: (ctx) => send(ctx, 200, formHintsOf([...model.entities.values()], plugins)),
     },
     documentRoute('/schemas/plugins/:name', 'plugin', (name) => model.pluginDocument(name)),
@@ -62,7 +63,7 @@ function credentialsRoute({ entities }: GatewayModel): AdminOperation {
     path: '/schemas/consumers/credentials',
     summary: 'Lists the entities whose rows can be given to a consumer',
     right: 'read',
-    responses: { 200: jsonResponse('Their names, paths and secret fields', { type: 'object' }) },
+    responses: { 200: jsonResponse('Their names, paths and secret fields', credentialEntityList) },
     handle(ctx) {
       const isMasked = hasRight(ctx, 'consumers') ? isSecretField : isHiddenField
       send(ctx, 200, { data: credentials.map((entity) => describeCredential(entity, isMasked)) })

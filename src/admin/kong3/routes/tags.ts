@@ -1,5 +1,6 @@
 // /tags: which rows have which tags.
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
 import type { Json } from '../../../base/json.ts'
 import type { RowSearch, Store } from '../../../datastore/rows/store.ts'
 import { schemaViolation } from '../../../model/errors.ts'
@@ -8,15 +9,10 @@ import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
-import {
-  type AdminOperation,
-  count,
-  jsonResponse,
-  objectOf,
-  pathParameter,
-} from '../../server/admin-operation.ts'
+import { count, listOf, text } from '../../../reports/member-types.ts'
+import { type AdminOperation, jsonResponse, pathParameter } from '../../server/admin-operation.ts'
 import { send } from '../../server/reply.ts'
-import { pageBody, parseOffset, parseSize } from '../listing.ts'
+import { pageBody, pageSchema, parseOffset, parseSize } from '../listing.ts'
 import { nothingFound, refuse } from '../refusal.ts'
 
 /**
@@ -25,8 +21,11 @@ import { nothingFound, refuse } from '../refusal.ts'
  */
 type TagCursor = readonly [entity: string, after: string | null, skipped: number]
 
+const taggedRow = z.object({ entity_name: text, entity_id: text, tag: text })
+const tagCounts = z.object({ total: count, data: listOf(z.object({ tag: text, rows: count })) })
+
 interface Tagged {
-  readonly row: { readonly entity_name: string; readonly entity_id: string; readonly tag: string }
+  readonly row: z.infer<typeof taggedRow>
   /** The place behind it. */
   readonly end: TagCursor
 }
@@ -68,11 +67,7 @@ export function tagRoutes(
     )
   }
 
-  const page = objectOf({
-    data: { type: 'array', items: { type: 'object' } },
-    next: { type: ['string', 'null'] },
-  })
-  const responses = { 200: jsonResponse('A page', page), 400: 'A parameter is wrong' }
+  const responses = { 200: jsonResponse('A page', pageSchema(taggedRow)), 400: 'A parameter is wrong' }
   return [
     {
       method: 'get',
@@ -105,7 +100,7 @@ export function tagRoutes(
       right: 'read',
       parameters: [pathParameter('entity', 'e.g. `routes`')],
       responses: {
-        200: jsonResponse('The counts', objectOf({ total: count, data: { type: 'array' } })),
+        200: jsonResponse('The counts', tagCounts),
         404: 'No such entity has tags',
       },
       async handle(ctx) {

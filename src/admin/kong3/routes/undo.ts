@@ -2,68 +2,33 @@
 
 import type { RouterContext } from '@koa/router'
 import type { Actor } from '../../../base/actor.ts'
-import { type UndoRange, undoRequest } from '../../../reports/undo.ts'
+import { type UndoRange, undoReport, undoRequest } from '../../../reports/undo.ts'
 import { undoRefusal } from '../../declarative/configuration.ts'
 import { createRun, type ServiceOptions } from '../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../history/change-log.ts'
 import { chooseChanges } from '../../history/chosen-changes.ts'
 import { UndoPlanner } from '../../history/undo-planner.ts'
-import {
-  type AdminOperation,
-  count,
-  jsonResponse,
-  objectOf,
-  type Schema,
-  text,
-} from '../../server/admin-operation.ts'
+import { type AdminOperation, jsonResponse } from '../../server/admin-operation.ts'
 import { KnownTokens, type TokenOptions } from '../../server/known-tokens.ts'
 import { send } from '../../server/reply.ts'
 import { actorOf } from '../../server/request.ts'
-import { deliverResult, parseRequest, type ResultOptions, sendResult } from '../configuration-results.ts'
+import {
+  deliverResult,
+  parseRequest,
+  type ResultOptions,
+  refusalResponse,
+  sendResult,
+} from '../configuration-results.ts'
 import { readInput } from '../input.ts'
 
 interface UndoRouteOptions extends ServiceOptions, ResultOptions, TokenOptions {
   readonly changeLog: ChangeLog
 }
 
-const list: Schema = { type: 'array', items: { type: 'object' } }
-const moment: Schema = { type: ['integer', 'string'] }
-const request = objectOf(
-  {},
-  {
-    position: { ...count, description: 'of the change, or of the first change of a range' },
-    digest: {
-      ...text,
-      description: 'as an apply reports it; refuses another change that has `position` now',
-    },
-    until: { ...moment, description: 'the position of the last change of a range; with `since` also a time' },
-    since: { ...moment, description: 'in place of `position`: the changes after this position or time' },
-    actor: {
-      ...text,
-      description: 'only the changes of this author; a part of a name if nobody has exactly this one',
-    },
-    tags: { type: 'array', items: text, description: 'only the changes of a row that has all of these' },
-    entity: { ...text, description: 'with `name`, for the last change of an entity; for example `routes`' },
-    name: { ...text, description: 'the name or the id of the entity' },
-    allow_opening: { type: 'boolean', description: 'agree to the `openings` of the plan' },
-    message: { ...text, description: 'the reason for the undo, which its history shows' },
-    planned_at: count,
-    timeout_ms: count,
-  },
-)
-const counts = { create: count, update: count, delete: count, keep: count }
-const report = objectOf({
-  outcome: text,
-  ...counts,
-  changes: list,
-  undoes: list,
-  openings: list,
-  errors: list,
-})
 const responses = {
-  200: jsonResponse('What changes', report),
-  400: 'The undo is not possible or not allowed, as `errors` says; nothing was changed',
-  409: 'An entity was changed since, as `errors` says; nothing was changed',
+  200: jsonResponse('What changes', undoReport),
+  400: refusalResponse('The undo is not possible or not allowed, as `errors` says', undoReport),
+  409: refusalResponse('An entity was changed since, as `errors` says', undoReport),
 }
 
 /** An event takes about as long to plan as this much of a file. */
@@ -90,13 +55,12 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
     sendResult(ctx, await deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms }))
   }
 
-  const body = { json: request, form: request }
   return [
     {
       method: 'post',
       path: '/config/undo/plan',
       summary: 'What would change if changes were taken back; changes nothing',
-      body,
+      body: undoRequest,
       responses,
       handle: (ctx) => answer(ctx),
     },
@@ -105,7 +69,7 @@ export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[]
       path: '/config/undo',
       summary:
         'Takes back a change, a range, the changes that filters choose, or the last change of an entity, all or nothing',
-      body,
+      body: undoRequest,
       responses,
       handle: (ctx) => answer(ctx, actorOf(ctx)),
     },

@@ -1,26 +1,17 @@
 // /cluster: lists members and their positions, removes a node, joins another one.
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
 import { describeError } from '../../../base/errors.ts'
 import { isStorable } from '../../../base/text.ts'
+import { listedMember, memberList, memberStatuses } from '../../../reports/cluster-activity.ts'
+import { count, countOrNull, listOf, text, texts } from '../../../reports/member-types.ts'
 import { findNodes, type ListedNode } from '../../../reports/node-lookup.ts'
 import type { ClusterPositions, FailedNodes } from '../../../reports/node-reports.ts'
 import type { ActivityView } from '../activity-view.ts'
-import {
-  type AdminOperation,
-  booleanSchema,
-  count,
-  jsonResponse,
-  nullable,
-  objectOf,
-  pathParameter,
-  queryParameter,
-  text,
-} from '../admin-operation.ts'
+import { type AdminOperation, jsonResponse, pathParameter, queryParameter } from '../admin-operation.ts'
 import { AdminError, badRequest, notFound } from '../errors.ts'
 import { send, sendNothing } from '../reply.ts'
 import { parametersOf } from '../request.ts'
-
-const states = ['alive', 'leaving', 'left', 'failed']
 
 export interface ClusterView {
   members(): readonly ListedNode[]
@@ -35,29 +26,15 @@ export interface ClusterView {
   joinAt(address: string): Promise<void>
 }
 
-const memberSchema = { name: text, address: text, status: { ...text, enum: states } }
+const plainMemberList = z.object({ data: listOf(listedMember), total: count })
 
-const detailsSchema = {
-  since: { ...count, description: 'start of the status, in milliseconds since 1970' },
-  answers: booleanSchema,
-  role: { ...nullable('string'), description: '`traditional`, `control_plane` or `data_plane`' },
-  version: nullable('string'),
-  uptime_ms: nullable('integer'),
-  applied: nullable('integer'),
-  lag: nullable('integer'),
-  open_requests: nullable('integer'),
-  requests: { ...nullable('integer'), description: 'in the last 5 minutes' },
-  errors: { ...nullable('integer'), description: 'responses among them with a status from 500' },
-  admin_url: { ...nullable('string'), description: 'null if other machines cannot reach it' },
-  proxy_port: nullable('integer'),
-  confirmed_at: { ...nullable('integer'), description: 'when it was last certain to miss no change' },
-  copy: { ...nullable('string'), description: 'its local copy: `off`, `filling`, `complete` or `failed`' },
-  copy_error: nullable('string'),
-  resumed_at: {
-    ...nullable('integer'),
-    description: 'when it started from its copy, while it runs from that',
-  },
-}
+const shownPosition = listedMember.extend({
+  applied: countOrNull.describe('the position up to which it has applied the log'),
+  lag: countOrNull.describe('the events that it has not applied'),
+  freshness: z.number().min(0).nullable().describe('ms since it last confirmed that it misses no change'),
+  propagation: z.record(text, z.number()).describe('ms that the newest change took on each path'),
+})
+const positionList = z.object({ head: count, digest: text, data: listOf(shownPosition), total: count })
 
 /** @param activity  asks the members for details; undefined for the list that Kong 0.8 has */
 export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): readonly AdminOperation[] {
@@ -71,8 +48,6 @@ export function clusterRoutes(cluster: ClusterView, activity?: ActivityView): re
 }
 
 function membersRoute(cluster: ClusterView, activity: ActivityView | undefined): AdminOperation {
-  const data = { type: 'array', items: objectOf({ ...memberSchema, ...(activity && detailsSchema) }) }
-  const ownSchema = activity && { node: { ...text, description: 'the one that answers' }, head: count }
   const plainList = () => ({
     data: cluster.members().map(({ name, address, status }) => ({ name, address, status })),
   })
@@ -81,8 +56,10 @@ function membersRoute(cluster: ClusterView, activity: ActivityView | undefined):
     path: '/cluster',
     summary: 'The members of the cluster, as this node knows them',
     right: 'read',
-    parameters: [queryParameter('status', 'only those in this state', { enum: [...states, 'active'] })],
-    responses: { 200: jsonResponse('All at once', objectOf({ data, total: count, ...ownSchema })) },
+    parameters: [
+      queryParameter('status', 'only those in this state', { enum: [...memberStatuses, 'active'] }),
+    ],
+    responses: { 200: jsonResponse('All at once', activity ? memberList : plainMemberList) },
     async handle(ctx) {
       const { status } = await parametersOf(ctx)
       // Kong 0.8's documentation also uses the name `active`.
@@ -95,24 +72,12 @@ function membersRoute(cluster: ClusterView, activity: ActivityView | undefined):
 }
 
 function positionsRoute(cluster: ClusterView): AdminOperation {
-  const member = objectOf({
-    ...memberSchema,
-    applied: { ...nullable('integer'), minimum: 0, description: 'up to where it has applied the log' },
-    lag: { ...nullable('integer'), minimum: 0, description: 'events that it has not' },
-    freshness: { ...nullable('number'), minimum: 0, description: 'ms since it was certain to miss nothing' },
-    propagation: {
-      type: 'object',
-      additionalProperties: { type: 'number' },
-      description: 'ms that the newest change took on each way',
-    },
-  })
-  const positions = { head: count, digest: text, data: { type: 'array', items: member }, total: count }
   return {
     method: 'get',
     path: '/cluster/positions',
     summary: 'How far every member has applied the log',
     right: 'read',
-    responses: { 200: jsonResponse('What nobody knows is null', objectOf(positions)) },
+    responses: { 200: jsonResponse('What nobody knows is null', positionList) },
     async handle(ctx) {
       const { head, digest, members } = await cluster.positions()
       const data = members.map(({ name, address, status, applied, lag, freshnessMs, propagationMs }) => ({
@@ -172,15 +137,14 @@ function leaveRoutes(cluster: ClusterView): readonly AdminOperation[] {
 }
 
 function removeFailedRoute(cluster: ClusterView): AdminOperation {
-  const names = { type: 'array', items: text }
-  const skipped = { ...names, description: 'failed nodes with a fresh heartbeat, which may serve' }
+  const skipped = texts.describe('failed nodes with a fresh heartbeat, which may serve')
   return {
     method: 'delete',
     path: '/cluster/nodes',
     summary: 'Makes all failed nodes leave for good',
     parameters: [queryParameter('status', 'needed', { enum: ['failed'] })],
     responses: {
-      200: jsonResponse('The names of the nodes', objectOf({ removed: names, skipped })),
+      200: jsonResponse('The names of the nodes', z.object({ removed: texts, skipped })),
       400: '`status` is not `failed`',
     },
     async handle(ctx) {
@@ -193,12 +157,11 @@ function removeFailedRoute(cluster: ClusterView): AdminOperation {
 }
 
 function joinRoute(cluster: ClusterView): AdminOperation {
-  const body = objectOf({ address: { ...text, description: '`ip:port` of a node' } })
   return {
     method: 'post',
     path: '/cluster',
     summary: 'Connects this node to another one',
-    body: { json: body, form: body },
+    body: z.object({ address: text.describe('`ip:port` of a node') }),
     responses: {
       200: { description: 'They are connected' },
       400: 'No address is given, or none that a node answers at',

@@ -1,16 +1,10 @@
 // /cluster/events: the change log, as pages or as a stream.
 import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
+import { shownEvent } from '../../../reports/cluster-activity.ts'
+import { count, flag, listOf, text } from '../../../reports/member-types.ts'
 import type { ActivityView } from '../activity-view.ts'
-import {
-  type AdminOperation,
-  booleanSchema,
-  count,
-  headerParameter,
-  jsonType,
-  objectOf,
-  queryParameter,
-  text,
-} from '../admin-operation.ts'
+import { type AdminOperation, headerParameter, jsonType, queryParameter } from '../admin-operation.ts'
 import {
   type EventQuery,
   nextEventsUrl,
@@ -69,7 +63,6 @@ export function eventRoutes(
     ctx.respond = false
   }
 
-  const enumOf = (words: readonly string[]) => ({ ...text, enum: words })
   return [
     {
       method: 'get',
@@ -78,20 +71,16 @@ export function eventRoutes(
       right: 'read',
       parameters: [
         queryParameter('since', 'only events after this position', count),
-        queryParameter('size', 'events a page', { ...count, maximum: sizeMax, default: sizeDefault }),
-        queryParameter('entity', 'only events of this collection', enumOf(names)),
-        queryParameter('operation', 'only events of this kind', enumOf(operations)),
-        queryParameter(
-          'members',
-          'of a stream: adds an event `member` for each new status of a node',
-          booleanSchema,
-        ),
+        queryParameter('size', 'events a page', count.max(sizeMax).default(sizeDefault)),
+        queryParameter('entity', 'only events of this collection', z.enum(names)),
+        queryParameter('operation', 'only events of this kind', z.enum(operations)),
+        queryParameter('members', 'of a stream: adds an event `member` for each new status of a node', flag),
         headerParameter('Last-Event-ID', 'of a stream: goes before `since`', count),
       ],
       responses: {
         200: {
           description: 'A page of events; or, where Accept asks for it, a stream of them that does not end',
-          content: { [jsonType]: pageSchema, 'text/event-stream': text },
+          content: { [jsonType]: eventPage, 'text/event-stream': text },
         },
         400: 'A parameter is unknown or wrong',
         503: 'The datastore is away, or too many streams are open',
@@ -118,30 +107,10 @@ const agentEventsRoute: AdminOperation = {
   handle: sendNothing,
 }
 
-const image = { type: ['object', 'null'], description: 'the row, secrets as `******`' }
-const eventSchema = {
-  ...objectOf({
-    position: count,
-    first: { ...count, description: "position of its transaction's first event" },
-    at: { ...count, description: 'milliseconds since 1970' },
-    entity: text,
-    operation: text,
-    actor: { type: ['string', 'null'], description: 'who did it, as far as the writer said' },
-    schema: count,
-    old: image,
-    new: image,
-  }),
-  description:
-    'An update has `changed`, too: the names of the columns that changed. The first event of a transaction can have a `message`',
-}
-const pageSchema = {
-  type: 'object',
-  required: ['data', 'head', 'first_kept'],
-  properties: {
-    data: { type: 'array', items: eventSchema },
-    head: { ...count, description: 'position of the newest event' },
-    first_kept: { ...count, description: 'position of the oldest that is kept' },
-    pruned: { ...booleanSchema, description: 'true when events after `since` are not kept any more' },
-    next: { ...text, format: 'uri', description: 'the next page; absent at the head' },
-  },
-}
+const eventPage = z.object({
+  data: listOf(shownEvent),
+  head: count.describe('the position of the newest event'),
+  first_kept: count.describe('the position of the oldest event that is kept'),
+  pruned: flag.exactOptional().describe('true if events after `since` are no longer kept'),
+  next: z.url().exactOptional().describe('the next page; absent at the head'),
+})

@@ -1,15 +1,10 @@
 // What a node is asked about itself: /health and /ready here, / and /status by each Admin API.
+
+import { z } from 'zod'
 import type { JsonObject } from '../../../base/json.ts'
-import type { CopyState } from '../../../reports/copy-state.ts'
-import {
-  type AdminOperation,
-  booleanSchema,
-  count,
-  jsonResponse,
-  nullable,
-  objectOf,
-  text,
-} from '../admin-operation.ts'
+import { copyState } from '../../../reports/copy-state.ts'
+import { count, countOrNull, flag, text, texts } from '../../../reports/member-types.ts'
+import { type AdminOperation, jsonResponse } from '../admin-operation.ts'
 import { send } from '../reply.ts'
 
 /** Connections of the proxy listeners, and requests since the start, with the names of 0.8. */
@@ -40,54 +35,36 @@ export interface Information {
   readonly health: () => Health
 }
 
-export interface Health {
-  /** True if the node serves traffic. It can do so from its cache while the datastore is unreachable. */
-  readonly ready: boolean
-  /** Reason if not ready. */
-  readonly reason?: string
-  /**
-   * Stored rows that the node can't run; absent if there are none. The node stays ready, or one row would
-   * take all nodes out.
-   */
-  readonly closed_rows?: number
-  readonly missing_plugins?: readonly string[]
-  /** `hanging` counts threads that could not be terminated; they keep their connections. */
-  readonly workers: { readonly running: number; readonly wanted: number; readonly hanging: number }
-  /** `condition` says why the node cannot use a server that answers, e.g. `incomplete` or `read-only`. */
-  readonly datastore: { readonly reachable: boolean; readonly condition?: string }
-  /** Applied position; null before the first load. */
-  readonly position: number | null
-  /**
-   * Time in ms since the node last confirmed that it misses no change; null if it has not since it loaded.
-   */
-  readonly freshness?: number | null
-  readonly copy?: CopyState['state']
-  /** Present while the node runs from its local copy. It stays ready. */
-  readonly degraded?: true
-}
+/** Closed rows leave the node ready, or one row would take all nodes out. */
+const readyReport = z.object({
+  ready: flag.describe('the node serves traffic, which it can do without the datastore'),
+  reason: text.exactOptional().describe('why the node is not ready'),
+  closed_rows: count.exactOptional().describe('stored rows that it cannot run; see `/cluster/problems`'),
+  missing_plugins: texts.exactOptional().describe('configured plugins that it does not have'),
+  degraded: z.literal(true).exactOptional().describe('it runs from its local copy, and stays ready'),
+})
+
+const healthReport = readyReport.extend({
+  workers: z.object({
+    running: count,
+    wanted: count,
+    hanging: count.describe('threads that could not be terminated; they keep their connections'),
+  }),
+  datastore: z.object({
+    reachable: flag,
+    condition: text.exactOptional().describe('why a server that answers is unusable, e.g. `read-only`'),
+  }),
+  position: countOrNull.describe('the applied position of the log; null before the first load'),
+  freshness: countOrNull.exactOptional().describe('ms since it last confirmed that it misses no change'),
+  copy: copyState.shape.state.exactOptional().describe('the state of its local copy'),
+})
+export type Health = z.infer<typeof healthReport>
 
 /** The second one is Kong's (kong/status/ready.lua). */
 export const readyPaths = ['/ready', '/status/ready']
 
 /** /health: the process responds. /ready: load balancers may send traffic. */
 export function probeRoutes({ health }: Pick<Information, 'health'>): readonly AdminOperation[] {
-  const why = {
-    reason: { ...text, description: 'why it is not ready' },
-    closed_rows: { ...count, description: 'stored rows that it cannot run; `/cluster/problems` names them' },
-    missing_plugins: { type: 'array', items: text, description: 'configured plugins that it does not have' },
-    degraded: { ...booleanSchema, description: 'it has started from its local copy, without the datastore' },
-  }
-  const certainty = {
-    freshness: { ...nullable('integer'), description: 'ms since it was certain to miss nothing' },
-    copy: { ...text, description: 'its local copy: `off`, `filling`, `complete` or `failed`' },
-  }
-  const state = {
-    ready: booleanSchema,
-    workers: objectOf({ running: count, wanted: count }),
-    datastore: objectOf({ reachable: booleanSchema }),
-    position: { type: ['integer', 'null'], minimum: 0, description: 'what is applied of the log' },
-  }
-  const ready = objectOf({ ready: booleanSchema }, why)
   return [
     {
       method: 'get',
@@ -95,8 +72,8 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly A
       summary: 'Whether the process answers, and what it is like',
       right: 'none',
       isOpen: true,
-      responses: { 200: jsonResponse('It does', objectOf(state, { ...why, ...certainty })) },
-      handle: (ctx) => send(ctx, 200, { ...health() }),
+      responses: { 200: jsonResponse('It does', healthReport) },
+      handle: (ctx) => send(ctx, 200, health()),
     },
     ...readyPaths.map(
       (path): AdminOperation => ({
@@ -105,7 +82,7 @@ export function probeRoutes({ health }: Pick<Information, 'health'>): readonly A
         summary: 'Whether traffic may be sent to this node',
         right: 'none',
         isOpen: true,
-        responses: { 200: jsonResponse('It may', ready), 503: jsonResponse('It may not', ready) },
+        responses: { 200: jsonResponse('It may', readyReport), 503: jsonResponse('It may not', readyReport) },
         handle(ctx) {
           const { workers, datastore, position, freshness, copy, ...readiness } = health()
           send(ctx, readiness.ready ? 200 : 503, readiness)

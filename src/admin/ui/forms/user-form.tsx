@@ -1,7 +1,8 @@
 // The form of a user. The Admin API has no schema document for users.
 import { useEffect, useRef } from 'preact/hooks'
 import { isObject, type JsonObject } from '../../../base/json.ts'
-import { type CreatedUser, type Role, roleNames, roles, type User } from '../../../reports/users.ts'
+import type { CreatedUser, User } from '../../../reports/user-reports.ts'
+import { type Role, roleNames, roles } from '../../../reports/users.ts'
 import { useAction, WriteFailure } from '../parts/buttons.tsx'
 import { type Reply, type RequestFailed, request } from '../state/admin-client.ts'
 import { nodes } from '../state/cluster.ts'

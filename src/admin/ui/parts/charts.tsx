@@ -1,5 +1,6 @@
 // Requests, errors and latency of the last hour.
-import { hasManyErrors, type Traffic, type TrafficMinute } from '../../../reports/cluster-activity.ts'
+import type { Traffic, TrafficMinute } from '../../../reports/cluster-activity.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { now } from '../state/clock.ts'
 import { amount, minuteOf } from '../words/numbers.ts'
 

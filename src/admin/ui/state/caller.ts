@@ -1,7 +1,7 @@
 // Who uses this tab. Only a node with `enforce_rbac` tells.
 import { computed, effect, signal } from '@preact/signals'
 import type { Row } from '../../../base/json.ts'
-import type { UserInfo } from '../../../reports/users.ts'
+import type { UserInfo } from '../../../reports/user-reports.ts'
 import { asFailure, denial, read, request, setToken, token } from './admin-client.ts'
 import { Repeater } from './clock.ts'
 import { pollMs } from './cluster.ts'

@@ -1,5 +1,6 @@
 // The recent traffic of routes, for the views that count the routes with errors.
-import { hasManyErrors, type RouteTrafficList } from '../../../reports/cluster-activity.ts'
+import type { RouteTrafficList } from '../../../reports/cluster-activity.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { type RowList, read } from './admin-client.ts'
 import { revision } from './cluster.ts'
 import { idsAtOnce } from './names.ts'

@@ -1,7 +1,7 @@
 // The page's side of a sign-in by OpenID Connect. The node stores nothing before the browser returns from the
 // issuer, so the tab keeps the attempt meanwhile.
 import { signal } from '@preact/signals'
-import type { CreatedUser } from '../../../reports/users.ts'
+import type { CreatedUser } from '../../../reports/user-reports.ts'
 import {
   adminUrl,
   asFailure,

@@ -2,9 +2,9 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
-import { hasManyErrors } from '../../../reports/cluster-activity.ts'
 import type { HistoryEntry } from '../../../reports/history.ts'
 import { describeStreamConditions } from '../../../reports/stream-conditions.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { Draft } from '../forms/draft.ts'
 import { Editor, type Saved } from '../forms/editor.ts'
 import { Form, readLastChange } from '../forms/form.tsx'

@@ -2,7 +2,6 @@
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { hasManyErrors } from '../../../reports/cluster-activity.ts'
 import { describeDisabledPlugins } from '../../../reports/disabled-plugins.ts'
 import type {
   CloseMatch,
@@ -11,6 +10,7 @@ import type {
   RequestExplanation,
 } from '../../../reports/request-explanation.ts'
 import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { consumers } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { Reading, Section, Time } from '../parts/reading.tsx'

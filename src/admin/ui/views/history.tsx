@@ -1,11 +1,7 @@
 // The history view: lists the changes in the log, below the details of the selected change.
 import { useEffect, useState } from 'preact/hooks'
-import {
-  automaticActors,
-  type Change,
-  type ChangeList,
-  type ShownEvent,
-} from '../../../reports/cluster-activity.ts'
+import type { Change, ChangeList, ShownEvent } from '../../../reports/cluster-activity.ts'
+import { automaticActors } from '../../../reports/users.ts'
 import { valueAt } from '../forms/form-field.ts'
 import { readFields } from '../forms/schema.ts'
 import { kindOfTable, pathOf, plugins } from '../kinds.ts'

@@ -2,12 +2,8 @@
 
 import { useState } from 'preact/hooks'
 import type { Row } from '../../../base/json.ts'
-import {
-  errorShareMax,
-  hasManyErrors,
-  type Traffic,
-  type UpstreamList,
-} from '../../../reports/cluster-activity.ts'
+import type { Traffic, UpstreamList } from '../../../reports/cluster-activity.ts'
+import { errorShareMax, hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { type Kind, listedKinds, pathOf, pluralOf, routes, upstreams } from '../kinds.ts'
 import { barViews } from '../parts/bar.tsx'
 import { ForWriters } from '../parts/for-writers.tsx'

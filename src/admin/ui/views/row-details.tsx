@@ -1,13 +1,12 @@
 // The sections around an entity's form, such as traffic and credentials.
 
 import type { Row } from '../../../base/json.ts'
-import {
-  hasManyErrors,
-  type RouteTraffic as RouteFigures,
-  type Traffic,
-  type TrafficFigures,
-  type Variants,
+import type {
+  RouteTraffic as RouteFigures,
+  Traffic,
+  TrafficFigures,
 } from '../../../reports/cluster-activity.ts'
+import { hasManyErrors, type Variants } from '../../../reports/traffic-terms.ts'
 import { consumerGroups, consumers, credentials, members, pathOf, routes } from '../kinds.ts'
 import { Code } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'

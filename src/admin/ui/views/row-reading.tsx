@@ -1,12 +1,8 @@
 // The sentence about one row: its name, what it belongs to, and how its requests fare.
 import type { ComponentChildren } from 'preact'
 import type { Row } from '../../../base/json.ts'
-import {
-  hasManyErrors,
-  type RecentTraffic,
-  type RouteTraffic,
-  type RouteTrafficList,
-} from '../../../reports/cluster-activity.ts'
+import type { RecentTraffic, RouteTraffic, RouteTrafficList } from '../../../reports/cluster-activity.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { idOf, type Kind, pathOf, plugins, referencedKinds, services, upstreams } from '../kinds.ts'
 import { Reading } from '../parts/reading.tsx'
 import { read } from '../state/admin-client.ts'

@@ -1,14 +1,10 @@
 // What is wrong with stored rows, routes and targets, for the first view.
 
 import type { Row } from '../../../base/json.ts'
-import {
-  hasManyErrors,
-  type RouteTraffic,
-  type UpstreamList,
-  type UpstreamSummary,
-} from '../../../reports/cluster-activity.ts'
+import type { RouteTraffic, UpstreamList, UpstreamSummary } from '../../../reports/cluster-activity.ts'
 import { causeOf } from '../../../reports/request-failure.ts'
 import type { RequestRecord } from '../../../reports/request-record.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 import { kindOfEntity, pathOf, routes } from '../kinds.ts'
 import { describeProblem, nounOf, type Problem, readProblems } from '../parts/problems.tsx'
 import { Section } from '../parts/reading.tsx'

@@ -1,6 +1,6 @@
 // One user or sign-in, and after a write the nodes that have it.
 import { useEffect, useState } from 'preact/hooks'
-import type { CreatedUser, User } from '../../../reports/users.ts'
+import type { CreatedUser, User } from '../../../reports/user-reports.ts'
 import { UserForm } from '../forms/user-form.tsx'
 import { Code, EndButton } from '../parts/buttons.tsx'
 import { Delivered, type Delivery, deliveryOf } from '../parts/delivery.tsx'

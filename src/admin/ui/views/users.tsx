@@ -1,5 +1,6 @@
 // The users of the Admin API, and the people who are signed in.
-import type { User } from '../../../reports/users.ts'
+
+import type { User } from '../../../reports/user-reports.ts'
 import { Failure, Pending, Reading, Section } from '../parts/reading.tsx'
 import { Shortened } from '../parts/shortened.tsx'
 import { TableHead } from '../parts/table-head.tsx'

@@ -1,7 +1,8 @@
 // A change in a few words.
 
 import type { Row } from '../../../base/json.ts'
-import { automaticActors, type Change, type ShownEvent } from '../../../reports/cluster-activity.ts'
+import type { Change, ShownEvent } from '../../../reports/cluster-activity.ts'
+import { automaticActors } from '../../../reports/users.ts'
 import { type Kind, kindOfTable, nounOfEntity, plugins, referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { differencesOf } from './differences.ts'

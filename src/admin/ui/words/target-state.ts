@@ -1,5 +1,6 @@
 // The state of a target's address, in words.
-import { hasManyErrors, type TargetState } from '../../../reports/cluster-activity.ts'
+import type { TargetState } from '../../../reports/cluster-activity.ts'
+import { hasManyErrors } from '../../../reports/traffic-terms.ts'
 
 export function labelOf({ address, target }: TargetState): string {
   return address ?? target

@@ -1,10 +1,11 @@
 // What a worker keeps and logs of the requests that fail.
 import { expect } from 'chai'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
-import { fitMessage, requestRecord } from '../../../../src/features/requests/record-messages.ts'
+import { fitMessage } from '../../../../src/features/requests/record-messages.ts'
 import { recordOf } from '../../../../src/proxy/stats/ended-request.ts'
 import { FailureLog } from '../../../../src/proxy/stats/failure-log.ts'
 import { RecentRefusals } from '../../../../src/proxy/stats/recent-refusals.ts'
+import { requestRecord } from '../../../../src/reports/request-schemas.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { endedRequest } from '../../../support/proxy/ended-request.ts'
 import { collect } from '../../../support/proxy/gateway.ts'

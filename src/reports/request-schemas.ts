@@ -1,0 +1,61 @@
+// Request records and their filters, for the Admin API and the messages between nodes. Wire formats: members
+// may only be added, with a default for older nodes.
+import { z } from 'zod'
+import { recordText } from './record-text.ts'
+
+/** The answer of a data plane is input, and older nodes escape nothing. */
+const text = z.string().overwrite(recordText)
+const textOrNull = text.nullable().default(null)
+const integerOrNull = z.int().nullable().default(null)
+const reference = z.object({ id: text, name: textOrNull }).nullable().default(null)
+/** The limit is over 3,000 years, so `at` plus `duration_ms` is still a valid date. */
+const ms = z.number().min(0).max(1e14)
+
+/** Nodes of 0.2.0 lack `reason`, `address` and `consumer`; nodes before 0.5.0 all members from `client`. */
+export const requestRecord = z.object({
+  at: ms.describe('the arrival of the request, in milliseconds since 1970'),
+  id: textOrNull.describe('the value of `X-Kong-Request-Id`; null for requests to APIs'),
+  method: text,
+  scheme: text,
+  host: text,
+  path: text,
+  route: reference,
+  status: z.int().describe('the outcome, as the metrics count it: a response that breaks has 502'),
+  plugin: textOrNull.describe('the plugin that refused the request, or failed'),
+  reason: textOrNull.describe(
+    'why an upstream failed, such as `refused`; `service-error`; `shed`; or the code of an error in the gateway. Null if served, or refused as configured',
+  ),
+  address: textOrNull.describe('host and port of the last attempt; null if the request was sent nowhere'),
+  consumer: reference,
+  crowded_by: text.exactOptional().describe('with `shed`: the service, API or route with most open requests'),
+  client: textOrNull,
+  attempts: integerOrNull,
+  position: integerOrNull.describe('the position of the log at which the request was matched'),
+  service: reference,
+  api: textOrNull,
+  protocol: textOrNull,
+  sent_status: integerOrNull.describe('the status that the client got'),
+  body_bytes: integerOrNull,
+  duration_ms: ms.nullable().default(null),
+  upstream_status: integerOrNull,
+  upstream_ms: z.number().nullable().default(null),
+  trace_id: textOrNull,
+})
+
+/** A list, since one name can stand for a consumer of services and one of APIs. */
+const ids = z.array(z.string()).readonly().optional()
+
+/** All members must fit. A node ignores members that it does not know. */
+export const requestFilter = z.object({
+  /** The start of a request's id. */
+  id: z.string().optional(),
+  route: ids,
+  service: ids,
+  consumer: ids,
+  client: z.string().optional(),
+  /** The start of the path, in the form of `encodedPath`. */
+  path: z.string().optional(),
+  /** The lowest and the highest status. */
+  status: z.tuple([z.int(), z.int()]).readonly().optional(),
+  slowerThanMs: z.number().optional(),
+})
