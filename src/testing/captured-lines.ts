@@ -1,6 +1,7 @@
 // A logger that passes its lines to a callback.
 import { inspect } from 'node:util'
-import type { LogFields, Logger, LogLevel } from '../base/logs/logger.ts'
+import type { LogLevel } from '../base/logs/log-threshold.ts'
+import type { LogFields, Logger } from '../base/logs/logger.ts'
 import { sourcePlaces } from '../base/source-places.ts'
 
 export interface Line {

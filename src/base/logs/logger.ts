@@ -6,6 +6,8 @@ import { loadPino } from '../packages.ts'
 import { sourcePlaces } from '../source-places.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { LineSink, type LineSource } from './line-sink.ts'
+import type { LogLevel } from './log-threshold.ts'
+import { LogThreshold } from './log-threshold.ts'
 import { resolveOutputName, StandardStream } from './standard-stream.ts'
 
 export type LogFields = Readonly<Record<string, unknown>>
@@ -18,8 +20,6 @@ export interface Logger {
   warn(sentence: string, fields?: LogFields): void
   error(sentence: string, fields?: LogFields): void
 }
-
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 export interface LogFile {
   readonly logger: Logger
@@ -44,11 +44,10 @@ const flushWithinMs = 1000
 /**
  * Logs to a file or to a standard stream. Lines are buffered while the disk is full, and dropped ones are
  * counted in the log.
- * @param path   a file to append to, `/dev/stdout` or `/dev/stderr`
- * @param level  lowest level that is logged
+ * @param path  a file to append to, `/dev/stdout` or `/dev/stderr`
  * @throws the system's error if the file can't be opened
  */
-export function openLog(path: string, level: LogLevel = 'info'): LogFile {
+export function openLog(path: string, threshold = new LogThreshold('info')): LogFile {
   const name = resolveOutputName(path)
   const sink = new LineSink(StandardStream.at(name) ?? new BlockingFile(name), systemClock)
   let dropped = 0
@@ -72,7 +71,7 @@ export function openLog(path: string, level: LogLevel = 'info'): LogFile {
   const { pino } = loadPino()
   const root = pino(
     {
-      level,
+      level: 'debug',
       base: { pid: process.pid },
       timestamp: pino.stdTimeFunctions.isoTime,
       // Errors of workers arrive as plain objects.
@@ -82,7 +81,7 @@ export function openLog(path: string, level: LogLevel = 'info'): LogFile {
     },
     { write },
   )
-  const logger = fromPino(root)
+  const logger = fromPino(root, threshold)
   return {
     logger,
     name,
@@ -109,13 +108,16 @@ function withSources(error: unknown): unknown {
   }
 }
 
-function fromPino(line: pino.Logger): Logger {
+function fromPino(line: pino.Logger, threshold: LogThreshold): Logger {
+  const at = (level: LogLevel) => (sentence: string, fields?: LogFields) => {
+    if (threshold.admits(level)) line[level](readable(fields), sentence)
+  }
   return {
-    scope: (scope) => fromPino(line.child({ scope })),
-    debug: (sentence, fields) => line.debug(readable(fields), sentence),
-    info: (sentence, fields) => line.info(readable(fields), sentence),
-    warn: (sentence, fields) => line.warn(readable(fields), sentence),
-    error: (sentence, fields) => line.error(readable(fields), sentence),
+    scope: (scope) => fromPino(line.child({ scope }), threshold),
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
   }
 }
 

@@ -4,6 +4,7 @@ import { dirname } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import { appendFlags } from '../../base/logs/blocking-file.ts'
 import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
+import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import { type LogFile, type Logger, openLog, silentLogger } from '../../base/logs/logger.ts'
 import { resolveOutputName, StandardStream } from '../../base/logs/standard-stream.ts'
 import { LogWriter } from '../../plugins/kit/logging/log-writer.ts'
@@ -17,6 +18,7 @@ type LogSettings = Pick<
 
 export class NodeLogs {
   readonly logger: Logger
+  readonly threshold: LogThreshold
   /** Undefined if `admin_access_log` is off. */
   readonly adminAccessLog: AccessLog | undefined
   /** Undefined if `log_output` is off. */
@@ -31,7 +33,8 @@ export class NodeLogs {
    */
   constructor(config: LogSettings, usualOutput: string) {
     const { log_output: output = usualOutput, admin_access_log: path, access_log_format: format } = config
-    this.#log = output === 'off' ? undefined : openLog(output, config.log_level)
+    this.threshold = new LogThreshold(config.log_level)
+    this.#log = output === 'off' ? undefined : openLog(output, this.threshold)
     this.logger = this.#log?.logger ?? silentLogger
     this.#writer = new LogWriter({ clock: systemClock, logger: this.logger.scope('node') }, this.#log)
     const paths = [config['proxy.access_log'], path].filter((one) => one !== 'off')

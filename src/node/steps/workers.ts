@@ -54,6 +54,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
       reusePort: count > 1,
       ticketKeys: Buffer.from(services.random.hex(48), 'hex'),
       freshness: agent.cluster.deadline,
+      logThreshold: node.logs.threshold.memory,
       proxy: setup.proxy,
       version: node.version,
     },

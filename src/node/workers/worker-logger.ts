@@ -1,21 +1,20 @@
 // The logger of a worker. The agent writes its lines, because it owns the file and reopens it.
 import { describeError } from '../../base/errors.ts'
-import type { LogFields, Logger, LogLevel } from '../../base/logs/logger.ts'
+import type { LogLevel, LogThreshold } from '../../base/logs/log-threshold.ts'
+import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import { UpstreamFailed } from '../../proxy/http/errors.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
-
-const severity: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 
 /** @param write  throws if a field can't be cloned */
 export function workerLogger(
   write: (line: WorkerLogLine) => void,
-  least: LogLevel,
+  threshold: LogThreshold,
   scope = 'worker',
 ): Logger {
   const at =
     (level: LogLevel) =>
     (sentence: string, fields: LogFields = {}) => {
-      if (severity[level] < severity[least]) return
+      if (!threshold.admits(level)) return
       // Structured cloning would drop properties of errors, such as `code`.
       const plain = 'error' in fields ? { ...fields, error: plainError(fields.error) } : fields
       try {
@@ -29,7 +28,7 @@ export function workerLogger(
       }
     }
   return {
-    scope: (inner) => workerLogger(write, least, inner),
+    scope: (inner) => workerLogger(write, threshold, inner),
     debug: at('debug'),
     info: at('info'),
     warn: at('warn'),

@@ -61,7 +61,15 @@ export interface WorkerPoolOptions {
   readonly vaultFiles?: () => VaultFiles | undefined
   readonly setup: Pick<
     WorkerSetup,
-    'nodeId' | 'clusterId' | 'cacheBytes' | 'reusePort' | 'ticketKeys' | 'freshness' | 'proxy' | 'version'
+    | 'nodeId'
+    | 'clusterId'
+    | 'cacheBytes'
+    | 'reusePort'
+    | 'ticketKeys'
+    | 'freshness'
+    | 'logThreshold'
+    | 'proxy'
+    | 'version'
   >
   readonly services: SystemServices
 }

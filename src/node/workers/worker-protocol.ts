@@ -1,7 +1,8 @@
 // Messages between the agent and its workers, except for the catalog's (catalog/worker-link.ts).
 
 import type { ErrorTemplateOptions } from '../../base/http/error-templates.ts'
-import type { LogFields, LogLevel } from '../../base/logs/logger.ts'
+import type { LogLevel } from '../../base/logs/log-threshold.ts'
+import type { LogFields } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { LinkEnd } from '../../catalog/worker-link.ts'
@@ -89,6 +90,8 @@ export interface WorkerSetup {
   readonly ticketKeys: Uint8Array
   /** The worker refuses requests after this deadline (base/threads/deadline.ts). */
   readonly freshness: SharedArrayBuffer
+  /** See base/logs/log-threshold.ts. */
+  readonly logThreshold: SharedArrayBuffer
   readonly proxy: ProxySetup
   /** As of the worker's start. Undefined without the vault `fs`. */
   readonly vaultFiles: VaultFiles | undefined

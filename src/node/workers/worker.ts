@@ -6,6 +6,7 @@ import { systemClock } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
 import { ErrorTemplates } from '../../base/http/error-templates.ts'
 import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
+import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { garbageRelease } from '../../base/node-internals/start-garbage.ts'
@@ -124,7 +125,7 @@ class ProxyWorker implements WorkerMethods {
     const { catalog: end, stats, cacheBytes: maxBytes, reusePort, version, proxy } = setup
     const { config } = proxy
     const agent = createAgentClient(port, this)
-    const logger = workerLogger((line) => agent.log(line), config.log_level)
+    const logger = workerLogger((line) => agent.log(line), new LogThreshold(setup.logThreshold))
     this.#logger = logger
     this.#hosts = createResolver(config, systemClock, new ProxyCounters(new Float64Array(stats.proxy)))
     this.#routes = new RouteTables({

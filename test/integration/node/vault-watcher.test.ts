@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
+import { LogThreshold } from '../../../src/base/logs/log-threshold.ts'
 import { vaultLimits } from '../../../src/base/os/vault-folder.ts'
 import { rowChecks } from '../../../src/features/problems/row-checks.ts'
 import { sharedSecret } from '../../../src/model/fields.ts'
@@ -71,7 +72,7 @@ describe('the vault fs', () => {
       plugins: () => gatewayPlugins,
       onChange: () => undefined,
       clock: Object.assign(Object.create(systemClock), { sleep }),
-      logger: workerLogger(() => undefined, 'error'),
+      logger: workerLogger(() => undefined, new LogThreshold('error')),
     })
     await watcher.start()
     vaults = new Vaults(() => ({ ...anyVariable, files: watcher?.files }))

@@ -1,7 +1,7 @@
 // `kong.log`, `ngx.log` and `print` write to the node's log output. `kong.log` also reads and changes the log
 // record.
 import { isObject, type Json, type JsonObject, memberAt } from '../../../base/json.ts'
-import type { LogLevel } from '../../../base/logs/logger.ts'
+import type { LogLevel } from '../../../base/logs/log-threshold.ts'
 import type { LogRecord } from '../../api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { TroopError } from '../../../../src/base/errors.ts'
+import { LogThreshold } from '../../../../src/base/logs/log-threshold.ts'
 import { openLog } from '../../../../src/base/logs/logger.ts'
 import { workerLogger } from '../../../../src/node/workers/worker-logger.ts'
 
@@ -14,7 +15,7 @@ describe('the logger of a worker', () => {
       const logger = workerLogger((line) => {
         const { level, scope, sentence, fields } = structuredClone(line)
         log.logger.scope(scope)[level](sentence, fields)
-      }, 'info')
+      }, new LogThreshold('info'))
       class Refused extends TroopError {
         readonly socket = { close() {} }
       }
