@@ -9,6 +9,7 @@ import { endRequests } from './end-requests/end-requests.ts'
 import { explain } from './explain/explain.ts'
 import { keyring } from './keyring/keyring.ts'
 import { kongImport } from './kong-import/kong-import.ts'
+import { logLevel } from './log-level/log-level.ts'
 import { metrics } from './metrics/metrics.ts'
 import { plugins } from './plugins/plugins.ts'
 import { problems } from './problems/problems.ts'
@@ -31,6 +32,7 @@ export const features = {
   requests,
   endRequests,
   explain,
+  logLevel,
   users,
   dataPlanes,
   metrics,

@@ -14,7 +14,8 @@ export const observabilitySettings = {
     default: 'info',
     choices: ['debug', 'info', 'warn', 'error'],
     synonyms: { notice: 'info', crit: 'error', alert: 'error', emerg: 'error' },
-    help: 'Lowest level that is logged. `debug` logs each event. Of the levels of Kong, `notice` means `info`, and `crit`, `alert` and `emerg` mean `error`.',
+    reload: true,
+    help: 'Lowest level that is logged; the Admin API can [change it for a time](admin-api.md#the-log-level). `debug` logs each event. Of the levels of Kong, `notice` means `info`, and `crit`, `alert` and `emerg` mean `error`.',
   },
   log_output: {
     type: 'output',

@@ -85,8 +85,9 @@ const differences: Readonly<Record<string, readonly string[]>> = {
     'GET /services/%zz',
   ],
   'The text ends with a line feed': ['GET /robots.txt'],
-  'The level is the setting log_level, which the Admin API of this test does not have': [
+  'The log level belongs to a node, which this test does not have': [
     'GET /debug/node/log-level/',
+    'PUT /debug/node/log-level/loud',
   ],
   'Troop refuses pages of an origin that is not in admin_api_origins': ['CORS: simple', 'CORS: preflight'],
 }

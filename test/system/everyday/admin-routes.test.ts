@@ -193,9 +193,21 @@ describe('Admin routes of a cluster', () => {
       expect((await ask('GET', path)).body).to.include({ message: 'The plugin acme is not configured' })
   })
 
-  it('show the timers of a node, and refuse another log level', async () => {
+  it('show the timers of a node', async () => {
     expect((await read('/timers')).worker).to.deep.equal({ id: 0, count: 1 })
-    expect((await ask('PUT', '/debug/node/log-level/debug')).status).to.equal(400)
+  })
+
+  it('change the log level, and give it back', async () => {
+    for (const path of [
+      '/debug/node/log-level/debug',
+      '/debug/cluster/log-level/debug',
+      '/debug/cluster/control-planes-nodes/log-level/debug',
+    ]) {
+      expect((await ask('PUT', path)).body).to.deep.equal({ message: 'log level changed' })
+      expect(await read('/debug/node/log-level')).to.deep.equal({ message: 'log level: debug' })
+      await ask('PUT', `${path}?timeout=0`)
+      expect(await read('/debug/node/log-level')).to.deep.equal({ message: 'log level: info' })
+    }
   })
 
   it('describe an API of Kong 0.8 as a service', async () => {

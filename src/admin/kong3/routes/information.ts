@@ -1,16 +1,10 @@
-// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints, /plugins/enabled and its
-// log level.
+// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints and /plugins/enabled.
 
 import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
 import type { Store } from '../../../datastore/rows/store.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import {
-  type AdminOperation,
-  jsonResponse,
-  pathParameter,
-  type Schema,
-} from '../../server/admin-operation.ts'
+import { type AdminOperation, jsonResponse, type Schema } from '../../server/admin-operation.ts'
 import { type CopyReadOptions, withCopyReads } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
@@ -40,7 +34,6 @@ export function informationRoutes(node: NodeInformation): readonly AdminOperatio
     textRoute('/plugins/enabled', 'The plugins that this node has', async () => ({
       enabled_plugins: node.plugins.map(({ name }) => name),
     })),
-    ...logLevelRoutes(node.configuration),
   ]
 }
 
@@ -105,29 +98,6 @@ function formatBytes(bytes: number, { unit = 'm', scale = '2' }: Query): string 
   const [divisor, suffix] = units[unit.toLowerCase()] ?? []
   if (!divisor) throw badRequest(`invalid unit '${unit}' (expected 'k/K', 'm/M', or 'g/G')`)
   return `${(bytes / divisor).toFixed(Math.min(Number.parseInt(scale, 10) || 0, 20))} ${suffix}`
-}
-
-const levels = ['debug', 'info', 'notice', 'warn', 'error', 'crit', 'alert', 'emerg']
-
-function logLevelRoutes({ log_level: level }: JsonObject): readonly AdminOperation[] {
-  return [
-    textRoute('/debug/node/log-level', 'The least urgent lines that this node logs', async () => ({
-      message: `log level: ${level}`,
-    })),
-    {
-      method: 'put',
-      path: '/debug/node/log-level/:level',
-      summary: 'Is refused: the setting `log_level` decides',
-      parameters: [pathParameter('level', 'the level that is wanted')],
-      responses: { 200: jsonResponse('It is so already', anything), 400: 'It is not' },
-      handle(ctx) {
-        const wanted = ctx.params.level as string
-        if (wanted === level) return send(ctx, 200, { message: `log level is already ${wanted}` })
-        const isKnown = levels.includes(wanted)
-        throw badRequest(isKnown ? 'the setting log_level decides' : `unknown log level: ${wanted}`)
-      },
-    },
-  ]
 }
 
 /** /endpoints lists all paths, itself included, by their parts. */

@@ -53,7 +53,7 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
   [`(3|0.8) \\w+ ${anyRows}`, 'admin'],
   ['(3|0.8) \\w+ /(cache(/\\*)?|cluster|cluster/nodes(/\\*)?|cluster/events|cluster/requests)', 'admin'],
   ['3 \\w+ /(config(/apply|/undo|/undo/plan|/from-apis)?|end-requests|tags|keyring/activate)', 'admin'],
-  ['3 put /(debug/node/log-level/\\*|upstreams/\\*/targets/\\*(/\\*)?/(un)?healthy)', 'admin'],
+  ['3 put /(debug/.+/log-level/\\*|upstreams/\\*/targets/\\*(/\\*)?/(un)?healthy)', 'admin'],
   ['3 \\w+ /(acme|proxy-cache|guest-book)(/.+)?', 'admin'],
 ]
 

@@ -1,0 +1,105 @@
+// Changes the log level of one node or of all for a time, by the routes of Kong (kong/api/routes/debug.lua).
+import type { RouterContext } from '@koa/router'
+import { z } from 'zod'
+import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
+import type { AdminOperation } from '../../admin/server/admin-operation.ts'
+import { count, jsonResponse, pathParameter, queryParameter } from '../../admin/server/admin-operation.ts'
+import { nameNodes } from '../../admin/server/delivery.ts'
+import { badRequest } from '../../admin/server/errors.ts'
+import { send } from '../../admin/server/reply.ts'
+import { parametersOf } from '../../admin/server/request.ts'
+import type { AskOptions } from '../../cluster/cluster-query.ts'
+import type { PeerAddress } from '../../cluster/membership/member.ts'
+import { isInMesh } from '../../cluster/membership/member.ts'
+import type { AskingCluster } from '../../cluster/question.ts'
+import { deliveryOf, Question } from '../../cluster/question.ts'
+import { defineFeature } from '../../node/steps/feature.ts'
+import type { FeaturePart } from '../../node/steps/feature-part.ts'
+import { kongLevels, NodeLevel } from './node-level.ts'
+
+const defaultSeconds = 60
+/** A timer of Node can wait for 24 days. */
+const secondsMax = 24 * 24 * 3600
+
+const change = z.object({ level: z.enum(kongLevels), seconds: z.number().min(0).max(secondsMax) })
+const question = new Question('log-level', change, z.object({ hasChanged: z.boolean() }))
+
+const message = z.object({ message: z.string() })
+
+export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster } }): FeaturePart => {
+  const deps = { threshold: logs.threshold, clock: services.clock, logger: services.logger.scope('node') }
+  const own = new NodeLevel(setup.config.log_level, deps)
+  const isSelf = ({ name }: PeerAddress) => name === cluster.name
+  return {
+    answers: question.answerWith(({ level, seconds }) => {
+      const before = own.current
+      own.override(level, seconds * 1000)
+      return { hasChanged: before !== level || own.current !== level }
+    }),
+    routes: () => [
+      ...reserved([
+        readRoute(own),
+        changeRoute('node', 'this node', cluster, { only: isSelf, isReport: true }),
+      ]),
+      changeRoute('cluster', 'all nodes', cluster, {}),
+      changeRoute('cluster/control-planes-nodes', 'all but the data planes', cluster, { only: isInMesh }),
+    ],
+    reload: () => own.followSetting(setup.config.log_level),
+  }
+})
+
+function readRoute(own: NodeLevel): AdminOperation {
+  return {
+    method: 'get',
+    path: '/debug/node/log-level',
+    summary: 'The least urgent lines that this node logs',
+    right: 'read',
+    responses: { 200: jsonResponse('The present level', message) },
+    handle: (ctx) => send(ctx, 200, { message: `log level: ${own.current}` }),
+  }
+}
+
+function changeRoute(
+  scope: string,
+  nodes: string,
+  cluster: AskingCluster,
+  options: AskOptions,
+): AdminOperation {
+  return {
+    method: 'put',
+    path: `/debug/${scope}/log-level/:level`,
+    summary: `Changes the log level of ${nodes} for a time`,
+    storesNothing: true,
+    parameters: [
+      pathParameter('level', kongLevels.join(', ')),
+      queryParameter('timeout', 'seconds until `log_level` holds again', {
+        ...count,
+        default: defaultSeconds,
+      }),
+    ],
+    responses: {
+      200: jsonResponse('The nodes that answer have the level', message, [
+        'X-Troop-Applied',
+        'X-Troop-Lagging',
+      ]),
+      400: 'The level or the timeout is wrong',
+    },
+    async handle(ctx) {
+      const wanted = await readChange(ctx)
+      const answers = await question.ask(cluster, wanted, options)
+      const isAlready = answers.values().every((answer) => answer?.hasChanged === false)
+      nameNodes(ctx, deliveryOf(answers))
+      send(ctx, 200, { message: isAlready ? `log level is already ${wanted.level}` : 'log level changed' })
+    },
+  }
+}
+
+async function readChange(ctx: RouterContext): Promise<z.infer<typeof change>> {
+  const level = kongLevels.find((name) => name === ctx.params.level)
+  if (!level) throw badRequest(`unknown log level: ${ctx.params.level}`)
+  const { timeout } = await parametersOf(ctx)
+  const seconds = Math.ceil(Number(String(timeout ?? '').trim() || defaultSeconds))
+  if (seconds < 0) throw badRequest('timeout must be greater than or equal to 0')
+  if (seconds <= secondsMax) return { level, seconds }
+  throw badRequest(`timeout must be a number of seconds, at most ${secondsMax}`)
+}
