@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
 import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../migrations/migrations.ts'
+import { features } from '../src/features/features.ts'
 import { gatewayPlugins } from '../src/plugins/shipped/plugins.ts'
 import { settingsList } from '../src/settings/settings.ts'
 import {
@@ -62,6 +63,12 @@ describe('the repository', () => {
       /^src\/plugins\/shipped\/(?!plugins\.ts$)[^/]+$/.test(path) ||
       (/^commands\/(?!index\.ts$)/.test(path) && !/^export class \w+ extends \w+Command /m.test(text))
     expect(sources.filter(isStray).map(({ path }) => path)).to.deep.equal([])
+  })
+
+  it('lists each folder of src/features as a feature', () => {
+    const folders = readdirSync(join(root, 'src/features')).filter((name) => !name.endsWith('.ts'))
+    const listed = Object.keys(features).map((name) => name.replace(/[A-Z]/g, '-$&').toLowerCase())
+    expect(listed).to.have.members(folders)
   })
 
   it('has no import cycle, type imports included', () => {
