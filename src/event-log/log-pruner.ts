@@ -4,6 +4,7 @@
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
+import { every, type Loop } from '../base/loop.ts'
 import type { Random } from '../base/random.ts'
 
 /** An event is deleted if it exceeds either limit and no node needs it. */
@@ -49,47 +50,27 @@ const restFactor = 9
 const restMinMs = 100
 
 export class LogPruner {
+  readonly loop: Loop
   readonly #deps: LogPrunerDeps
-  readonly #stopping = new AbortController()
   #retention: Retention
-  /** Aborted to start a round early. */
-  #wake = new AbortController()
   #events = 0
 
   constructor(deps: LogPrunerDeps, retention: Retention) {
     this.#deps = deps
     this.#retention = retention
-  }
-
-  start(): void {
-    void this.#run()
+    // The pause has a random part, so that nodes that start together do not prune together.
+    const pauseMs = () => intervalMs * (0.5 + deps.random.fraction())
+    this.loop = every(deps.clock, (signal) => this.#pruneDue(signal).then(pauseMs), pauseMs)
   }
 
   /** Changes the limits and starts a round. */
   setRetention(retention: Retention): void {
     this.#retention = retention
-    this.#wake.abort()
+    this.loop.wake()
   }
 
   get eventsPruned(): number {
     return this.#events
-  }
-
-  /** Starts no further step. A delete that is running is neither cancelled nor awaited. */
-  stop(): void {
-    this.#stopping.abort()
-    this.#wake.abort()
-  }
-
-  async #run(): Promise<void> {
-    const { clock, random } = this.#deps
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      // Waits first, with a random part, so that nodes that start together do not prune together.
-      await clock.sleep(intervalMs * (0.5 + random.fraction()), this.#wake.signal)
-      this.#wake = new AbortController()
-      await this.#pruneDue(signal)
-    }
   }
 
   async #pruneDue(signal: AbortSignal): Promise<void> {

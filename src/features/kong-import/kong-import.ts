@@ -20,7 +20,7 @@ export const kongImport = defineFeature(({ options, setup, services, life, datas
       watcher.setWarning(await importIfDue(database, setup.config, importing))
       await reportKongTables(database, importing)
     },
-    start: () => life.resources.use('kong watcher', watcher).start(),
+    start: () => life.resources.use('kong watcher', watcher.loop).start(),
     problems: () => watcher.problems,
   }
 })

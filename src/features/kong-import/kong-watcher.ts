@@ -1,5 +1,6 @@
 // Keeps the warning about Kong's tables up to date while a node runs, since a Kong may still write to them.
 import { sql } from 'kysely'
+import { every, type Loop } from '../../base/loop.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { one } from '../../datastore/postgres/migration-session.ts'
 import { hasRoutes } from '../../datastore/postgres/notes.ts'
@@ -26,8 +27,8 @@ const unsealed =
   "Kong's tables in this database have their secrets in clear, and so has each dump; drop them once you no longer need Kong"
 
 export class KongWatcher {
+  readonly loop: Loop
   readonly #deps: KongWatcherDeps
-  readonly #stopping = new AbortController()
   #warning: string | undefined
   /** The result of `#readActivity` before the last comparison. */
   #compared: string | undefined
@@ -35,6 +36,11 @@ export class KongWatcher {
 
   constructor(deps: KongWatcherDeps) {
     this.#deps = deps
+    this.loop = every(
+      deps.services.clock,
+      () => this.#round(),
+      () => intervalMs,
+    )
   }
 
   get problems(): readonly RowProblem[] {
@@ -48,33 +54,20 @@ export class KongWatcher {
     this.#warning = warning
   }
 
-  start(): void {
-    void this.#run()
-  }
-
-  stop(): void {
-    this.#stopping.abort()
-  }
-
-  /** Ends at its first turn if the database has no tables of Kong. */
-  async #run(): Promise<void> {
+  /** Ends the loop if the database has no tables of Kong. */
+  async #round(): Promise<number | undefined> {
     const { database, config, services } = this.#deps
     const { clock, logger } = services
-    const { signal } = this.#stopping
-    await clock.sleep(intervalMs, signal)
-    while (!signal.aborted) {
-      let pauseMs = intervalMs
-      try {
-        this.#hasKongTables = await this.#findKongTables()
-        const compares = this.#warning !== undefined || (await heedsKong(database, config))
-        if (!compares && !this.#hasKongTables) return
-        const startMs = clock.monotonic()
-        if (compares) await this.#compare()
-        pauseMs = Math.max(intervalMs, (clock.monotonic() - startMs) * pauseFactor)
-      } catch (error) {
-        logger.debug("Kong's tables could not be compared", { error })
-      }
-      await clock.sleep(pauseMs, signal)
+    try {
+      this.#hasKongTables = await this.#findKongTables()
+      const compares = this.#warning !== undefined || (await heedsKong(database, config))
+      if (!compares && !this.#hasKongTables) return undefined
+      const startMs = clock.monotonic()
+      if (compares) await this.#compare()
+      return Math.max(intervalMs, (clock.monotonic() - startMs) * pauseFactor)
+    } catch (error) {
+      logger.debug("Kong's tables could not be compared", { error })
+      return intervalMs
     }
   }
 

@@ -3,6 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { every, type Loop } from '../../base/loop.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { buildLogIndexes } from '../../datastore/postgres/log-indexes.ts'
 
@@ -21,49 +22,29 @@ const intervalMs = 60_000
 /** A build that fails has cost a scan of the log, and may fail for the same reason again. */
 const failurePauseMs = 10 * 60_000
 
-export class LogIndexer {
-  readonly #deps: LogIndexerDeps
-  readonly #stopping = new AbortController()
-
-  constructor(deps: LogIndexerDeps) {
-    this.#deps = deps
+export function logIndexer(deps: LogIndexerDeps): Loop {
+  const round = async (signal: AbortSignal) => {
+    const hasFailed = !deps.isAway() && !(await build(deps, signal))
+    return hasFailed ? failurePauseMs : intervalMs
   }
+  return every(deps.clock, round, () => firstDelayMs)
+}
 
-  start(): void {
-    void this.#run()
+/** Returns false if Postgres has refused or cancelled a build. */
+async function build({ database, clock, logger }: LogIndexerDeps, signal: AbortSignal): Promise<boolean> {
+  let index: string | undefined
+  const onBuilding = (name: string) => {
+    index = name
+    logger.info('building an index of the log', { index })
   }
-
-  stop(): void {
-    this.#stopping.abort()
-  }
-
-  async #run(): Promise<void> {
-    const { clock, isAway } = this.#deps
-    const { signal } = this.#stopping
-    await clock.sleep(firstDelayMs, signal)
-    while (!signal.aborted) {
-      const hasFailed = !isAway() && !(await this.#build(signal))
-      await clock.sleep(hasFailed ? failurePauseMs : intervalMs, signal)
-    }
-  }
-
-  /** Returns false if Postgres has refused or cancelled a build. */
-  async #build(signal: AbortSignal): Promise<boolean> {
-    const { database, clock, logger } = this.#deps
-    let index: string | undefined
-    const onBuilding = (name: string) => {
-      index = name
-      logger.info('building an index of the log', { index })
-    }
-    try {
-      const outcome = await buildLogIndexes(database, { clock, signal, onBuilding })
-      if (index && outcome === 'complete') logger.info('the log is indexed')
-      return true
-    } catch (error) {
-      // HeadPoller reports an unreachable datastore.
-      if (signal.aborted || codeOf(error) === 'datastore-away') return true
-      logger.warn('an index of the log was not built', { index, error })
-      return false
-    }
+  try {
+    const outcome = await buildLogIndexes(database, { clock, signal, onBuilding })
+    if (index && outcome === 'complete') logger.info('the log is indexed')
+    return true
+  } catch (error) {
+    // HeadPoller reports an unreachable datastore.
+    if (signal.aborted || codeOf(error) === 'datastore-away') return true
+    logger.warn('an index of the log was not built', { index, error })
+    return false
   }
 }

@@ -2,6 +2,7 @@
 import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { every, type Loop } from '../../base/loop.ts'
 import type { Random } from '../../base/random.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { isExpired } from '../../datastore/rows/expiry.ts'
@@ -28,30 +29,16 @@ const loggedMax = 100
 const actor = 'expiry'
 
 export class Sweeper {
+  readonly loop: Loop
   readonly #deps: SweeperDeps
-  readonly #stopping = new AbortController()
 
   constructor(deps: SweeperDeps) {
     this.#deps = deps
-  }
-
-  start(): void {
-    void this.#run()
-  }
-
-  stop(): void {
-    this.#stopping.abort()
-  }
-
-  async #run(): Promise<void> {
-    const { clock, random, logger } = this.#deps
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      await clock.sleep(everyMs * (0.5 + random.fraction()), signal)
-      // Not important: the next run repeats it.
-      if (!signal.aborted)
-        await this.sweep().catch((error) => logger.debug('expired rows could not be deleted', { error }))
-    }
+    const { clock, random, logger } = deps
+    const pauseMs = () => everyMs * (0.5 + random.fraction())
+    // A failure is not important, since the next round repeats the work.
+    const logFailure = (error: unknown) => logger.debug('expired rows could not be deleted', { error })
+    this.loop = every(clock, () => this.sweep().catch(logFailure).then(pauseMs), pauseMs)
   }
 
   /** @throws {DatastoreAway} {DatastoreError} */
@@ -60,7 +47,7 @@ export class Sweeper {
       if (entity.expires === undefined) continue
       const most = entity.logged === false ? rowsMax : loggedMax
       let removed = most
-      while (removed === most && !this.#stopping.signal.aborted) removed = await this.#remove(entity, most)
+      while (removed === most && !this.loop.signal.aborted) removed = await this.#remove(entity, most)
     }
   }
 

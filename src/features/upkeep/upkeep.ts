@@ -7,7 +7,7 @@ import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { retentionOf } from '../../node/steps/node-setup.ts'
 import { HistoryReach } from './history-reach.ts'
-import { LogIndexer } from './log-indexer.ts'
+import { logIndexer } from './log-indexer.ts'
 import { Sweeper } from './sweeper.ts'
 
 export const upkeep = defineFeature(createUpkeep, [
@@ -41,9 +41,9 @@ function createUpkeep({ setup, services, life, agent, datastore: { database } }:
       if (!database) return
       const entities = () => entitiesOf(setup.plugins)
       const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
-      life.resources.use('sweeper', sweeper).start()
+      life.resources.use('sweeper', sweeper.loop).start()
       const isAway = () => agent.isAway()
-      const indexer = new LogIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
+      const indexer = logIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
       life.resources.use('log indexer', indexer).start()
     },
   }

@@ -259,8 +259,7 @@ export class Agent {
     // Stops after the cluster, so that this node acknowledges changes until it has left.
     resources.use('follower', this.#follower)
     const bound = await this.#startup.run(resources, steps)
-    resources.use('prune', this.#prune)
-    this.#prune.start()
+    resources.use('prune', this.#prune.loop).start()
     await listening
     return bound
   }

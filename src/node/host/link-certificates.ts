@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { every, type Loop } from '../../base/loop.ts'
 import type { Trust } from '../../hybrid/tls/trust.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { Config } from '../../settings/config.ts'
@@ -34,8 +35,8 @@ const intervalMs = 2000
 const settleMs = 100
 
 export class LinkCertificates {
+  readonly #loop: Loop
   readonly #deps: LinkCertificatesDeps
-  readonly #stopping = new AbortController()
   #sources: LinkSources
   #current: LinkTrust
   /** Why the files of the last read are not used. */
@@ -48,6 +49,7 @@ export class LinkCertificates {
     this.#deps = deps
     this.#sources = sources
     this.#current = current
+    this.#loop = every(deps.clock, () => this.refresh().then(() => intervalMs))
   }
 
   /** @throws {CertificateUnusable} */
@@ -89,25 +91,17 @@ export class LinkCertificates {
 
   start(user: TrustUser): void {
     this.#user = user
-    void this.#run()
+    this.#loop.start()
   }
 
   stop(): void {
-    this.#stopping.abort()
+    this.#loop.stop()
   }
 
   /** Applies the present settings and files to new and open links. Never rejects. */
   refresh(): Promise<void> {
     this.#reading = this.#reading.then(() => this.#refreshNow())
     return this.#reading
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      await this.refresh()
-      await this.#deps.clock.sleep(intervalMs, signal)
-    }
   }
 
   async #refreshNow(): Promise<void> {
@@ -124,7 +118,7 @@ export class LinkCertificates {
     const { config, clock, logger } = this.#deps
     const sources = await readLinkSources(config())
     if (isDeepStrictEqual(sources, this.#sources)) return
-    await clock.sleep(settleMs, this.#stopping.signal)
+    await clock.sleep(settleMs, this.#loop.signal)
     if (!isDeepStrictEqual(sources, await readLinkSources(config()))) return
     this.#current = await parseLinkSources(sources)
     this.#sources = sources

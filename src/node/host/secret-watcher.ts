@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { every, type Loop } from '../../base/loop.ts'
 import { type Config, rotatedConfig } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
 import { listSecretFiles } from '../../settings/secret-files.ts'
@@ -15,11 +16,11 @@ const intervalMs = 1000
 const settleMs = 100
 
 export class SecretWatcher {
+  readonly loop: Loop
   readonly #config: () => Config
   readonly #onRotated: (config: Config) => void
   readonly #clock: Clock
   readonly #logger: Logger
-  readonly #stopping = new AbortController()
   #logged: readonly ConfigIssue[] = []
 
   /** @param onRotated  called with the new secrets, which `config` must return from then on */
@@ -32,34 +33,24 @@ export class SecretWatcher {
     this.#onRotated = onRotated
     this.#clock = clock
     this.#logger = logger.scope('node')
+    this.loop = every(clock, () => this.#round())
   }
 
-  start(): void {
-    void this.#run()
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      if (listSecretFiles(this.#config()).length > 0)
-        await this.#read().catch((error) => this.#logger.error('secrets not applied', { error }))
-      await this.#clock.sleep(intervalMs, signal)
-    }
+  async #round(): Promise<number> {
+    if (listSecretFiles(this.#config()).length > 0)
+      await this.#read().catch((error) => this.#logger.error('secrets not applied', { error }))
+    return intervalMs
   }
 
   async #read(): Promise<void> {
     const before = this.#config()
     const { config: after, rotated, faults, warnings } = await rotatedConfig(before)
     if (rotated.length > 0) {
-      await this.#clock.sleep(settleMs, this.#stopping.signal)
+      await this.#clock.sleep(settleMs, this.loop.signal)
       if (!isDeepStrictEqual((await rotatedConfig(before)).config, after)) return
     }
     // A reload in the meantime has read the files itself.
-    if (this.#config() !== before || this.#stopping.signal.aborted) return
+    if (this.#config() !== before || this.loop.signal.aborted) return
     this.#logNew('secret file not used, the former secret stays', faults)
     this.#logNew('token file needs attention', warnings)
     this.#logged = [...faults, ...warnings]

@@ -32,7 +32,8 @@ export async function openDatastore(earlier: WithStatus): Promise<WithDatastore>
     later.cluster?.onKeysChanged()
     later.admins?.reload()
   }
-  life.resources.use('secret files', new SecretWatcher(() => setup.config, takeSecrets, services)).start()
+  const watcher = new SecretWatcher(() => setup.config, takeSecrets, services)
+  life.resources.use('secret files', watcher.loop).start()
   return { ...node, datastore }
 }
 

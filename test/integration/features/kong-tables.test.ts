@@ -108,11 +108,11 @@ describe("a database with Kong's tables", () => {
         plugins: () => [],
         services: { ...services, clock },
       })
-      using _stopping = { [Symbol.dispose]: () => watcher.stop() }
+      using _stopping = { [Symbol.dispose]: () => watcher.loop.stop() }
       const { id, text } = testKey('beside Kong')
       database.changeKeys([text])
       database.keyring.assumeActive(id)
-      watcher.start()
+      watcher.loop.start()
       await eventually(async () => expect(JSON.stringify(watcher.problems)).to.include('in clear'))
       await test.query('drop schema public cascade')
       await eventually(async () => expect(watcher.problems).to.deep.equal([]))

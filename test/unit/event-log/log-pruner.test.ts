@@ -8,7 +8,7 @@ const retention: Retention = { keepDays: 90, keepEvents: 1000 }
 
 describe('the log pruner', () => {
   let prune: LogPruner
-  afterEach(() => prune.stop())
+  afterEach(() => prune.loop.stop())
 
   /**
    * A loop over a log that has `due` events to remove, in steps that take `stepMs`.
@@ -50,7 +50,7 @@ describe('the log pruner', () => {
       [0.999, 89_940],
     ] as const) {
       const { world, pass } = make({ fraction })
-      prune.start()
+      prune.loop.start()
       await pass(firstMs - 50)
       expect(world.steps, `${fraction}`).to.have.length(0)
       await pass(firstMs + 100)
@@ -60,7 +60,7 @@ describe('the log pruner', () => {
 
   it('repeats steps, with pauses, until no event is due', async () => {
     const { world, pass } = make({ due: 12_000 })
-    prune.start()
+    prune.loop.start()
     await pass(61_000)
     const times = world.steps.map(({ atMs }) => atMs)
     expect(times).to.have.length(4)
@@ -73,7 +73,7 @@ describe('the log pruner', () => {
 
   it('pauses longer after slow steps, to use a tenth of the time at most', async () => {
     const { world, pass } = make({ due: 10_000, stepMs: 400 })
-    prune.start()
+    prune.loop.start()
     await pass(70_000)
     const times = world.steps.map(({ atMs }) => atMs)
     expect((times[1] as number) - (times[0] as number)).to.be.within(4000, 4100)
@@ -81,7 +81,7 @@ describe('the log pruner', () => {
 
   it('retries a minute after a failure, and counts the events deleted before', async () => {
     const { world, pass } = make({ due: 20_000 })
-    prune.start()
+    prune.loop.start()
     await pass(60_100)
     world.failure = new DatastoreAway(new Error('reset'))
     await pass(10_000)
@@ -96,7 +96,7 @@ describe('the log pruner', () => {
 
   it('applies changed limits at once', async () => {
     const { world, pass } = make()
-    prune.start()
+    prune.loop.start()
     await pass(1000)
     prune.setRetention({ keepDays: 1, keepEvents: 2000 })
     await settle()
@@ -107,7 +107,7 @@ describe('the log pruner', () => {
 
   it('keeps its pauses when the limits change during a round', async () => {
     const { world, pass } = make({ due: 15_000 })
-    prune.start()
+    prune.loop.start()
     await pass(60_050)
     expect(world.steps).to.have.length(1)
     prune.setRetention({ keepDays: 1, keepEvents: 2000 })
@@ -123,9 +123,9 @@ describe('the log pruner', () => {
       [0, 1000, 0],
     ] as const) {
       const { world, pass } = make({ due })
-      prune.start()
+      prune.loop.start()
       await pass(passedMs)
-      prune.stop()
+      prune.loop.stop()
       await pass(200_000)
       expect(world.steps).to.have.length(steps)
     }
