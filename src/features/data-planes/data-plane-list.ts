@@ -1,7 +1,8 @@
 // The data planes of the cluster, for Kong's `/clustering` routes and metrics.
 import { sql } from 'kysely'
 import { z } from 'zod'
-import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import { LastKnown } from '../../base/last-known.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { Question } from '../../cluster/question.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -34,30 +35,20 @@ const scrapeWaitMs = 500
 
 export class DataPlaneList implements DataPlaneSource {
   readonly #deps: DataPlaneListDeps
-  #rows: readonly NodeRow[] = []
-  #reading: Promise<void> | undefined
+  readonly #rows: LastKnown<readonly NodeRow[]>
 
   constructor(deps: DataPlaneListDeps) {
     this.#deps = deps
+    this.#rows = new LastKnown({ ...deps, read: () => this.#read(), waitMs: scrapeWaitMs })
   }
 
   async list(): Promise<ListedDataPlane[]> {
-    await this.#read()
-    return this.#listed()
+    return this.#listed(await this.#rows.readFresh())
   }
 
   /** Calls no data plane, and never throws. */
   async listForScrape(): Promise<ListedDataPlane[]> {
-    const { isAway, clock } = this.#deps
-    if (!isAway()) {
-      this.#reading ??= this.#read()
-        .catch(() => {})
-        .finally(() => {
-          this.#reading = undefined
-        })
-      await waitAtMost(clock, scrapeWaitMs, this.#reading)
-    }
-    return this.#listed()
+    return this.#listed(await this.#rows.read())
   }
 
   async refresh(some: readonly ListedDataPlane[]): Promise<ListedDataPlane[]> {
@@ -80,20 +71,20 @@ export class DataPlaneList implements DataPlaneSource {
     })
   }
 
-  async #read(): Promise<void> {
+  async #read(): Promise<readonly NodeRow[]> {
     const query = sql<NodeRow>`
       select name, cluster_listening_address as address, version, encode(events.digest, 'hex') as digest,
         floor(extract(epoch from last_seen))::bigint as "seenAt",
         greatest(0, ttl_on_failure - extract(epoch from clock_timestamp() - last_seen))::bigint as ttl
       from nodes left join events on events.position = nodes.applied
       where role = 'data_plane' and status <> 'left'`
-    this.#rows = (await query.execute(this.#deps.database.primary)).rows
+    return (await query.execute(this.#deps.database.primary)).rows
   }
 
   /** A node whose row has expired is listed only while it has a link. */
-  #listed(): ListedDataPlane[] {
+  #listed(rows: readonly NodeRow[] = []): ListedDataPlane[] {
     const statuses = new Map(this.#deps.cluster.members().map(({ name, status }) => [name, status]))
-    return this.#rows.flatMap(({ digest, ...row }) => {
+    return rows.flatMap(({ digest, ...row }) => {
       const isLinked = statuses.get(row.name) === 'alive'
       if (!isLinked && row.ttl === 0) return []
       const hostname = row.name.split('_').slice(0, -2).join('_')

@@ -2,13 +2,16 @@
 // history reaches.
 
 import { ChangeLog } from '../../admin/history/change-log.ts'
+import { LastKnown } from '../../base/last-known.ts'
 import { entitiesOf } from '../../node/host/plugins.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { retentionOf } from '../../node/steps/node-setup.ts'
-import { HistoryReach } from './history-reach.ts'
 import { logIndexer } from './log-indexer.ts'
 import { Sweeper } from './sweeper.ts'
+
+/** A status or a scrape waits this long for Postgres to say how far back the history reaches. */
+const reachWaitMs = 250
 
 export const upkeep = defineFeature(createUpkeep, [
   {
@@ -26,9 +29,10 @@ export const upkeep = defineFeature(createUpkeep, [
 
 function createUpkeep({ setup, services, life, agent, datastore: { database } }: FeatureNode) {
   const { clock, logger } = services
-  const historyReach = new HistoryReach({
+  const historyReach = new LastKnown({
     read: async () => database && new ChangeLog(database, retentionOf(setup.config)).reach(),
     isAway: () => life.state !== 'serving' || agent.isAway(),
+    waitMs: reachWaitMs,
     clock,
   })
   return {
