@@ -32,12 +32,12 @@ export class ClusterForceLeave extends TroopCommand {
     const names = findNames((await client.positions()).members, text)
     if (names.length > 1) throw new NodeAmbiguous(text, names)
     const [name = text] = names
-    if (!(await client.forceLeave(name, prune))) throw new NodeUnknown(text)
+    if (!(await client.forceLeave({ name, prune }))) throw new NodeUnknown(text)
     this.printer.line('ok', `${name} has left the cluster`)
   }
 
   async #removeFailed(client: ControlClient, prune: boolean): Promise<void> {
-    const { silent, beating } = await client.removeFailed(prune)
+    const { silent, beating } = await client.removeFailed({ prune })
     for (const name of silent) this.printer.line('ok', `${name} has left the cluster`)
     for (const name of beating)
       this.printer.line('warn', `${name} stays: it does not answer, but had a heartbeat within 30 s`)

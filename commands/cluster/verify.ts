@@ -19,7 +19,7 @@ export class ClusterVerify extends TroopCommand {
     const { flags } = await this.parse(ClusterVerify)
     if (flags.json) this.printToStderr()
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
-    const audits = await node.ask((client) => client.verify(flags.timeout))
+    const audits = await node.ask((client) => client.verify({ limitMs: flags.timeout }))
     process.exitCode = Object.values(audits).every(isConsistent) ? 0 : 1
     if (flags.json) return this.printJson(audits)
     for (const [name, answer] of Object.entries(audits)) {

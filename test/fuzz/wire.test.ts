@@ -9,7 +9,7 @@ import { encodeFrame, FrameDecoder } from '../../src/base/rpc/wire.ts'
 import { loggedEvent } from '../../src/cluster/delivery/change-pusher.ts'
 import { membershipMessage } from '../../src/cluster/membership/message.ts'
 import { farewell, hello } from '../../src/cluster/transport/transport.ts'
-import { hello as controlHello, forceLeaveParams, verifyParams } from '../../src/node/control/control.ts'
+import { controlCommands, hello as controlHello } from '../../src/node/control/control.ts'
 import { anyJson, isUnpolluted, runs } from './runs.ts'
 
 const frameBytesMax = 1 << 12
@@ -101,8 +101,8 @@ describe('cluster protocol with random input', () => {
       membershipMessage,
       loggedEvent,
       controlHello,
-      forcedLeave: forceLeaveParams,
-      verifyOrder: verifyParams,
+      forcedLeave: controlCommands.forceLeave.params,
+      verifyOrder: controlCommands.verify.params,
     }
     fc.assert(
       fc.property(fc.constantFrom(...Object.values(schemas)), fc.oneof(anyJson, almost), (schema, value) => {

@@ -117,7 +117,7 @@ export class LocalNode {
   /** Takes a node off the list of members. Resolves to false if this node does not run or answer. */
   async prune(name: string): Promise<boolean> {
     const client = await NodeClient.find(this.dir.path)
-    const pruning = client?.ask((control) => control.forceLeave(name, true))
+    const pruning = client?.ask((control) => control.forceLeave({ name, prune: true }))
     return (await pruning?.catch(() => undefined)) !== undefined
   }
 

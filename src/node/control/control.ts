@@ -8,25 +8,16 @@ import { RpcConnection } from '../../base/rpc/rpc.ts'
 import { copyState } from '../../reports/copy-state.ts'
 import {
   accessDifference,
-  type ClusterPositions,
   type ConsistencyReport,
   clusterPositions,
   consistencyReport,
-  type FailedNodes,
   failedNodes,
-  type KeyHolders,
   keyHolders,
-  type NodeReachability,
-  type NodeReply,
   nodeReachability,
   unableNode,
 } from '../../reports/node-reports.ts'
 import { reach } from '../../reports/reach.ts'
-import {
-  type RequestExplanation,
-  type RequestQuestion,
-  requestExplanation,
-} from '../../reports/request-explanation.ts'
+import { requestExplanation, requestQuestion } from '../../reports/request-explanation.ts'
 import { rowProblem } from '../../reports/row-problem.ts'
 import { ControlAway } from './errors.ts'
 import { readControlAccess } from './token.ts'
@@ -109,57 +100,22 @@ export type Stopping = z.infer<typeof stopping>
  * With `triesLogin`, the node first tries whether Postgres accepts its login. With `comparesAccess`, it asks
  * the other nodes for their access settings. Probes of health do without both.
  */
-export const statusParams = z
+const statusParams = z
   .object({ triesLogin: z.boolean().optional(), comparesAccess: z.boolean().optional() })
   .nullish()
 
-export const verifyParams = z.object({ limitMs: z.number().nonnegative() })
-
-export const forceLeaveParams = z.object({ name: z.string().min(1), prune: z.boolean() })
-
-export const removeFailedParams = forceLeaveParams.pick({ prune: true })
+const nodeReplies = z.record(
+  z.string(),
+  z.union([z.object({ error: z.string() }), z.object({ value: z.unknown() })]),
+)
 
 /** First message on every connection. */
 export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
-
-/** Commands that a node executes for the command line. */
-export interface ControlMethods {
-  status(params?: z.infer<typeof statusParams>): Promise<NodeStatus>
-  /** Changes nothing if it fails. */
-  reload(): Promise<Reloaded>
-  /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
-  stop(): Promise<Stopping>
-  /** Like `stop`, after `proxy.drain_delay` has passed and open requests have finished. */
-  quit(): Promise<Stopping>
-  /** Says what `stop` would decide now. */
-  wouldPause(): Promise<boolean>
-  /** A data plane refuses it, as it does all commands about other nodes. */
-  positions(): Promise<ClusterPositions>
-  /** Takes the place of `positions` on a data plane, and lists only that node. */
-  ownPosition(): Promise<ClusterPositions>
-  /** Measures each pair of nodes in both directions. */
-  reachability(): Promise<readonly NodeReachability[]>
-  /** Says what would happen to a request. */
-  explain(question: RequestQuestion): Promise<RequestExplanation>
-  /** Compares the cached data of every node with the datastore. */
-  verify(limitMs: number): Promise<Readonly<Record<string, NodeReply>>>
-  /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
-  forceLeave(name: string, prune: boolean): Promise<boolean>
-  /** Removes the failed nodes that are silent, and returns all failed ones. */
-  removeFailed(prune: boolean): Promise<FailedNodes>
-  /** Replaces the cluster key in the datastore, and on all nodes. */
-  rotateKey(): Promise<KeyHolders>
-}
 
 /** Report of each node, or the reason why there is none. */
 export type VerifyReports = Readonly<
   Record<string, { readonly value: ConsistencyReport } | { readonly error: string }>
 >
-
-export interface ControlClient extends ControlMethods {
-  verify(limitMs: number): Promise<VerifyReports>
-  close(): Promise<void>
-}
 
 /** The node is on this machine: one that takes longer hangs or is gone. */
 const connectTimeoutMs = 5000
@@ -172,6 +128,63 @@ const clusterTimeoutMs = 25_000
 const rotateTimeoutMs = 90_000
 /** Each removal is a transaction, and a cut site can leave a thousand failed nodes. */
 const removalTimeoutMs = 300_000
+
+export interface ControlCommand {
+  readonly params?: z.ZodType
+  readonly reply: z.ZodType
+  /** Default: `replyTimeoutMs`. A `limitMs` among the parameters is added to it. */
+  readonly timeoutMs?: number
+  /** True if a node takes the command while it starts. */
+  readonly isEarly?: boolean
+}
+
+/** The commands that a node executes for the command line. */
+export const controlCommands = {
+  status: { params: statusParams, reply: nodeStatus, isEarly: true },
+  /** Changes nothing if it fails. */
+  reload: { reply: reloaded, timeoutMs: reloadTimeoutMs },
+  /** Begins to stop the node, and returns once it has decided whether it leaves the cluster. */
+  stop: { reply: stopping, isEarly: true },
+  /** Like `stop`, after `proxy.drain_delay` has passed and open requests have finished. */
+  quit: { reply: stopping, isEarly: true },
+  /** Says what `stop` would decide now. */
+  wouldPause: { reply: z.boolean() },
+  /** A data plane refuses it, as it does all commands about other nodes. */
+  positions: { reply: clusterPositions, timeoutMs: clusterTimeoutMs },
+  /** Takes the place of `positions` on a data plane, and lists only that node. */
+  ownPosition: { reply: clusterPositions, timeoutMs: clusterTimeoutMs },
+  /** Measures each pair of nodes in both directions. */
+  reachability: { reply: z.array(nodeReachability).readonly(), timeoutMs: clusterTimeoutMs },
+  /** Says what would happen to a request. */
+  explain: { params: requestQuestion, reply: requestExplanation, timeoutMs: clusterTimeoutMs },
+  /** Compares the cached data of every node with the datastore. */
+  verify: {
+    params: z.object({ limitMs: z.number().nonnegative() }),
+    reply: nodeReplies.transform(parseReports),
+    timeoutMs: clusterTimeoutMs,
+  },
+  /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
+  forceLeave: { params: z.object({ name: z.string().min(1), prune: z.boolean() }), reply: z.boolean() },
+  /** Removes the failed nodes that are silent, and returns all failed ones. */
+  removeFailed: { params: z.object({ prune: z.boolean() }), reply: failedNodes, timeoutMs: removalTimeoutMs },
+  /** Replaces the cluster key in the datastore, and on all nodes. */
+  rotateKey: { reply: keyHolders, timeoutMs: rotateTimeoutMs },
+} satisfies Record<string, ControlCommand>
+
+type Commands = typeof controlCommands
+type ParamsOf<Command> = Command extends { params: infer Schema } ? z.output<Schema> : undefined
+type Method<Params, Reply> = undefined extends Params
+  ? (params?: Params) => Promise<Reply>
+  : (params: Params) => Promise<Reply>
+
+/** The node's side of the commands. */
+export type ControlMethods = {
+  readonly [Name in keyof Commands]: Method<ParamsOf<Commands[Name]>, z.input<Commands[Name]['reply']>>
+}
+
+export type ControlClient = {
+  readonly [Name in keyof Commands]: Method<ParamsOf<Commands[Name]>, z.output<Commands[Name]['reply']>>
+} & { close(): Promise<void> }
 
 /** Fits the reachability of about 270 nodes, the largest reply. */
 export const replyBytesMax = 8 << 20
@@ -194,41 +207,24 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
       throw new Error('the command line has no methods')
     },
   })
-  const call = (method: string, timeoutMs = replyTimeoutMs, params?: unknown) =>
-    connection.call(method, params, timeoutMs)
   try {
-    await call('hello', replyTimeoutMs, { token, protocol: 1 })
+    await connection.call('hello', { token, protocol: 1 }, replyTimeoutMs)
   } catch (error) {
     await connection.stop()
     throw error
   }
-  return {
-    status: async (params) => nodeStatus.parse(await call('status', replyTimeoutMs, params)),
-    reload: async () => reloaded.parse(await call('reload', reloadTimeoutMs)),
-    stop: async () => stopping.parse(await call('stop')),
-    quit: async () => stopping.parse(await call('quit')),
-    wouldPause: async () => z.boolean().parse(await call('wouldPause')),
-    positions: async () => clusterPositions.parse(await call('positions', clusterTimeoutMs)),
-    ownPosition: async () => clusterPositions.parse(await call('ownPosition', clusterTimeoutMs)),
-    reachability: async () => z.array(nodeReachability).parse(await call('reachability', clusterTimeoutMs)),
-    explain: async (question) => requestExplanation.parse(await call('explain', clusterTimeoutMs, question)),
-    verify: async (limitMs) => parseReports(await call('verify', limitMs + clusterTimeoutMs, { limitMs })),
-    forceLeave: async (name, prune) =>
-      z.boolean().parse(await call('forceLeave', replyTimeoutMs, { name, prune })),
-    removeFailed: async (prune) => failedNodes.parse(await call('removeFailed', removalTimeoutMs, { prune })),
-    rotateKey: async () => keyHolders.parse(await call('rotateKey', rotateTimeoutMs)),
-    close: () => connection.stop(),
-  }
+  const methods = Object.entries<ControlCommand>(controlCommands).map(([name, command]) => {
+    const { reply, timeoutMs = replyTimeoutMs } = command
+    const call = async (params?: { readonly limitMs?: number }) =>
+      reply.parse(await connection.call(name, params, timeoutMs + (params?.limitMs ?? 0)))
+    return [name, call]
+  })
+  return { ...Object.fromEntries(methods), close: () => connection.stop() }
 }
 
-const nodeReplies = z.record(
-  z.string(),
-  z.union([z.object({ error: z.string() }), z.object({ value: z.unknown() })]),
-)
-
 /** An invalid report of one node, perhaps of another version, does not hide the others. */
-function parseReports(replies: unknown): VerifyReports {
-  const reports = Object.entries(nodeReplies.parse(replies)).map(([name, reply]) => {
+function parseReports(replies: z.infer<typeof nodeReplies>): VerifyReports {
+  const reports = Object.entries(replies).map(([name, reply]) => {
     if ('error' in reply) return [name, reply]
     const { data } = consistencyReport.safeParse(reply.value)
     return [name, data ? { value: data } : { error: 'it answers what this version does not understand' }]

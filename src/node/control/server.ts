@@ -6,16 +6,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Address } from '../../base/net/address.ts'
 import { listen } from '../../base/os/port.ts'
 import { RpcConnection } from '../../base/rpc/rpc.ts'
-import { requestQuestion } from '../../reports/request-explanation.ts'
-import {
-  type ControlMethods,
-  forceLeaveParams,
-  hello,
-  removeFailedParams,
-  replyBytesMax,
-  statusParams,
-  verifyParams,
-} from './control.ts'
+import { type ControlCommand, type ControlMethods, controlCommands, hello, replyBytesMax } from './control.ts'
 import { ControlRefused, ControlUnknown } from './errors.ts'
 import { sameToken } from './token.ts'
 
@@ -37,7 +28,7 @@ export interface ControlServer {
   stop(): Promise<void>
 }
 
-const earlyMethods: ReadonlySet<string> = new Set(['status', 'stop', 'quit'])
+const commands = new Map<string, ControlCommand>(Object.entries(controlCommands))
 
 /** More connections are closed at once: a user and their scripts need few. */
 const connectionsMax = 32
@@ -70,27 +61,6 @@ export async function createControlServer(options: ControlServerOptions): Promis
 /** The first call must be `hello` with the token. */
 function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
   const { token, methods, requireStarted, logger, clock } = options
-  const commands = new Map<string, (params: unknown) => unknown>([
-    ['status', (params) => methods.status(statusParams.parse(params))],
-    ['reload', () => methods.reload()],
-    ['stop', () => methods.stop()],
-    ['quit', () => methods.quit()],
-    ['wouldPause', () => methods.wouldPause()],
-    ['positions', () => methods.positions()],
-    ['ownPosition', () => methods.ownPosition()],
-    ['reachability', () => methods.reachability()],
-    ['rotateKey', () => methods.rotateKey()],
-    ['explain', (params) => methods.explain(requestQuestion.parse(params))],
-    ['removeFailed', (params) => methods.removeFailed(removeFailedParams.parse(params).prune)],
-    ['verify', (params) => methods.verify(verifyParams.parse(params).limitMs)],
-    [
-      'forceLeave',
-      (params) => {
-        const { name, prune } = forceLeaveParams.parse(params)
-        return methods.forceLeave(name, prune)
-      },
-    ],
-  ])
   let welcome = false
   const connection = new RpcConnection(socket.setNoDelay(true), {
     clock,
@@ -108,8 +78,8 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
       }
       const command = commands.get(method)
       if (!command) throw new ControlUnknown(method)
-      if (!earlyMethods.has(method)) requireStarted()
-      return command(params)
+      if (!command.isEarly) requireStarted()
+      return methods[method as keyof ControlMethods](command.params?.parse(params) as never)
     },
   })
   const timer = clock.after(helloTimeoutMs, () => {

@@ -64,9 +64,9 @@ function methodsOf(node: FeatureNode): ControlMethods {
     ownPosition: () => agent.cluster.positions({ isReport: true }),
     reachability: () => wholeCluster().reachability(),
     explain: (question) => features.named('explain').explain(question),
-    verify: async (limitMs) => Object.fromEntries(await wholeCluster().verify(limitMs)),
-    forceLeave: (name, prune) => agent.cluster.forceLeave(name, prune),
-    removeFailed: (prune) => wholeCluster().removeFailed(prune),
+    verify: async ({ limitMs }) => Object.fromEntries(await wholeCluster().verify(limitMs)),
+    forceLeave: ({ name, prune }) => agent.cluster.forceLeave(name, prune),
+    removeFailed: ({ prune }) => wholeCluster().removeFailed(prune),
     rotateKey: async () => {
       const cluster = wholeCluster()
       if (node.setup.config['cluster.encrypt'].length > 0) throw new KeyConfigured()

@@ -96,13 +96,13 @@ describe('the control port', () => {
       ownPosition: async () => positions,
       reachability: async () => reaches,
       explain: () => Promise.reject(new Error('there is no worker')),
-      verify: async (limitMs) => ({
+      verify: async ({ limitMs }) => ({
         a: { value: { ...audit, position: limitMs } },
         b: { error: 'not connected' },
         c: { value: { ...audit, wrong: 'nothing' } },
       }),
-      forceLeave: async (name) => name === 'a',
-      removeFailed: async (prune) => ({ silent: prune ? ['a'] : [], beating: ['b'] }),
+      forceLeave: async ({ name }) => name === 'a',
+      removeFailed: async ({ prune }) => ({ silent: prune ? ['a'] : [], beating: ['b'] }),
       rotateKey: async () => ({ confirmed: ['a'], lagging: ['b'] }),
     }
     const listen = { host: '127.0.0.1', port: 0 }
@@ -130,9 +130,9 @@ describe('the control port', () => {
     expect(await client.quit()).to.deep.equal({ pauses: false })
     expect(asked).to.deep.equal(['stop', 'quit'])
     expect(await client.rotateKey()).to.deep.equal({ confirmed: ['a'], lagging: ['b'] })
-    expect(await client.forceLeave('a', false)).to.equal(true)
-    expect(await client.forceLeave('b', true)).to.equal(false)
-    expect(await client.removeFailed(true)).to.deep.equal({ silent: ['a'], beating: ['b'] })
+    expect(await client.forceLeave({ name: 'a', prune: false })).to.equal(true)
+    expect(await client.forceLeave({ name: 'b', prune: true })).to.equal(false)
+    expect(await client.removeFailed({ prune: true })).to.deep.equal({ silent: ['a'], beating: ['b'] })
     await client.close()
   })
 
@@ -145,7 +145,7 @@ describe('the control port', () => {
 
   it('returns the report of each node, and an error for an invalid one @slow', async () => {
     const client = await connectControl(file, systemClock)
-    expect(await client.verify(2500)).to.deep.equal({
+    expect(await client.verify({ limitMs: 2500 })).to.deep.equal({
       a: { value: { ...audit, position: 2500 } },
       b: { error: 'not connected' },
       c: { error: 'it answers what this version does not understand' },
