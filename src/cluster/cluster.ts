@@ -21,7 +21,6 @@ import type {
   FailedNodes,
   KeyHolders,
   NodeLoad,
-  NodeReachability,
   NodeReply,
 } from '../reports/node-reports.ts'
 import { answerLimits } from './answer-limits.ts'
@@ -138,15 +137,16 @@ export class Cluster {
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   /** Workers refuse requests after this deadline: by `staleness`, or while the node is `excluded`. */
   readonly deadline: SharedArrayBuffer
+  readonly recent = new RecentTransactions()
+  readonly freshness: Freshness
+  readonly query: ClusterQuery
+  readonly roster: Roster
   readonly #options: ClusterOptions
   readonly #registry: OwnRegistry
-  readonly #recent = new RecentTransactions()
   readonly #pusher: ChangePusher
-  readonly #freshness: Freshness
   readonly #exclusion: Exclusion
   readonly #ownLag = new LagWatch()
   readonly #othersLag = new LagWatch()
-  readonly #query: ClusterQuery
   /** Holds the applied position and the freshness that each member reported in its last probe ack. */
   readonly #progress = new Map<string, Progress>()
   readonly #memberWatchers = new Set<(member: Member) => void>()
@@ -155,7 +155,6 @@ export class Cluster {
   readonly #renewals = new SharedCounters(renewalReasons)
   readonly #peers: Attachment
   readonly #registrar: NodeRegistrar
-  readonly #roster: Roster
   readonly #joins: JoinBatcher
   readonly #tracker = new RegistrationTracker()
   /** Undefined before the registration. */
@@ -180,7 +179,7 @@ export class Cluster {
     const { clock, logger, applier, log, isAway, registry, staleness, verify, rename } = options
     this.#options = options
     this.#registry = registry
-    this.#roster = this.#makeRoster()
+    this.roster = this.#makeRoster()
     const peers = options.attach(this.#asHost())
     this.#peers = peers
     this.#registrar = new NodeRegistrar({ registry, ownerRuns: peers.ownerRuns, rename, clock, logger })
@@ -195,8 +194,8 @@ export class Cluster {
       receipts: options.receipts,
       peer: (name) => peers.peer(name),
       connectedNames: () => peers.connectedNames(),
-      mayAcknowledge: (name) => this.#roster.mayAnswer(name),
-      answers: (name) => this.#roster.answers(name),
+      mayAcknowledge: (name) => this.roster.mayAnswer(name),
+      answers: (name) => this.roster.answers(name),
       self: () => ({ name: this.name, life: this.#heartbeat?.life ?? 0 }),
       onAcknowledged: (name, position) => this.arrivals.onAcknowledged(position, name),
       clock,
@@ -207,21 +206,21 @@ export class Cluster {
     const bound = staleness?.deadline && { maxStalenessMs: staleness.maxMs, deadline }
     if (!bound) deadline.lift()
     this.#exclusion = new Exclusion({ deadline, clock, logger })
-    this.#freshness = new Freshness({ ...applier, clock }, bound)
+    this.freshness = new Freshness({ ...applier, clock }, bound)
     this.log = new PeerLog({
       log,
       isAway,
       peersAhead: (applied) => this.#peersAhead(applied),
-      recent: this.#recent,
+      recent: this.recent,
       digestAt: applier.digestAt,
       applied: applier.applied,
       logger,
     })
-    this.#query = new ClusterQuery({
+    this.query = new ClusterQuery({
       members: () => this.members(),
       self: () => this.name,
       peer: (name) => peers.peer(name),
-      roster: this.#roster,
+      roster: this.roster,
       limits: () => answerLimits(options.ackTimeoutMs()),
       head: () => log.head(),
       isAway,
@@ -242,11 +241,6 @@ export class Cluster {
   /** Returns the advertised address; empty before the registration. */
   get address(): string {
     return this.#heartbeat?.registration.identity.address ?? ''
-  }
-
-  /** Age of the last proof that no event is missing; undefined if there was none. */
-  get freshnessMs(): number | undefined {
-    return this.#freshness.ageMs
   }
 
   /** Why the last heartbeat was not written, although the datastore could be read; undefined if it was. */
@@ -283,7 +277,7 @@ export class Cluster {
     const { credentials } = this.#peers
     if (!this.#heartbeat || !credentials) return undefined
     const peers = this.#peers.mesh?.saved().slice(0, savedPeersMax) ?? []
-    const unmet = this.#roster
+    const unmet = this.roster
       .list()
       .filter(({ name }) => this.#peers.statusOf(name) === undefined)
       .slice(0, Math.max(1, savedPeersMax - peers.length))
@@ -331,7 +325,7 @@ export class Cluster {
     this.#bound ??= await this.#listen(resources)
     const identity = await identify(this.#bound.port)
     if (this.#stopping.signal.aborted) throw new TransportStopped()
-    this.#roster.resume(unmet)
+    this.roster.resume(unmet)
     this.#activateRegistration({ identity, life }, peers)
     if (this.excluded) this.#setLease(undefined)
     return this.#bound
@@ -366,8 +360,8 @@ export class Cluster {
     const sentAt = readClocks(clock)
     try {
       const head = await (this.#heartbeat?.head() ?? this.#options.log.head())
-      this.#freshness.record(head, sentAt)
-      this.#exclusion.onFreshness(this.#freshness.asOfMs)
+      this.freshness.record(head, sentAt)
+      this.#exclusion.onFreshness(this.freshness.asOfMs)
       this.#head = head.position
       const own = { name: this.name, applied: applier.applied().position, atMs: clock.monotonic() }
       this.#ownLag.record([own], head.position, own.atMs)
@@ -379,8 +373,8 @@ export class Cluster {
 
   /** Records an applied transaction. A join in it makes this node revalidate its cache. */
   onApplied(events: readonly LogEvent[], path: DeliveryPath): void {
-    this.#recent.add(events)
-    this.#freshness.applied(events.at(-1) as LogEvent)
+    this.recent.add(events)
+    this.freshness.applied(events.at(-1) as LogEvent)
     this.propagation.record(events, path)
     this.arrivals.record((events.at(-1) as LogEvent).position)
     const changes = nodeChanges(events)
@@ -392,7 +386,7 @@ export class Cluster {
     const { mesh } = this.#peers
     // A data plane calls no other node, so it need not remember them, or flush its receipt for each join.
     if (mesh) {
-      this.#roster.onApplied(changes)
+      this.roster.onApplied(changes)
       mesh.onApplied(changes)
       if (changes.length > 0) this.#options.receipts?.update()
     }
@@ -405,15 +399,10 @@ export class Cluster {
     else if (joined.some(isInMesh) && this.#options.purgeOnJoin === 'all') this.#joins.onJoin()
   }
 
-  /** The last applied transactions, oldest first and without gaps. */
-  recentTransactions(): readonly (readonly LogEvent[])[] {
-    return this.#recent.all()
-  }
-
   /** Clears data about the log before a full reload, which may be of another history. */
   clear(): void {
-    this.#recent.clear()
-    this.#freshness.clear()
+    this.recent.clear()
+    this.freshness.clear()
     this.#progress.clear()
     this.#joins.cancel()
     this.#head = 0
@@ -446,9 +435,9 @@ export class Cluster {
    * skipped.
    */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
-    const recipients = nodes.filter((node) => this.#roster.counts(node))
+    const recipients = nodes.filter((node) => this.roster.counts(node))
     this.arrivals.onWritten(stamp.position)
-    return this.#pusher.deliver(stamp, recipients, this.#recent.get(stamp.position), limitMs)
+    return this.#pusher.deliver(stamp, recipients, this.recent.get(stamp.position), limitMs)
   }
 
   /** Returns all members, including this node. */
@@ -474,39 +463,30 @@ export class Cluster {
   }
 
   positions(options?: Pick<AskOptions, 'isReport'>): Promise<ClusterPositions> {
-    return this.#query.positions(options)
-  }
-
-  reachability(): Promise<readonly NodeReachability[]> {
-    return this.#query.reachability()
-  }
-
-  /** Compares every node's cache with the datastore. Returns the results by node name. */
-  verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#query.verify(limitMs)
+    return this.query.positions(options)
   }
 
   /** Adds to `ClusterOptions.answers`. Call it before `start`, or other nodes take this one for too old. */
   addAnswers(answers: Answers): void {
     for (const [method, answer] of Object.entries(answers)) {
-      assert(!this.#query.handlers.has(method), `two questions have the method ${method}`)
-      this.#query.handlers.set(method, answer)
+      assert(!this.query.handlers.has(method), `two questions have the method ${method}`)
+      this.query.handlers.set(method, answer)
     }
   }
 
   /** Calls `ClusterOptions.answers[method]` on all nodes that count; see `ClusterQuery.ask`. */
   ask(method: string, params: unknown, options?: AskOptions): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.#query.ask(method, params, options)
+    return this.query.ask(method, params, options)
   }
 
   /** See `ClusterQuery.call`. */
   call(name: string, method: string, params: unknown): Promise<unknown> {
-    return this.#query.call(name, method, params)
+    return this.query.call(name, method, params)
   }
 
   /** Returns the nodes that count, from memory. */
   nodeNames(): string[] {
-    return this.#roster.list().map(({ name }) => name)
+    return this.roster.list().map(({ name }) => name)
   }
 
   /** See `KeyRotation.rotate`. */
@@ -541,7 +521,7 @@ export class Cluster {
 
   /** See `Roster.readFailed`. */
   failedNodes(): Promise<FailedNodes> {
-    return this.#roster.readFailed()
+    return this.roster.readFailed()
   }
 
   /** Removes the failed nodes that are silent, and returns all failed ones. */
@@ -554,11 +534,6 @@ export class Cluster {
       removed.push(...batch)
       if (batch.length === silent.length) return { silent: removed, beating }
     }
-  }
-
-  /** Returns the other running nodes that advertise the address of this one. */
-  nodesAtOwnAddress(): Promise<string[]> {
-    return this.#roster.readSharing(this.address)
   }
 
   /**
@@ -585,7 +560,7 @@ export class Cluster {
 
   /** Returns the registered nodes that have neither left nor expired. */
   async registered(): Promise<readonly RegisteredNode[]> {
-    const rows = await this.#roster.read()
+    const rows = await this.roster.read()
     return rows.filter(({ status, expired }) => status !== 'left' && !expired)
   }
 
@@ -598,7 +573,7 @@ export class Cluster {
   #asHost(): PeerHost {
     const { receipts, isAway } = this.#options
     return {
-      roster: this.#roster,
+      roster: this.roster,
       self: () => this.#heartbeat?.registration.identity,
       isAway,
       progress: () => this.#ownProgress(),
@@ -690,7 +665,7 @@ export class Cluster {
 
   #setLease(until: ClockReading | undefined): void {
     const { receipts, staleness } = this.#options
-    this.#freshness.setLease(until)
+    this.freshness.setLease(until)
     this.#exclusion.onLease(until !== undefined)
     // With `on_stale: refuse`, the receipt gets no lease. Writes stop naming such a node as lagging once they
     // assume that it refuses requests, so a later run cannot rely on being counted.
@@ -766,7 +741,7 @@ export class Cluster {
   #handleRequest(from: string, method: string, params: unknown): unknown {
     if (method === pushMethod) return this.#receivePush(from, params)
     if (method === fetchMethod) return this.log.answer(params)
-    const answer = this.#query.handlers.get(method)
+    const answer = this.query.handlers.get(method)
     if (answer) return answer(params)
     throw new TypeError(`${from} asked for ${method}, which this version does not know`)
   }
@@ -780,7 +755,7 @@ export class Cluster {
 
   #logStaleness(): void {
     const { staleness, logger } = this.#options
-    const { ageMs } = this.#freshness
+    const { ageMs } = this.freshness
     if (!staleness || ageMs === undefined || ageMs > staleness.maxMs === this.#isStale) return
     this.#isStale = !this.#isStale
     if (this.#isStale)
@@ -790,7 +765,7 @@ export class Cluster {
 
   #ownProgress(): Progress | undefined {
     const { position, digest } = this.#options.applier.applied()
-    const freshnessMs = this.#freshness.ageMs
+    const freshnessMs = this.freshness.ageMs
     if (position < 0) return undefined
     return { position, digest, ...(freshnessMs !== undefined && { freshnessMs }) }
   }
@@ -803,7 +778,7 @@ export class Cluster {
     const { applier } = this.#options
     this.#progress.set(member, progress)
     if (progress.freshnessMs !== undefined)
-      this.#freshness.record(progress, addMs(askedAt, -progress.freshnessMs))
+      this.freshness.record(progress, addMs(askedAt, -progress.freshnessMs))
     if (progress.position > applier.applied().position) applier.nudge(progress.position)
   }
 
@@ -821,7 +796,7 @@ export class Cluster {
     return {
       position,
       digest,
-      freshnessMs: this.#freshness.ageMs ?? null,
+      freshnessMs: this.freshness.ageMs ?? null,
       propagationMs: this.propagation.lastMs,
       ...(version !== undefined && { version }),
       ...(role && { role }),

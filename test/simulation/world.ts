@@ -430,7 +430,7 @@ export class World {
 
   /** What its own counts say that it has been through. */
   #gather({ agent }: SimulatedNode): void {
-    for (const [reason, times] of Object.entries(agent.followed.loads))
+    for (const [reason, times] of Object.entries(agent.follower.counts().loads))
       this.marks.note(`load: ${reason}`, times)
     for (const [path, histogram] of Object.entries(agent.cluster.propagation.histograms)) {
       this.marks.note(`came by: ${path}`, histogram.count)

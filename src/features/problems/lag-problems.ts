@@ -4,8 +4,8 @@ import type { Lag } from '../../cluster/delivery/lag-watch.ts'
 import type { Agent } from '../../node/agent/agent.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 
-export function lagProblems({ cluster, followerFailure }: Agent): RowProblem[] {
-  const cause = followerFailure === undefined ? '' : `: ${describeError(followerFailure)}`
+export function lagProblems({ cluster, follower }: Agent): RowProblem[] {
+  const cause = follower.failure === undefined ? '' : `: ${describeError(follower.failure)}`
   const describe = ({ name, applied, forMs }: Lag) => {
     const lag = `has lacked a change for ${Math.floor(forMs / 1000)} s, and stays at position ${applied}`
     return name === cluster.name

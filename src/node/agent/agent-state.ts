@@ -15,12 +15,12 @@ export function agentStatus(
   return {
     name: agent.cluster.name,
     position: agent.position,
-    datastoreAnswers: agent.reachability.reachable,
+    datastoreAnswers: agent.poller.reachability().reachable,
     ...(fault && {
       datastoreFault: { condition: fault.condition, message: fault.message, hint: fault.hint ?? '' },
     }),
     ...(excluded && { excluded: describeExclusion(excluded.error) }),
-    freshnessMs: agent.cluster.freshnessMs ?? null,
+    freshnessMs: agent.cluster.freshness.ageMs ?? null,
     copy: agent.copyState,
   }
 }

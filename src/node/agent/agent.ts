@@ -14,8 +14,8 @@ import { DatastoreUnusable } from '../../datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
 import type { Store, WriteResult, WrittenRow } from '../../datastore/rows/store.ts'
 import type { Subscriber } from '../../event-log/event-log.ts'
-import { Follower, type FollowerStats } from '../../event-log/follower.ts'
-import { HeadPoller, type Reachability } from '../../event-log/head-poller.ts'
+import { Follower } from '../../event-log/follower.ts'
+import { HeadPoller } from '../../event-log/head-poller.ts'
 import { LogPruner, type Retention } from '../../event-log/log-pruner.ts'
 import { NotificationListener } from '../../event-log/notification-listener.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -81,10 +81,10 @@ export class Agent {
   /** The log for the Admin API. */
   readonly events: EventFeed
   readonly lostChanges: LostChanges | undefined
-  readonly #follower: Follower
+  readonly follower: Follower
+  readonly poller: HeadPoller
+  readonly pruner: LogPruner
   readonly #listener: NotificationListener
-  readonly #pull: HeadPoller
-  readonly #prune: LogPruner
   readonly #resumption: Resumption | undefined
   readonly #startup: Startup
   readonly #settle: AgentOptions['settle']
@@ -136,15 +136,15 @@ export class Agent {
       log,
       // The follower is created below, and not used before.
       applier: {
-        applied: () => this.#follower.applied(),
-        offer: (events) => this.#follower.applyPushed(events),
-        waitForPosition: (position, limitMs, path) => this.#follower.waitForPosition(position, limitMs, path),
-        nudge: (position) => this.#follower.requestPull(position),
-        digestAt: (position) => this.#follower.digestAt(position),
-        contains: (stamp) => this.#follower.contains(stamp),
+        applied: () => this.follower.applied(),
+        offer: (events) => this.follower.applyPushed(events),
+        waitForPosition: (position, limitMs, path) => this.follower.waitForPosition(position, limitMs, path),
+        nudge: (position) => this.follower.requestPull(position),
+        digestAt: (position) => this.follower.digestAt(position),
+        contains: (stamp) => this.follower.contains(stamp),
         settle: () => this.#settle(),
       },
-      isAway: () => this.#pull.isAway(),
+      isAway: () => this.poller.isAway(),
       revalidate: () => this.catalog.revalidate(),
       verify: (limitMs) => this.catalog.verify(limitMs),
       copyState: () => this.copyState,
@@ -159,11 +159,11 @@ export class Agent {
       keyring,
       // The catalog and the follower of the log need each other.
       follower: {
-        waitForPosition: (position) => this.#follower.waitForPosition(position, applyLimitMs),
-        checkHead: (sent, answered) => this.#follower.checkHead(sent, answered),
-        reset: (reason) => this.#follower.reset(reason),
+        waitForPosition: (position) => this.follower.waitForPosition(position, applyLimitMs),
+        checkHead: (sent, answered) => this.follower.checkHead(sent, answered),
+        reset: (reason) => this.follower.reset(reason),
       },
-      isAway: () => this.#pull.isAway(),
+      isAway: () => this.poller.isAway(),
       clock,
       logger: services.logger,
       filter: { keysMax: options.filterKeysMax, random },
@@ -187,28 +187,28 @@ export class Agent {
       load: async (reason) => {
         // A load deletes the caches and voids the receipt, which the node needs in an outage. A missing key
         // is an outage that the node may not have noticed yet.
-        if (this.#pull.isAway() || !keyring.isEmpty) await log.head()
+        if (this.poller.isAway() || !keyring.isEmpty) await log.head()
         this.#checkForLoss()
         this.cluster.clear()
         const stamp = await this.catalog.load(reason)
         this.#resumption?.onLoaded()
         // The caches are empty, so lookups should not wait for the next poll before they query Postgres.
-        this.#pull.markReachable()
+        this.poller.markReachable()
         this.catalog.loadCommonRows()
         this.cluster.onLoaded(stamp, reason)
         // Until its next heartbeat, this node may be unable to acknowledge writes.
-        this.#pull.readNow()
+        this.poller.readNow()
         this.events.onReload(stamp)
         return stamp
       },
     }
-    this.#follower = new Follower({ log: this.cluster.log, subscriber, clock, random, logger })
-    this.store = observedStore(store, this.#follower, (rows) => {
+    this.follower = new Follower({ log: this.cluster.log, subscriber, clock, random, logger })
+    this.store = observedStore(store, this.follower, (rows) => {
       if (rows.some(({ entity }) => this.catalog.isLogged(entity))) this.cluster.announcePush()
     })
-    this.#pull = new HeadPoller({
+    this.poller = new HeadPoller({
       log: this.cluster,
-      follower: this.#follower,
+      follower: this.follower,
       intervalMs: heartbeatIntervalMs,
       clock,
       logger,
@@ -218,8 +218,8 @@ export class Agent {
       registry,
       requireLoadable,
       lostChanges: this.lostChanges,
-      follower: this.#follower,
-      pull: this.#pull,
+      follower: this.follower,
+      pull: this.poller,
       events: this.events,
       resumption: this.#resumption,
       clock,
@@ -228,7 +228,7 @@ export class Agent {
     gate.attach({
       heldCluster: async () => ((await options.bringsConfiguration?.()) ? undefined : this.#heldCluster()),
       onMended: () => {
-        if (this.position !== null) this.#follower.reset('other-history')
+        if (this.position !== null) this.follower.reset('other-history')
       },
       onKeyMissing: async (id, error) => {
         const own =
@@ -236,15 +236,15 @@ export class Agent {
         if (id === own) this.cluster.exclude(error)
       },
     })
-    this.#prune = new LogPruner({ log, clock, random, logger }, retention)
+    this.pruner = new LogPruner({ log, clock, random, logger }, retention)
     this.#listener = new NotificationListener({
       subscribe,
       clock,
       random,
       logger,
       onNotify: (position) =>
-        this.cluster.announcedPushes.afterAll(() => this.#follower.requestPull(position, 'notify')),
-      onDelayed: () => this.#follower.pullIfIdle(),
+        this.cluster.announcedPushes.afterAll(() => this.follower.requestPull(position, 'notify')),
+      onDelayed: () => this.follower.pullIfIdle(),
     })
   }
 
@@ -257,15 +257,11 @@ export class Agent {
     resources.use('catalog', this.catalog)
     resources.defer('lost changes', () => this.lostChanges?.stop())
     // Stops after the cluster, so that this node acknowledges changes until it has left.
-    resources.use('follower', this.#follower)
+    resources.use('follower', this.follower)
     const bound = await this.#startup.run(resources, steps)
-    resources.use('prune', this.#prune.loop).start()
+    resources.use('prune', this.pruner.loop).start()
     await listening
     return bound
-  }
-
-  keep(retention: Retention): void {
-    this.#prune.setRetention(retention)
   }
 
   /**
@@ -277,7 +273,7 @@ export class Agent {
     { stamp, nodes }: Pick<WriteResult, 'stamp' | 'nodes'>,
     waitMs: number,
   ): Promise<DeliveryReport> {
-    await this.#follower.waitForPosition(stamp.position, applyLimitMs, 'write')
+    await this.follower.waitForPosition(stamp.position, applyLimitMs, 'write')
     // Here and on the other nodes at the same time.
     const settled = waitMs > 0 ? this.#settle() : undefined
     const report = await this.cluster.deliver(stamp, nodes, waitMs)
@@ -290,12 +286,12 @@ export class Agent {
    * @throws {NotReached} after `limitMs`
    */
   waitForPosition(position: Position, limitMs: number): Promise<void> {
-    return this.#follower.waitForPosition(position, limitMs)
+    return this.follower.waitForPosition(position, limitMs)
   }
 
   /** Null before the first load. */
   get position(): Position | null {
-    const { position } = this.#follower.applied()
+    const { position } = this.follower.applied()
     return position < 0 ? null : position
   }
 
@@ -309,27 +305,9 @@ export class Agent {
     return { state, ...(reason !== undefined && { reason }), ...(resumedMs !== undefined && { resumedMs }) }
   }
 
-  get followed(): FollowerStats {
-    return this.#follower.counts()
-  }
-
-  /** The error of the last load or read of the log; undefined if it succeeded. */
-  get followerFailure(): unknown {
-    return this.#follower.failure
-  }
-
-  /** Events of the log that this node has deleted. */
-  get eventsPruned(): number {
-    return this.#prune.eventsPruned
-  }
-
   /** True while Postgres counts as unreachable. */
   isAway(): boolean {
-    return this.#pull.isAway()
-  }
-
-  get reachability(): Reachability {
-    return this.#pull.reachability()
+    return this.poller.isAway()
   }
 
   /**
@@ -337,7 +315,7 @@ export class Agent {
    * answer.
    */
   get datastoreFault(): DatastoreUnusable | undefined {
-    const failure = this.#pull.failure ?? asRefusalOfWrites(this.cluster.heartbeatFailure)
+    const failure = this.poller.failure ?? asRefusalOfWrites(this.cluster.heartbeatFailure)
     return failure instanceof DatastoreUnusable ? failure : undefined
   }
 
@@ -353,10 +331,10 @@ export class Agent {
   #checkForLoss(): void {
     const owed = this.#resumption?.owed
     if (owed) return void this.lostChanges?.check({ base: owed, transactions: [] })
-    const transactions = this.cluster.recentTransactions()
-    const position = (transactions[0]?.[0]?.position ?? this.#follower.applied().position + 1) - 1
+    const transactions = this.cluster.recent.all()
+    const position = (transactions[0]?.[0]?.position ?? this.follower.applied().position + 1) - 1
     // There is no digest before the first load. The start has checked the receipt instead.
-    const digest = this.#follower.digestAt(position)
+    const digest = this.follower.digestAt(position)
     if (digest !== undefined) void this.lostChanges?.check({ base: { position, digest }, transactions })
   }
 }

@@ -62,9 +62,9 @@ function methodsOf(node: FeatureNode): ControlMethods {
     wouldPause: () => agent.cluster.wouldPause(),
     positions: () => wholeCluster().positions(),
     ownPosition: () => agent.cluster.positions({ isReport: true }),
-    reachability: () => wholeCluster().reachability(),
+    reachability: () => wholeCluster().query.reachability(),
     explain: (question) => features.named('explain').explain(question),
-    verify: async ({ limitMs }) => Object.fromEntries(await wholeCluster().verify(limitMs)),
+    verify: async ({ limitMs }) => Object.fromEntries(await wholeCluster().query.verify(limitMs)),
     forceLeave: ({ name, prune }) => agent.cluster.forceLeave(name, prune),
     removeFailed: ({ prune }) => wholeCluster().removeFailed(prune),
     rotateKey: async () => {
@@ -106,7 +106,7 @@ function linkOf({ datastore: { uplink } }: FeatureNode): Pick<NodeStatus, 'link'
 
 async function findSameAddress({ agent, services }: FeatureNode): Promise<string[]> {
   if (agent.isAway()) return []
-  const names = agent.cluster.nodesAtOwnAddress()
+  const names = agent.cluster.roster.readSharing(agent.cluster.address)
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
 

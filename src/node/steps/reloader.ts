@@ -98,7 +98,7 @@ export class Reloader implements Reloading {
     node.datastore.takeSecrets(config)
     node.agent.cluster.onKeysChanged()
     node.resolver.expireAll()
-    node.agent.keep(retentionOf(config))
+    node.agent.pruner.setRetention(retentionOf(config))
     node.workers.setStallLimit(config.worker_timeout)
     node.later.admins?.reload()
     node.statusListener.serve(statusSourcesOf(node))

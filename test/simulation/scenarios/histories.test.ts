@@ -35,7 +35,7 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       // More than is applied event by event.
       changePast(90)
       run(5000)
-      expect(node(3).agent.followed.loads).to.deep.equal({ start: 1, 'too-big': 1 })
+      expect(node(3).agent.follower.counts().loads).to.deep.equal({ start: 1, 'too-big': 1 })
       expect(told.answer).to.include({ applied: 0, of: 3 })
     }))
 

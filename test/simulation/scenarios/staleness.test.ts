@@ -27,7 +27,7 @@ describe('simulated cluster with max_staleness', () => {
         // By now nobody waits for it any more.
         run(1000)
         for (const end of away) end()
-        const isFresh = () => (node(3).agent.cluster.freshnessMs ?? 1000) < 300
+        const isFresh = () => (node(3).agent.cluster.freshness.ageMs ?? 1000) < 300
         scheduler.runUntil(() => isFresh() && node(3).applied.digest === datastore.head.digest, 1600, 1)
         askAll()
         run(60)

@@ -10,7 +10,7 @@ describe('simulated cluster with targets', () => {
       3,
       ({ world, node, run }) => {
         const { network, scheduler, datastore, oracle } = world
-        const isFresh = () => (node(3).agent.cluster.freshnessMs ?? 1000) < 5
+        const isFresh = () => (node(3).agent.cluster.freshness.ageMs ?? 1000) < 5
         scheduler.runUntil(isFresh, 2000, 1)
         const host = '10.0.0.3'
         const calm = world.disturb([host])

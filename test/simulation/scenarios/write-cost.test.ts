@@ -4,7 +4,7 @@ import { type Scenario, scenario } from './scenario.ts'
 describe('reads of the log in a simulated cluster @slow', () => {
   /** Returns how often each node reads the log within `forMs` after `act`. */
   function readsAfter({ world, run }: Scenario, forMs: number, act: () => void): number[] {
-    const reads = () => world.nodes.map(({ agent }) => agent.followed.pulls)
+    const reads = () => world.nodes.map(({ agent }) => agent.follower.counts().pulls)
     const before = reads()
     act()
     run(forMs)
