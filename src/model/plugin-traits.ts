@@ -1,5 +1,5 @@
 // The facts that a shipped plugin declares for masks, undo, files and the import from Kong. Custom plugins
-// get the defaults.
+// get the defaults, unless they replace a shipped one (node/host/plugins.ts).
 import type { Json, JsonObject } from '../base/json.ts'
 
 export interface PluginTraits extends EditionDefaults {

@@ -50,10 +50,11 @@ export const shippedParts: Shipped = {
 }
 
 /**
- * A Lua plugin with the name of a shipped one is usually its original from Kong, or a fork. It has the same
- * secrets, often undeclared, and the same defaults of other editions. Its code can do anything, though.
+ * A custom plugin with the name of a shipped one is usually its original from Kong, a fork or a port. It has
+ * the same secrets, often undeclared, and the same defaults of other editions. But its code can do anything.
  */
-const withShippedTraits = memoize((plugin: Plugin): ShippedPlugin => {
+const withShippedTraits = memoize((plugin: ShippedPlugin): ShippedPlugin => {
+  if (plugin[traitsKey]) return plugin
   const traits = gatewayPlugins.find(({ name }) => name === plugin.name)?.[traitsKey]
   return traits ? { ...plugin, [traitsKey]: { ...traits, role: 'unknown' } } : plugin
 })
@@ -169,7 +170,7 @@ function hasName(plugins: readonly Plugin[], name: string): boolean {
 
 /** Returns what the model has to know of them. */
 export function pluginTypes(plugins: readonly Plugin[]): readonly PluginType[] {
-  return routePlugins(plugins).map(pluginTypeOf)
+  return routePlugins(plugins).map((plugin) => pluginTypeOf(withShippedTraits(plugin)))
 }
 
 /** Entities of both models and of plugins. */

@@ -23,17 +23,24 @@ const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, r
 const plugins = model.entities.get('plugins') as Entity
 
 describe('plain fields', () => {
-  it('do not apply to a custom plugin, whatever its name and its members', () => {
+  it('cannot be declared by a custom plugin', () => {
     const own = { traits: { plainFields: ['types'] } }
     const custom = definePlugin({
       ...own,
-      name: 'compression',
+      name: 'mine',
       config: { types: { type: 'string' } },
       phases: {},
     })
-    const row = { name: 'compression', config: { types: 'hush' } }
+    const row = { name: 'mine', config: { types: 'hush' } }
     expect(maskRow(pluginsOf(pluginTypes([custom])), row).config).to.deep.equal({ types: mask })
     expect(maskedConfig(custom, row.config)).to.deep.equal({ types: mask })
+  })
+
+  it('keep the secrets of a custom plugin out of plans if it replaces a shipped one', () => {
+    const config = { realm: { type: 'string' }, client_secret: { type: 'string' } } as const
+    const entity = pluginsOf(pluginTypes([definePlugin({ name: 'oidc', config, phases: {} })]))
+    const row = { name: 'oidc', config: { realm: 'shop', client_secret: 'hush' } }
+    expect(maskRow(entity, row, false).config).to.deep.equal({ realm: 'shop', client_secret: mask })
   })
 
   it('are listed for each shipped entity, so that only its secrets are masked', () => {
