@@ -14,7 +14,6 @@ import { isInMesh } from '../../cluster/membership/member.ts'
 import type { AskingCluster } from '../../cluster/question.ts'
 import { deliveryOf, Question } from '../../cluster/question.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
-import type { FeaturePart } from '../../node/steps/feature-part.ts'
 import { kongLevels, NodeLevel } from './node-level.ts'
 
 const defaultSeconds = 60
@@ -26,11 +25,12 @@ const question = new Question('log-level', change, z.object({ hasChanged: z.bool
 
 const message = z.object({ message: z.string() })
 
-export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster } }): FeaturePart => {
+export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster } }) => {
   const deps = { threshold: logs.threshold, clock: services.clock, logger: services.logger.scope('node') }
   const own = new NodeLevel(setup.config.log_level, deps)
   const isSelf = ({ name }: PeerAddress) => name === cluster.name
   return {
+    current: () => own.current,
     answers: question.answerWith(({ level, seconds }) => {
       const before = own.current
       own.override(level, seconds * 1000)

@@ -53,6 +53,7 @@ export interface NamedParts {
   readonly activity: { readonly view: ActivityView; load(): NodeLoad | undefined }
   readonly configFiles: { readonly runApart: RunApart }
   readonly explain: { explain(question: RequestQuestion): Promise<RequestExplanation> }
+  readonly logLevel: { readonly current: () => string }
   readonly metrics: { text(): Promise<string> }
   readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
   readonly problems: {
