@@ -150,7 +150,7 @@ function selectConflict({ updated, deleted }: SortedChanges, since: Position): R
       select null as event where not exists (select from events where position = ${sql.lit(since)})
       union all
       (select event from (select position, body::jsonb as event from events where position > ${sql.lit(since)}) later
-      where concat(event->>'entity', ' ', coalesce(event->'old', event->'new')->>'id') in (select unnest(${arrayOf('text', names)}))
+      where concat(event->>'entity', ' ', coalesce(event->'old'->>'id', event->'new'->>'id')) in (select unnest(${arrayOf('text', names)}))
         or exists (select from jsonb_each_text(case jsonb_typeof(event->'new') when 'object' then event->'new' end) field
           where field.value in (select unnest(${arrayOf('text', idsOf(deleted))})))
       order by position limit 1)

@@ -447,6 +447,14 @@ plugins: [{name: greeter, route: bays, config: {token: "{vault://safe/token}"}}]
     expect((await change('apply', file)).told).to.include({ outcome: 'saved', update: 1 })
   })
 
+  it('are refused if they would delete a row that was created since the plan', async () => {
+    const { told: planned } = await change('plan', file)
+    await ask('POST', '/services', { name: 'newer', host: 'newer.test' })
+    expect((await change('apply', file, { prune: true, planned_at: planned.position })).status).to.equal(409)
+    expect((await ask('GET', '/services/newer')).status).to.equal(200)
+    expect((await change('apply', file, { prune: true })).told).to.include({ outcome: 'saved' })
+  })
+
   it('manage what has their tags, and leave the rest alone', async () => {
     const team = (names: string[]) =>
       `_format_version: "3.0"\nservices:\n${names.map((name) => `- {name: ${name}, host: a.test}\n`).join('')}`
