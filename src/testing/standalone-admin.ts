@@ -4,6 +4,7 @@ import type { GatewayAdminOptions, RouteContext } from '../admin/kong3/admin.ts'
 import type { PluginRoute } from '../admin/kong3/routes/plugin-routes.ts'
 import { reserved } from '../admin/kong3/routes/plugin-routes.ts'
 import type { AdminOperation } from '../admin/server/admin-operation.ts'
+import { withCopyReads } from '../admin/server/copy-reads.ts'
 import type { LogView } from '../admin/server/log-view.ts'
 import { systemClock } from '../base/clock.ts'
 import { describeError } from '../base/errors.ts'
@@ -77,7 +78,7 @@ function reportRoutes({ store, redaction }: Pick<RouteContext, 'store' | 'redact
 function featureRoutes(admin: RouteContext): AdminOperation[] {
   const routes = [
     ...reportRoutes(admin),
-    ...upstreamHealthRoutes({ ...admin, targetHealth: noTargets }),
+    ...withCopyReads({ ...admin, targetHealth: noTargets }, upstreamHealthRoutes),
     explainRoute(() => Promise.reject(new Error('there is no worker'))),
   ]
   return [...reserved(routes), ...clusteringRoutes(undefined)]
