@@ -41,6 +41,12 @@ import { TransactionScope } from './transaction-scope.ts'
 
 export type { DatabaseOptions, ListeningClient }
 
+export interface CommittedEvent extends Stamp {
+  /** The position of the first event of its transaction. */
+  readonly first: Position
+  readonly body: string
+}
+
 export interface Committed<T> {
   readonly value: T
   /** Newest event of the transaction, or the head of the log if it has none. */

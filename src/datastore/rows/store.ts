@@ -3,7 +3,7 @@ import type { Actor } from '../../base/actor.ts'
 import type { Row } from '../../base/json.ts'
 import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup, Table } from '../../model/tables/define.ts'
-import type { RegistrationRef } from '../postgres/database.ts'
+import type { CommittedEvent, RegistrationRef } from '../postgres/database.ts'
 
 /** Equality on columns; null matches unset ones. Callers must validate ids. */
 export type Filter = { readonly [column: string]: string | number | boolean | null }
@@ -116,6 +116,8 @@ export interface WriteResult {
   readonly stamp: Stamp
   /** Nodes that must apply the change, as of the commit. */
   readonly nodes: readonly RegistrationRef[]
+  /** The whole transaction that ends at `stamp`; undefined if it is large. */
+  readonly events?: readonly CommittedEvent[] | undefined
 }
 
 /** Takes some rows of one entity. */
