@@ -74,6 +74,20 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
   ],
   uploads: [{ prints: [/\| Troop \| chunked \| \d+ \| \d+ \| 0 \| holds \|/] }],
   upstreams: [{ prints: [/no probes \| \d+ MB \| \S+ % \| 0 \|/, /probes every 0.5 s \| \d+ MB/] }],
+  writes: [
+    {
+      programs: ['deck'],
+      options: { peers: ['none'] },
+      prints: [
+        /all nodes \| Troop \| \d+ \(/,
+        /tokens \| Troop \| \d+ \(/,
+        /deck sync .* 10 entities in \d/,
+        /config apply .* 10 entities in \d/,
+        // A lone write causes each kind of work, so a zero means that a count has lost sight of it.
+        /One writer \| Troop( \| (?!0\.00)[\d.]+){6} \||Nothing was counted/,
+      ],
+    },
+  ],
 }
 
 describe('benchmarks', () => {

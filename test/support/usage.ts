@@ -26,9 +26,20 @@ export async function childrenCpuMs(pid: number): Promise<number> {
 }
 
 export async function hasChild(pid: number): Promise<boolean> {
+  return (await childrenOf(pid)).length > 0
+}
+
+export async function childrenOf(pid: number): Promise<number[]> {
   const pids = (await readdir('/proc')).map(Number).filter(Number.isInteger)
   const stats = await Promise.all(pids.map((other) => statOf(other).catch(() => [])))
-  return stats.some(([, parent]) => Number(parent) === pid)
+  return pids.filter((_, i) => Number(stats[i]?.[1]) === pid)
+}
+
+/** User and system time of a process and of its children, whether these run or have ended. */
+export async function familyCpuMs(pid: number): Promise<number> {
+  const family = [pid, ...(await childrenOf(pid))]
+  const running = await Promise.all(family.map((member) => threadsCpuMs(member).catch(() => 0)))
+  return running.reduce((sum, ms) => sum + ms, await childrenCpuMs(pid))
 }
 
 /** The fields follow the program's name, which is in parentheses and may contain blanks. */

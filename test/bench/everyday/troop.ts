@@ -14,6 +14,9 @@ export interface NodeOptions extends Launch {
   readonly settings?: JsonObject
 }
 
+/** A node of Troop or of Kong. */
+export type AdminApi = Pick<NodeProcess, 'askGateway'>
+
 /** Requests per year. No run reaches this limit. */
 const rateLimit = 1_000_000_000
 
@@ -115,7 +118,7 @@ async function addPlugins(node: NodeProcess, route: string): Promise<void> {
     await create(node, `/routes/${route}/plugins`, { name, config })
 }
 
-export async function create(node: NodeProcess, path: string, body: JsonObject): Promise<void> {
+export async function create(node: AdminApi, path: string, body: JsonObject): Promise<void> {
   const { status, text } = await node.askGateway('POST', path, body)
   if (status !== 201) throw new Error(`POST ${path}: ${status} ${text}`)
 }

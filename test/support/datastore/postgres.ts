@@ -69,9 +69,13 @@ export async function testDatabase(): Promise<TestDatabase> {
  * Starts a separate server, for tests that stop it or need other settings. It is removed at the end of the
  * run at the latest.
  * @param settings  passed on the command line, so that no SQL statement can change them
+ * @param parent    see `serverPlace`
  */
-export async function testServer(settings: Readonly<Record<string, string>> = {}): Promise<TestServer> {
-  const place = await serverPlace()
+export async function testServer(
+  settings: Readonly<Record<string, string>> = {},
+  parent?: string,
+): Promise<TestServer> {
+  const place = await serverPlace(parent)
   const dir = join(place.root, 'server')
   const original = process.env[preparedVariable]
   if (original) {
@@ -274,9 +278,12 @@ async function memoryDir(): Promise<string | undefined> {
   return options && !options.split(',').includes('noexec') ? dir : undefined
 }
 
-/** Makes a directory for servers that is removed even if this process is killed. */
-export async function serverPlace(): Promise<ServerPlace> {
-  const root = await mkdtemp(join((await memoryDir()) ?? tmpdir(), 'troop-postgres-'))
+/**
+ * Makes a directory for servers that is removed even if this process is killed.
+ * @param parent  default: a directory in memory if the machine has one, where an fsync costs nothing
+ */
+export async function serverPlace(parent?: string): Promise<ServerPlace> {
+  const root = await mkdtemp(join(parent ?? (await memoryDir()) ?? tmpdir(), 'troop-postgres-'))
   await chmod(root, 0o755)
   const reaper = startReaper(root)
   return {
