@@ -124,6 +124,15 @@ describe('everyday results', () => {
     expect(tablesOf(comparisons)).to.include('| 6,000 | 1,000 | 9.90 / 9.99 | 9.90 / 9.99 | overloaded |')
   })
 
+  it('gives the ratio to Kong, and no times for a peer that takes no part in a row', () => {
+    const results = [resultOf('nginx', 50, times), resultOf('Kong', 300), ...nodes]
+    const tables = tablesOf([...comparisons, { traffic: trafficOf('plugins'), results, pacedPerS: 4000 }])
+    expect(tables)
+      .to.include('| Troop ÷ Troop in old | Troop ÷ Kong |')
+      .and.include('| 6.0 | 0.50 ± 0.00 | 0.25 ± 0.00 |')
+      .and.include('| 4,000 | 1,000 | 9.90 / 9.99 | 9.90 / 9.99 | – | – |')
+  })
+
   it('draws bars in proportion, and describes them in words', () => {
     const chart = chartOf(comparisons)
     const widths = [...chart.matchAll(/<rect x[^>]* width="(\d+)"/g)].map(([, width]) => Number(width))

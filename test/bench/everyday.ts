@@ -1,5 +1,6 @@
-// What everyday traffic costs a node with one worker, beside nginx, HAProxy, Traefik, Caddy and bare Node:
-// TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the options.
+// What everyday traffic costs a node with one worker, beside Kong, nginx, HAProxy, Traefik, Caddy and bare
+// Node: TLS, HTTP/2, plugins, bodies and WebSockets. README.md in this folder describes the method and the
+// options.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
@@ -20,8 +21,8 @@ const restMs = quietMs + 500
 
 const plans = {
   toy: { starts: 1, restMs: 0, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 1 },
-  quick: { starts: 1, restMs, warmUps: 20_000, batches: 6, turnsPerBatch: 35, pacedRequests: 10_000 },
-  full: { starts: 3, restMs, warmUps: 20_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
+  quick: { starts: 1, restMs, warmUps: 50_000, batches: 6, turnsPerBatch: 35, pacedRequests: 10_000 },
+  full: { starts: 3, restMs, warmUps: 50_000, batches: 3, turnsPerBatch: 56, pacedRequests: 10_000 },
 } satisfies Record<string, Plan>
 
 /** Each kind of traffic starts all proxies again. The toy run of `soak` sends the other kinds too. */

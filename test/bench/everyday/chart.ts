@@ -11,7 +11,7 @@ interface Group {
 
 /** Troop alone has a colour. Each bar has its name beside it, so that none has to be told by its shade. */
 const colours = { own: '#0969da', other: '#8c959f', text: '#1f2328', line: '#d0d7de' }
-const shown = [ownName, peers.haproxy.name, peers.traefik.name, peers.caddy.name]
+const shown = [ownName, peers.kong.name, peers.haproxy.name, peers.traefik.name, peers.caddy.name]
 
 // All lengths are in pixels.
 const width = 680

@@ -6,7 +6,7 @@ import { type Connection, openSocket } from './connection.ts'
 import { Http1Connection } from './http1-connection.ts'
 import { Http2Connection } from './http2-connection.ts'
 import { gapMs, napMs } from './pace.ts'
-import { type Exchange, exchangeOf, type Traffic } from './traffic.ts'
+import { type Exchange, exchangeOf, isMultiplexed, type Traffic } from './traffic.ts'
 
 const requestsAtOnce = 50
 const streamsPerConnection = 5
@@ -89,10 +89,6 @@ export class Client {
   close(): void {
     for (const slot of this.#slots) slot.close()
   }
-}
-
-function isMultiplexed({ protocol }: Traffic): boolean {
-  return protocol === 'http2' || protocol === 'grpc'
 }
 
 async function openConnection(port: number, traffic: Traffic, exchange: Exchange): Promise<Connection> {

@@ -40,9 +40,8 @@ export async function startContenders(
 ): Promise<Contender[]> {
   const started: Started[] = []
   for (const peer of field.peers) {
-    const { name, verifiesTokens, warmUpShare } = peers[peer.name]
-    // nginx passes tokens on unchecked, so that all rows have the same scale.
-    if (traffic.hasTokens && !verifiesTokens && peer.name !== 'nginx') continue
+    const { name, takes, warmUpShare } = peers[peer.name]
+    if (!takes(traffic)) continue
     started.push({ name, warmUpShare, ...(await startPeer(stage, peer, traffic, releases)) })
   }
   const routesRead = sleep(routesReadMs)

@@ -45,7 +45,7 @@ interface Entry extends Contender {
  * In one piece, the warm-up of a node on a busy machine would outlast the idle connections of the other
  * proxies.
  */
-const warmUpRounds = 5
+const warmUpRounds = 10
 const turnMs = 50
 const pacedTurnMs = 250
 

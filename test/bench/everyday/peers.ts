@@ -1,16 +1,19 @@
 // The proxies that Troop is compared with, each with one thread. All keep their upstream connections and add
 // X-Forwarded headers. In place of the plugins, each checks the key, adds a CORS header, limits the rate,
 // keeps metrics and writes a log in JSON, as far as it can: nginx has no metrics, and Caddy no rate limit.
-// Only HAProxy verifies a JWT. They connect to the upstream only.
+// Of these, only HAProxy verifies a JWT. Kong has the same routes and plugins as Troop. All connect to the
+// upstream only.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { freePort } from '../../support/network/free-port.ts'
 import { Nginx } from '../../support/programs/nginx.ts'
 import { callers, publicKey } from './callers.ts'
+import { startKongPeer } from './kong.ts'
+import { addedHeaders, logFormat } from './nginx-plugins.ts'
 import { type CertificateFiles, end, startProgram } from './programs.ts'
 import { type Stage, temporaryDirectory } from './stage.ts'
-import { apiKey, isLarge, origin, type Traffic } from './traffic.ts'
+import { apiKey, isLarge, isMultiplexed, origin, type Traffic } from './traffic.ts'
 
 interface PeerSetup {
   readonly program: string
@@ -28,21 +31,28 @@ export interface Listening {
 
 interface PeerKind {
   readonly name: string
-  readonly verifiesTokens: boolean
   /** The share of a node's warm-up that it gets. Programs that are compiled ahead of time need little. */
   readonly warmUpShare: number
+  takes(traffic: Traffic): boolean
   start(setup: PeerSetup): Promise<Listening>
 }
 
-export type Peer = 'nginx' | 'haproxy' | 'traefik' | 'caddy' | 'node'
+export type Peer = 'nginx' | 'kong' | 'haproxy' | 'traefik' | 'caddy' | 'node'
+
+const always = () => true
+const hasNoTokens = ({ hasTokens }: Traffic) => !hasTokens
 
 /** By the name of the program. */
 export const peers: Readonly<Record<Peer, PeerKind>> = {
-  nginx: { name: 'nginx', verifiesTokens: false, warmUpShare: 0.05, start: nginx },
-  haproxy: { name: 'HAProxy', verifiesTokens: true, warmUpShare: 0.05, start: haproxy },
-  traefik: { name: 'Traefik', verifiesTokens: false, warmUpShare: 0.05, start: traefik },
-  caddy: { name: 'Caddy', verifiesTokens: false, warmUpShare: 0.05, start: caddy },
-  node: { name: 'bare Node', verifiesTokens: true, warmUpShare: 0.5, start: floor },
+  // nginx passes tokens on unchecked, so that all rows have the same scale.
+  nginx: { name: 'nginx', takes: always, warmUpShare: 0.02, start: nginx },
+  // Kong's warm-up must pass through all callers, to fill its cache.
+  kong: { name: 'Kong', takes: always, warmUpShare: 0.3, start: kong },
+  haproxy: { name: 'HAProxy', takes: always, warmUpShare: 0.02, start: haproxy },
+  traefik: { name: 'Traefik', takes: hasNoTokens, warmUpShare: 0.02, start: traefik },
+  caddy: { name: 'Caddy', takes: hasNoTokens, warmUpShare: 0.02, start: caddy },
+  // node:http2 alone costs more than a whole request through Troop, so it is no floor.
+  node: { name: 'bare Node', takes: (traffic) => !isMultiplexed(traffic), warmUpShare: 0.5, start: floor },
 }
 
 export interface InstalledPeer {
@@ -77,11 +87,8 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     traffic.protocol
   ]
   const module = traffic.protocol === 'grpc' ? 'grpc' : 'proxy'
-  const logged = ['time_iso8601', 'remote_addr', 'request', 'status', 'bytes_sent', 'request_time']
-    .concat('upstream_addr', 'upstream_response_time', 'consumer', 'http_user_agent', 'http_referer')
-    .map((name) => [name, `$${name}`])
   const plugins = `if ($consumer = "") { return 401; }
-    add_header Access-Control-Allow-Origin ${origin};
+    ${addedHeaders}
     limit_req zone=consumers burst=${requestsPerSMax} nodelay;
     access_log ${dir}/requests.log json buffer=64k flush=20ms;`
   // By default, nginx writes large bodies to disk. Here it passes them on as they come, as the others do.
@@ -96,7 +103,7 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     ${isLarge(traffic) ? streaming : ''}
     map $http_apikey $consumer { ${apiKey} anna; }
     limit_req_zone $consumer zone=consumers:1m rate=${requestsPerSMax}r/s;
-    log_format json escape=json '${JSON.stringify(Object.fromEntries(logged))}';
+    log_format json escape=json '${logFormat}';
     upstream up { server ${upstream}; keepalive 64; keepalive_requests 1000000000; }
     server {
       listen 127.0.0.1:${port} ${flags};
@@ -113,6 +120,19 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
         ${traffic.hasPlugins ? plugins : ''}
       }
     }`
+}
+
+function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise<Listening> {
+  const buffers = {
+    nginx_http_client_body_buffer_size: largeBufferBytes,
+    ...(isLarge(traffic) && {
+      nginx_proxy_proxy_buffer_size: largeBufferBytes,
+      nginx_proxy_proxy_buffers: `8 ${largeBufferBytes}`,
+      nginx_proxy_proxy_max_temp_file_size: 0,
+    }),
+  }
+  const upstreamPort = Number(upstream.split(':')[1])
+  return startKongPeer({ program, settings: buffers, traffic, upstreamPort, dir }, releases)
 }
 
 async function haproxy(setup: PeerSetup): Promise<Listening> {
@@ -251,9 +271,9 @@ function caddyfile({ traffic, upstream, files, dir }: PeerSetup, port: number): 
 }
 
 async function floor(setup: PeerSetup): Promise<Listening> {
-  const { traffic, upstream, dir } = setup
+  const { traffic, upstream } = setup
   const port = await freePort()
-  const args = [traffic.id, String(port), upstream.split(':')[1] as string, join(dir, 'requests.log')]
+  const args = [traffic.id, String(port), upstream.split(':')[1] as string]
   return run(setup, [join(import.meta.dirname, 'floor.ts'), ...args], port)
 }
 

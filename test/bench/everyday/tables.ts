@@ -7,7 +7,10 @@ import { peers } from './peers.ts'
 import { busyPercentOf, cpuUsOf, rateOf, sumOf } from './turns.ts'
 
 const floorName = peers.node.name
-const peerNames = Object.values(peers).map(({ name }) => name)
+/** Every other contender is a gateway, to which the table gives Troop's ratio. */
+const proxyNames = Object.values(peers)
+  .filter((peer) => peer !== peers.kong)
+  .map(({ name }) => name)
 
 export function tablesOf(comparisons: readonly Comparison[]): string {
   const names = [...new Set(comparisons.flatMap(({ results }) => results.map(({ name }) => name)))]
@@ -50,7 +53,7 @@ export function detailsOf({ traffic, results }: Comparison): string[][] {
 
 function costTable(comparisons: readonly Comparison[], names: readonly string[]): string {
   const others = names.slice(1).filter((name) => name !== ownName)
-  const checkouts = names.filter((name) => name !== ownName && !peerNames.includes(name))
+  const gateways = names.filter((name) => name !== ownName && !proxyNames.includes(name))
   const rows = comparisons.map(({ traffic, results }) => {
     const [base, own] = [results[0], results.at(-1)] as [Result, Result]
     const cell = (name: string, format: (result: Result) => string) => {
@@ -66,10 +69,10 @@ function costTable(comparisons: readonly Comparison[], names: readonly string[])
       `**${multipleOf(own, base).value.toFixed(1)}**`,
       whole(cpuUsOf(sumOf(own.batches))),
       ...others.map((name) => cell(name, (result) => multipleOf(result, base).value.toFixed(1))),
-      ...checkouts.map((name) => cell(name, againstOwn)),
+      ...gateways.map((name) => cell(name, againstOwn)),
     ]
   })
-  const ratios = checkouts.map((name) => `${ownName} ÷ ${name}`)
+  const ratios = gateways.map((name) => `${ownName} ÷ ${name}`)
   return markdownTable([['Traffic', `**${ownName}**`, `${ownName} in µs`, ...others, ...ratios], ...rows])
 }
 
@@ -97,7 +100,8 @@ function timeTable(comparisons: readonly Comparison[], names: readonly string[])
   const rows = comparisons.flatMap(({ traffic, results, pacedPerS }) => {
     if (pacedPerS === undefined) return []
     const cells = order.map((name) => {
-      const { tookMs } = results.find((one) => one.name === name) as Result
+      const tookMs = results.find((one) => one.name === name)?.tookMs
+      if (tookMs === undefined) return '–'
       return tookMs.length === 0
         ? 'overloaded'
         : [0.99, 0.999].map((q) => inMs(quantile(tookMs, q))).join(' / ')

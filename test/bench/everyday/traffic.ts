@@ -54,6 +54,10 @@ export function isLarge({ requestBytes, responseBytes }: Traffic): boolean {
   return requestBytes === largeBytes || responseBytes === largeBytes
 }
 
+export function isMultiplexed({ protocol }: Traffic): boolean {
+  return protocol === 'http2' || protocol === 'grpc'
+}
+
 export function trafficOf(id: string): Traffic {
   const traffic = traffics.find((one) => one.id === id)
   if (traffic !== undefined) return traffic

@@ -17,6 +17,9 @@ export interface NodeOptions extends Launch {
 /** A node of Troop or of Kong. */
 export type AdminApi = Pick<NodeProcess, 'askGateway'>
 
+/** The log of its requests goes into `dir`. */
+type LoggingNode = AdminApi & Pick<NodeProcess, 'dir'>
+
 /** Requests per year. No run reaches this limit. */
 const rateLimit = 1_000_000_000
 
@@ -64,12 +67,12 @@ export async function addRoutes(
   for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
 }
 
-export function portOf(node: NodeProcess, { protocol }: Traffic): number {
+export function portOf(node: Pick<NodeProcess, 'proxy' | 'tlsPort'>, { protocol }: Traffic): number {
   return protocol === 'http' ? Number(new URL(node.proxy).port) : node.tlsPort
 }
 
 /** The file of the plugin file-log. */
-export function logOf(node: NodeProcess): string {
+export function logOf(node: LoggingNode): string {
   return join(node.dir, 'requests.log')
 }
 
@@ -87,7 +90,7 @@ async function addCallers(database: TestDatabase): Promise<void> {
   )
 }
 
-async function addRoute(node: NodeProcess, traffic: Traffic, port: number): Promise<void> {
+export async function addRoute(node: LoggingNode, traffic: Traffic, port: number): Promise<void> {
   const { id } = traffic
   const isGrpc = traffic.protocol === 'grpc'
   const paths = [exchangeOf(traffic).target.split('?')[0] as string]
@@ -99,7 +102,7 @@ async function addRoute(node: NodeProcess, traffic: Traffic, port: number): Prom
     await create(node, `/routes/${id}/plugins`, { name: 'jwt', config: { claims_to_verify: ['exp'] } })
 }
 
-async function addPlugins(node: NodeProcess, route: string): Promise<void> {
+async function addPlugins(node: LoggingNode, route: string): Promise<void> {
   const configs = {
     'key-auth': {},
     cors: { origins: [origin] },

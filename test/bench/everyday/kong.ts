@@ -1,0 +1,51 @@
+// Kong with the route, the plugins and the callers that a node of Troop has for one kind of traffic.
+import { callers, publicKey } from './callers.ts'
+import { type EmptyPostgres, startEmptyPostgres } from './empty-postgres.ts'
+import { type KongSetup, migrateKong, startKong } from './kong-node.ts'
+import { isLarge, type Traffic } from './traffic.ts'
+import { addRoute, portOf } from './troop.ts'
+
+interface KongPeer extends Omit<KongSetup, 'postgres'> {
+  readonly traffic: Traffic
+  readonly upstreamPort: number
+  /** Takes the log. */
+  readonly dir: string
+}
+
+export async function startKongPeer(
+  peer: KongPeer,
+  releases: AsyncDisposableStack,
+): Promise<{ pid: number; port: number }> {
+  const postgres = await startEmptyPostgres(releases)
+  const setup = { ...peer, postgres: postgres.address }
+  await migrateKong(setup)
+  await configure(setup)
+  if (peer.traffic.hasTokens) await addCallers(postgres)
+  const node = await startKong(setup, releases)
+  return { pid: node.pid, port: portOf(node, peer.traffic) }
+}
+
+/** Uses a node of its own, since a running Kong applies changes some seconds later and does not say when. */
+async function configure(setup: KongPeer & KongSetup): Promise<void> {
+  const { traffic, upstreamPort, dir } = setup
+  await using releases = new AsyncDisposableStack()
+  const { askGateway } = await startKong(setup, releases)
+  await addRoute({ askGateway, dir }, traffic, upstreamPort)
+  if (!isLarge(traffic)) return
+  // By default, Kong writes large bodies to disk.
+  const { status, text } = await askGateway('PATCH', `/routes/${traffic.id}`, { request_buffering: false })
+  if (status !== 200) throw new Error(`Kong keeps buffering requests: ${status} ${text}`)
+}
+
+async function addCallers({ pool }: EmptyPostgres): Promise<void> {
+  await pool.query(
+    `insert into consumers (id, ws_id, username)
+     select gen_random_uuid(), id, caller from workspaces, unnest($1::text[]) caller`,
+    [callers],
+  )
+  await pool.query(
+    `insert into jwt_secrets (id, ws_id, consumer_id, key, secret, algorithm, rsa_public_key)
+     select gen_random_uuid(), ws_id, id, username, md5(username), 'RS256', $1 from consumers`,
+    [publicKey],
+  )
+}
