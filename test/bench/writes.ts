@@ -12,7 +12,7 @@ import { type Comparison, compare, type Plan } from './writes/rounds.ts'
 import { tablesOf } from './writes/tables.ts'
 
 const plans = {
-  toy: { warmUps: 0, rounds: 1, turnMs: 0, fileRounds: 1, entities: 10, countedWrites: 10 },
+  toy: { warmUps: 20, rounds: 1, turnMs: 0, fileRounds: 1, entities: 10, countedWrites: 10 },
   quick: { warmUps: 300, rounds: 4, turnMs: 750, fileRounds: 2, entities: 200, countedWrites: 50 },
   full: { warmUps: 1000, rounds: 6, turnMs: 2000, fileRounds: 3, entities: 2000, countedWrites: 200 },
 } satisfies Record<string, Plan>

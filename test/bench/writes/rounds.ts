@@ -53,6 +53,8 @@ export const cpuUsers = ['first node', 'each other node', 'Postgres', 'client']
 
 /** The commits of the local copies follow the last response, and count with their turn. */
 const settleMs = 50
+/** A node closes idle connections to Postgres while other clusters take turns. These writes reopen them. */
+const leadInWrites = 20
 
 export async function compare(load: Load, { clusters, plan, strace, report }: Run): Promise<Comparison> {
   await using releases = new AsyncDisposableStack()
@@ -61,7 +63,7 @@ export async function compare(load: Load, { clusters, plan, strace, report }: Ru
     const writers = await load.prepare(cluster, releases)
     if (writers) entries.push({ name: cluster.name, turns: [], cluster, writers })
   }
-  if (plan.warmUps > 0) await Promise.all(entries.map(({ writers }) => writers.warmUp(plan.warmUps)))
+  await Promise.all(entries.map(({ writers }) => writers.warmUp(plan.warmUps)))
   for (let round = 0; round < (load.isFile ? plan.fileRounds : plan.rounds); round++) {
     for (const entry of round % 2 === 0 ? entries : entries.toReversed())
       entry.turns.push(await takeTurn(entry, load, plan))
@@ -77,6 +79,7 @@ export function rateOf({ writes, wallMs }: Turn): number {
 }
 
 async function takeTurn({ cluster, writers }: Entry, { isFile }: Load, plan: Plan): Promise<Turn> {
+  if (!isFile) await writers.warmUp(leadInWrites)
   const before = [...(await serversCpuMs(cluster)), await clientCpuMs()]
   const startMs = systemClock.monotonic()
   const writes = await (isFile
@@ -108,6 +111,7 @@ async function count(
   strace: string,
   writes: number,
 ): Promise<Counts | undefined> {
+  await writers.warmUp(leadInWrites)
   const counts = await countWork(strace, cluster, async () => {
     await writers.write(writes)
     await systemClock.sleep(settleMs)
