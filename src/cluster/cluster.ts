@@ -42,6 +42,7 @@ import { fetchMethod, PeerLog } from './delivery/peer-log.ts'
 import type { Receipts, SavedLife } from './delivery/receipts.ts'
 import { RecentArrivals } from './delivery/recent-arrivals.ts'
 import { RecentTransactions } from './delivery/recent-transactions.ts'
+import { SharedPushes } from './delivery/shared-pushes.ts'
 import { NeedsPostgres, TransportStopped } from './errors.ts'
 import { Announcer } from './membership/announcer.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
@@ -133,6 +134,7 @@ export class Cluster {
   readonly log: PeerLog
   readonly propagation: DeliveryTimes
   readonly announcedPushes: AnnouncedPushes
+  readonly sharedPushes: SharedPushes
   readonly announcer: Announcer
   readonly arrivals = new RecentArrivals(() => this.propagation.databaseTime())
   /** Workers refuse requests after this deadline: by `staleness`, or while the node is `excluded`. */
@@ -186,6 +188,7 @@ export class Cluster {
     const place = () => memberRankOf(this.name, this.members())
     this.#joins = new JoinBatcher({ place, revalidate: options.revalidate, clock })
     this.propagation = new DeliveryTimes(clock)
+    this.sharedPushes = new SharedPushes(this.recent)
     this.announcedPushes = new AnnouncedPushes(clock)
     const registration = () => this.#heartbeat?.registration
     this.announcer = new Announcer({ registry, registration, isAway, clock, logger })
@@ -437,7 +440,7 @@ export class Cluster {
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
     const recipients = nodes.filter((node) => this.roster.counts(node))
     this.arrivals.onWritten(stamp.position)
-    return this.#pusher.deliver(stamp, recipients, this.recent.get(stamp.position), limitMs)
+    return this.#pusher.deliver(stamp, recipients, this.sharedPushes.pushOf(stamp), limitMs)
   }
 
   /** Returns all members, including this node. */

@@ -211,13 +211,16 @@ export class Follower {
   }
 
   /**
-   * Applies events pushed by another node. Wrong digests cause a full reload.
+   * Applies events that another node has pushed, or a commit has returned. Wrong digests cause a full reload.
    *
    * @param events  whole transactions, in order
    * @returns `known` if all of them were applied before; `gap` if earlier events are missing or a reload is
    *   running. Then the log must be read.
    */
-  applyPushed(events: readonly LogEvent[]): 'applied' | 'known' | 'gap' | 'other-history' {
+  applyPushed(
+    events: readonly LogEvent[],
+    path: DeliveryPath = 'push',
+  ): 'applied' | 'known' | 'gap' | 'other-history' {
     const last = events.at(-1)
     if (!last || this.#state !== 'following' || this.#mustLoad()) return 'gap'
     if (last.position <= this.#applied.position) return this.#checkApplied(last)
@@ -227,7 +230,7 @@ export class Follower {
       this.reset('other-history')
       return 'other-history'
     }
-    this.#apply(news, false, 'push')
+    this.#apply(news, false, path)
     if (!this.#mustLoad()) return 'applied'
     this.#activate()
     return 'gap'

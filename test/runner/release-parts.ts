@@ -43,6 +43,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'system/plugins/{credentials,canary}',
       'system/admin/config-atomicity',
+      'system/cluster/many-writers',
       'system/hybrid/size',
       'clients/rolling-replacement',
     ],

@@ -54,6 +54,7 @@ export interface NodeRow {
 export interface Committed {
   readonly stamp: Stamp
   readonly nodes: readonly RegistrationRef[]
+  readonly events?: readonly LogEvent[] | undefined
 }
 
 export interface Dump {
@@ -392,7 +393,9 @@ export class Datastore {
     const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list, this.head.cluster, sealing)
     for (const tell of this.watchers) tell(state)
     for (const tell of this.listeners) tell(first)
-    return { stamp: { position: state.position, digest: state.digest }, nodes }
+    // A commit returns only small transactions. The bound is low, so that cascades are read from the log.
+    const events = list.length <= 2 ? this.#events.slice(-list.length) : undefined
+    return { stamp: { position: state.position, digest: state.digest }, nodes, events }
   }
 
   #enter(

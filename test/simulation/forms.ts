@@ -289,10 +289,10 @@ class SimulatedTransaction extends SimulatedReader implements StoreTransaction {
     const { written } = this.#repeat()
     // A cascade, or a change by hand, ignores the locks here. Postgres would have let it go first.
     const isCurrent = written.every((row) => row !== null)
-    const { stamp, nodes }: Committed = this.#datastore.commit(actor, (changes) => {
+    const { stamp, nodes, events }: Committed = this.#datastore.commit(actor, (changes) => {
       if (isCurrent) for (const write of this.#writes) write(changes)
     })
-    return { rows: isCurrent ? written : [], stamp: stampOf(stamp), nodes }
+    return { rows: isCurrent ? written : [], stamp: stampOf(stamp), nodes, events }
   }
 
   protected look<T>(look: (tables: Tables) => T): Promise<T> {

@@ -11,6 +11,8 @@ export const situations: readonly string[] = [
   'entry: evicted',
   'member: accused',
   'member: refuted',
+  'push: single',
+  'push: shared',
   'push: missed',
   'renewed: forced-out',
   'renewed: taken',

@@ -271,11 +271,11 @@ export const mutations: readonly Mutation[] = [
   ),
   one(
     'writes wait for known members instead of registered nodes',
-    'src/node/agent/agent.ts',
-    'const report = await this.cluster.deliver(stamp, nodes, waitMs)',
-    `const alive = this.cluster.members().filter(({ status }) => status === 'alive')
+    'src/node/agent/own-writes.ts',
+    'const report = await cluster.deliver(stamp, nodes, waitMs)',
+    `const alive = cluster.members().filter(({ status }) => status === 'alive')
     const recipients = alive.map(({ name, life }) => ({ name, life, lapsesMs: null, expired: false }))
-    const report = await this.cluster.deliver(stamp, nodes.length > 0 ? recipients : [], waitMs)`,
+    const report = await cluster.deliver(stamp, nodes.length > 0 ? recipients : [], waitMs)`,
   ),
   one(
     'writes do not wait for nodes with an expired row',

@@ -11,6 +11,7 @@ import { WorkerCatalog } from '../../src/catalog/worker-catalog.ts'
 import { AgentLink } from '../../src/catalog/worker-link.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
 import { pushMethod } from '../../src/cluster/delivery/change-pusher.ts'
+import type { Push } from '../../src/cluster/delivery/shared-pushes.ts'
 import { dataPlaneMark } from '../../src/cluster/membership/member.ts'
 import type { Timing } from '../../src/cluster/membership/profile.ts'
 import { Mesh } from '../../src/cluster/mesh.ts'
@@ -19,6 +20,7 @@ import { CarriedLinks } from '../../src/cluster/relay/carried-links.ts'
 import { MeshTransport } from '../../src/cluster/transport/mesh-transport.ts'
 import type { Gate } from '../../src/datastore/postgres/gate.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
+import { transactionsOf } from '../../src/event-log/event.ts'
 import { KeyringOperator, keyringAnswers } from '../../src/features/keyring/keyring-operator.ts'
 import type { Carrier } from '../../src/hybrid/carrier.ts'
 import { coreEntities } from '../../src/kong08/entities/entities.ts'
@@ -121,7 +123,7 @@ export interface SimulatedNodeOptions {
   /** Called just before the first byte of a request leaves for `target`. */
   readonly onSend: (target: string) => void
   /** Called just before the acknowledgement of a push leaves. */
-  readonly onAcknowledge: (stamp: Stamp) => void
+  readonly onAcknowledge: (stamp: Stamp, transactions: number) => void
   readonly onWaiting: (delay: Delay) => void
   readonly copyWatcher: CopyWatcher
 }
@@ -514,12 +516,16 @@ export class SimulatedNode {
   }
 }
 
-function watchAcknowledgements(host: PeerHost, onAcknowledge: (stamp: Stamp) => void): PeerHost {
-  const watch = (stamp: unknown) => onAcknowledge(stamp as Stamp)
+function watchAcknowledgements(
+  host: PeerHost,
+  onAcknowledge: (stamp: Stamp, transactions: number) => void,
+): PeerHost {
   return {
     ...host,
     handle(from, method, params) {
       const answer = host.handle(from, method, params)
+      const watch = (stamp: unknown) =>
+        onAcknowledge(stamp as Stamp, transactionsOf((params as Push['message']).events).length)
       if (method === pushMethod) Promise.resolve(answer).then(watch, () => undefined)
       return answer
     },

@@ -58,7 +58,7 @@ export interface PlanOptions {
   readonly nodes?: number | undefined
   /** True to make some of the nodes data planes. */
   readonly hybrid?: boolean | undefined
-  /** True to leave out what `withFleet` adds, so that a seed keeps a history that a test relies on. */
+  /** True to leave out fleets and crowds, so that a seed keeps a history that a test relies on. */
   readonly plain?: boolean | undefined
   /** Those that may happen; undefined: what the seed says. */
   readonly faults?: readonly FaultKind[] | undefined
@@ -74,7 +74,24 @@ export function planOf(options: PlanOptions): Plan {
   if (options.plain) return plainPlanOf(options, false)
   // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
   const isLarge = options.seed % 100 === 20
-  return withFleet(plainPlanOf(options, isLarge), isLarge, options)
+  return withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
+}
+
+/** Gives some writes company within a few ms, mostly on their own node, so that batches form. */
+function withCrowds(plan: Plan): Plan {
+  const random = chanceFor(plan.seed, 'crowds')
+  const part = pick(random, [0, 0.1, 0.3])
+  const companionOf = ({ atMs, draws: [node] }: Operation): Operation => ({
+    ...pick(random, plan.operations),
+    atMs: atMs - 8 * random.fraction(),
+    draws: [random.fraction() < 0.8 ? node : random.fraction(), random.fraction(), random.fraction()],
+  })
+  const added = plan.operations
+    .filter(() => random.fraction() < part)
+    .flatMap((one) => Array.from({ length: 2 + whole(random, 4) }, () => companionOf(one)))
+    .filter(({ kind }) => !kind.endsWith('past all nodes'))
+    .map((one, i) => ({ ...one, id: plan.operations.length + i }))
+  return { ...plan, operations: [...plan.operations, ...added].sort((a, b) => a.atMs - b.atMs) }
 }
 
 /** Adds a keyring, a machine that lacks a plugin, the faults of fleets, and a large gateway. */

@@ -201,7 +201,10 @@ export class World {
         registers: (outcome) => this.oracle.restores.onRegistration(node, outcome),
       },
       onSend: (target) => this.oracle.sentTo(node, target),
-      onAcknowledge: (stamp) => this.oracle.acknowledged(node, stamp),
+      onAcknowledge: (stamp, transactions) => {
+        this.marks.note(transactions > 1 ? 'push: shared' : 'push: single')
+        this.oracle.acknowledged(node, stamp)
+      },
       onWaiting: ({ error, obstacle, isCatchingUp }) => {
         if (obstacle === undefined) return
         // A node that has resumed may learn from the log or from others that its life is over, and must then

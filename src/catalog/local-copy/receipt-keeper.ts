@@ -63,6 +63,8 @@ export class ReceiptKeeper {
   #isBeforeRegistration = false
   #isOutdated = false
   #isWriting = false
+  /** Describes the receipt that is being written. */
+  #flushing: Permit | undefined
   #retry: Timer | undefined
   #failure: unknown
   readonly #waiters = new Set<() => void>()
@@ -145,16 +147,19 @@ export class ReceiptKeeper {
 
   /**
    * Returns true once this node may acknowledge `position`, which it has applied; false if the disk takes
-   * longer than `limitMs`. Callers that come during a flush share the next one.
+   * longer than `limitMs`. Callers that come during a flush share it if it covers them, or else the next one.
    */
   cover(position: Position, limitMs: number): true | Promise<boolean> {
     const { copyId } = this.#deps
     this.#standing = undefined
-    return this.#until(() => {
-      const permit = this.#permit
+    const covers = (permit: Permit | undefined) => {
       if (permit === undefined) return true
       return permit.copyId !== undefined && permit.copyId === copyId() && permit.position >= position
-    }, limitMs)
+    }
+    const isDurable = () => covers(this.#permit)
+    // If the running flush fails, the keeper voids the receipt or retries, which ends the wait too.
+    const isUnderWay = this.#flushing && covers(this.#flushing) && !isDurable()
+    return isUnderWay ? this.#wait(isDurable, limitMs) : this.#until(isDurable, limitMs)
   }
 
   /** @param until  undefined if the life has ended or is uncertain */
@@ -238,12 +243,15 @@ export class ReceiptKeeper {
     if (!receipt && !this.#permit) return true
     const permit = receipt && permitOf(receipt)
     this.#permit = widest(this.#permit, permit)
+    this.#flushing = permit
     try {
       await storage.write(receipt)
     } catch (error) {
       if (!this.#failure) logger.error('the receipt of the local copy cannot be written', { error })
       this.#failure = error
       return false
+    } finally {
+      this.#flushing = undefined
     }
     this.#permit = permit
     if (receipt) this.#failure = undefined

@@ -8,6 +8,7 @@ import type { LogEvent } from '../../event-log/event.ts'
 import { ReceiptLate } from '../errors.ts'
 import { Acknowledgements, type DeliveryReport, type Recipient } from './acknowledgements.ts'
 import type { Receipts } from './receipts.ts'
+import type { Push } from './shared-pushes.ts'
 
 export interface Applier {
   offer(events: readonly LogEvent[]): 'applied' | 'known' | 'gap' | 'other-history'
@@ -61,9 +62,6 @@ export const loggedEvent = z.object({
 const pushMessage = z.compile(z.object({ to: z.int().positive(), events: z.array(loggedEvent) }))
 const acknowledgement = z.object({ life: z.int().nonnegative(), position: z.int(), digest: z.string() })
 
-/** A push may fill half of `frameBytesMax`. Receivers read larger transactions from the log instead. */
-const pushBytesMax = 512 * 1024
-
 /** Interval of retries, and of checks whether a missing node may still answer. */
 const pollIntervalMs = 25
 
@@ -101,24 +99,23 @@ export class ChangePusher {
    * Sends a change that this node has applied to its recipients and all other connected nodes.
    * @param stamp       newest event of the transaction
    * @param recipients  read under the log's lock, together with the position
-   * @param events      the transaction; empty if the receivers must read the log
+   * @param push        has the transaction, and may have others of its batch
    * @param limitMs     time to wait for acknowledgements; 0 returns at once
    * @returns early if all nodes that can answer have done so
    */
   async deliver(
     stamp: Stamp,
     recipients: readonly Recipient[],
-    events: readonly LogEvent[],
+    push: Push,
     limitMs: number,
   ): Promise<DeliveryReport> {
     const { receipts, clock, connectedNames, mayAcknowledge, self } = this.#deps
     const acknowledgements = new Acknowledgements(recipients)
     const own = this.#acknowledgeOwn(stamp, acknowledgements, Math.max(limitMs, ownReceiptMs))
-    const message = { to: stamp.position, events: fits(events) ? [...events] : [] }
     const deadline = clock.monotonic() + Math.max(limitMs, pullTimeoutMs)
     const isWorthAWait = (name: string) => mayAcknowledge(name) || acknowledgements.lapses(name)
     for (const name of new Set([...acknowledgements.missing, ...connectedNames()])) {
-      if (name !== self().name) void this.#push(name, message, stamp, deadline, acknowledgements)
+      if (name !== self().name) void this.#push(name, push, stamp, deadline, acknowledgements)
     }
     const start = clock.monotonic()
     const end = start + limitMs
@@ -132,7 +129,7 @@ export class ChangePusher {
   }
 
   /**
-   * Applies a pushed transaction, or reads it from the log if events before it are missing.
+   * Applies pushed transactions, or reads them from the log if events before them are missing.
    * @throws {NotReached} {ReceiptLate}
    */
   async receive(params: unknown): Promise<z.infer<typeof acknowledgement>> {
@@ -167,18 +164,20 @@ export class ChangePusher {
    */
   async #push(
     name: string,
-    message: z.infer<typeof pushMessage>,
+    push: Push,
     stamp: Stamp,
     deadline: number,
     acknowledgements: Acknowledgements,
   ): Promise<void> {
     const { clock, peer, mayAcknowledge, logger } = this.#deps
-    while (clock.monotonic() < deadline) {
+    for (let attempt = push; clock.monotonic() < deadline; attempt = repeatOf(push, stamp)) {
       const connection = peer(name)
       if (!connection && !mayAcknowledge(name)) return
       try {
-        const answer =
-          connection && (await connection.call(pushMethod, message, deadline - clock.monotonic()))
+        const { message, answers } = attempt
+        if (connection && !answers.has(name))
+          answers.set(name, connection.call(pushMethod, message, deadline - clock.monotonic()))
+        const answer = await answers.get(name)
         if (
           answer !== undefined &&
           (await this.#checkAcknowledgement(name, acknowledgement.parse(answer), stamp, acknowledgements))
@@ -218,7 +217,9 @@ export class ChangePusher {
   }
 }
 
-/** Returns true if the events fit into a push. They are measured as JSON, with quotes and escapes. */
-function fits(events: readonly LogEvent[]): boolean {
-  return Buffer.byteLength(JSON.stringify(events)) <= pushBytesMax
+/** A repeated push ends with its own change, whose acknowledgement can be checked even after a reload. */
+function repeatOf({ message }: Push, { position: to }: Stamp): Push {
+  const events = message.events.filter(({ position }) => position <= to)
+  // A carrier relays calls with the same object in one message.
+  return { message: message.to === to ? message : { to, events }, answers: new Map() }
 }

@@ -3,7 +3,7 @@
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Address } from '../../base/net/address.ts'
-import type { Position, Stamp } from '../../base/stamp.ts'
+import type { Position } from '../../base/stamp.ts'
 import { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import type { Comparison } from '../../catalog/local-copy/copy-comparer.ts'
 import { type CopyOptions, LocalCopy } from '../../catalog/local-copy/local-copy.ts'
@@ -12,7 +12,7 @@ import { Cluster, type ClusterOptions } from '../../cluster/cluster.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { DatastoreUnusable } from '../../datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
-import type { Store, WriteResult, WrittenRow } from '../../datastore/rows/store.ts'
+import type { Store, WriteResult } from '../../datastore/rows/store.ts'
 import type { Subscriber } from '../../event-log/event-log.ts'
 import { Follower } from '../../event-log/follower.ts'
 import { HeadPoller } from '../../event-log/head-poller.ts'
@@ -24,6 +24,7 @@ import type { SystemServices } from '../host/datastore.ts'
 import type { AgentDatastore } from './agent-datastore.ts'
 import { EventFeed } from './event-feed.ts'
 import { LostChanges, type LostChangesDeps } from './lost-changes.ts'
+import { applyLimitMs, OwnWrites } from './own-writes.ts'
 import { Resumption, type ResumptionOptions } from './resumption.ts'
 import { type StartSteps, Startup } from './startup.ts'
 
@@ -67,12 +68,6 @@ export interface AgentOptions {
   readonly services: SystemServices
 }
 
-/**
- * Time to apply a committed write. If Postgres fails in between, the response says that the change is
- * committed but not applied here.
- */
-export const applyLimitMs = 5000
-
 export class Agent {
   readonly store: Store
   readonly catalog: AgentCatalog
@@ -87,12 +82,11 @@ export class Agent {
   readonly #listener: NotificationListener
   readonly #resumption: Resumption | undefined
   readonly #startup: Startup
-  readonly #settle: AgentOptions['settle']
+  readonly #writes: OwnWrites
 
   constructor(options: AgentOptions) {
     const { datastore, entities, heartbeatIntervalMs, cluster, retention, services } = options
     const { clock, random } = services
-    this.#settle = options.settle
     const logger = services.logger.scope('event-log')
     const { log, eventPages, subscribe, store, registry, keyring, gate } = datastore
     this.events = new EventFeed(eventPages, keyring)
@@ -142,7 +136,7 @@ export class Agent {
         nudge: (position) => this.follower.requestPull(position),
         digestAt: (position) => this.follower.digestAt(position),
         contains: (stamp) => this.follower.contains(stamp),
-        settle: () => this.#settle(),
+        settle: options.settle,
       },
       isAway: () => this.poller.isAway(),
       revalidate: () => this.catalog.revalidate(),
@@ -203,9 +197,15 @@ export class Agent {
       },
     }
     this.follower = new Follower({ log: this.cluster.log, subscriber, clock, random, logger })
-    this.store = observedStore(store, this.follower, (rows) => {
-      if (rows.some(({ entity }) => this.catalog.isLogged(entity))) this.cluster.announcePush()
+    this.#writes = new OwnWrites({
+      store,
+      follower: this.follower,
+      cluster: this.cluster,
+      isLogged: (entity) => this.catalog.isLogged(entity),
+      settle: options.settle,
+      clock,
     })
+    this.store = this.#writes.store
     this.poller = new HeadPoller({
       log: this.cluster,
       follower: this.follower,
@@ -264,21 +264,9 @@ export class Agent {
     return bound
   }
 
-  /**
-   * Applies a committed change here, then delivers it to the other nodes.
-   * @param waitMs  limit for their acknowledgements
-   * @throws {NotReached} if this node can't apply it
-   */
-  async publish(
-    { stamp, nodes }: Pick<WriteResult, 'stamp' | 'nodes'>,
-    waitMs: number,
-  ): Promise<DeliveryReport> {
-    await this.follower.waitForPosition(stamp.position, applyLimitMs, 'write')
-    // Here and on the other nodes at the same time.
-    const settled = waitMs > 0 ? this.#settle() : undefined
-    const report = await this.cluster.deliver(stamp, nodes, waitMs)
-    if (settled) await settled
-    return report
+  /** See `OwnWrites.publish`. */
+  publish(written: Pick<WriteResult, 'stamp' | 'nodes'>, waitMs: number): Promise<DeliveryReport> {
+    return this.#writes.publish(written, waitMs)
   }
 
   /**
@@ -336,45 +324,5 @@ export class Agent {
     // There is no digest before the first load. The start has checked the receipt instead.
     const digest = this.follower.digestAt(position)
     if (digest !== undefined) void this.lostChanges?.check({ base: { position, digest }, transactions })
-  }
-}
-
-interface HeadObserver {
-  applied(): Stamp
-  checkHead(sentAt: Stamp, answered: Stamp, path: 'write'): void
-}
-
-/**
- * Returns a store that reports the head of the log after each write. So a replaced datastore is detected at
- * the next write instead of the next poll: its head is lower than what this node has applied, or has another
- * digest.
- */
-function observedStore(
-  store: Store,
-  observer: HeadObserver,
-  beforeCommit: (rows: readonly WrittenRow[]) => void,
-): Store {
-  return {
-    find: (...query) => store.find(...query),
-    scan: (entities, take) => store.scan(entities, take),
-    page: (entity, page) => store.page(entity, page),
-    read: (entity, where) => store.read(entity, where),
-    listById: (entity, page) => store.listById(entity, page),
-    list: (entity, where, page) => store.list(entity, where, page),
-    count: (...entities) => store.count(...entities),
-    countUpTo: (entity, rowsMax) => store.countUpTo(entity, rowsMax),
-    distinct: (entity, column) => store.distinct(entity, column),
-    async write(actor, work, options) {
-      const sentAt = observer.applied()
-      const written = await store.write(actor, work, {
-        ...options,
-        beforeCommit(rows) {
-          options?.beforeCommit?.(rows)
-          beforeCommit(rows)
-        },
-      })
-      observer.checkHead(sentAt, written.stamp, 'write')
-      return written
-    },
   }
 }

@@ -17,7 +17,8 @@ import {
   remoteWriter,
   requireRemoteSchema,
 } from '../../hybrid/remote-datastore.ts'
-import { type Agent, applyLimitMs } from '../agent/agent.ts'
+import type { Agent } from '../agent/agent.ts'
+import { applyLimitMs } from '../agent/own-writes.ts'
 import { describeControlPlanes, migrationModules } from '../host/datastore.ts'
 import { createUplink } from '../host/uplink-options.ts'
 import { readName } from '../host/working-dir.ts'

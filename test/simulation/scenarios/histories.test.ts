@@ -3,7 +3,7 @@ import { questionOf } from '../request.ts'
 import { scenario } from './scenario.ts'
 
 describe('simulated cluster whose datastore has lost its newest changes', () => {
-  it('serves no lost change, whatever was written at its position', () =>
+  it('drops and reports a change that was lost while its commit was on the way back', () =>
     scenario(3, ({ world, node, change, changePast, strike, run }) => {
       const { position } = node(3).applied
       // The writer hears late of what it has written.
@@ -17,7 +17,12 @@ describe('simulated cluster whose datastore has lost its newest changes', () => 
       run(1500)
       slow()
       run(4000)
-      expect(told.answer).to.include({ applied: 0, of: 3 })
+      // Postgres has confirmed the commit, so this equals a loss right after the response.
+      expect(told.answer).to.include({ applied: 3, of: 3 })
+      for (const { agent } of world.nodes) {
+        expect(agent.follower.counts().loads).to.have.property('other-history')
+        expect(agent.lostChanges?.count).to.equal(1)
+      }
     }))
 
   it('serves no lost change of a writer that has skipped its position @slow', () =>

@@ -11,13 +11,14 @@ describe('reads of the log in a simulated cluster @slow', () => {
     return reads().map((count, i) => count - (before[i] as number))
   }
 
-  it('are one for each write on the writer, and rare on the other nodes', () =>
+  it('are rare after a write, on the writer too', () =>
     scenario(3, (parts) => {
       // Each statement of a write can take 40 ms.
       const writes = Array.from({ length: 20 }, () =>
         readsAfter(parts, 200, () => parts.change(parts.node(1))),
       )
-      expect(writes.map(([writer]) => writer)).to.deep.equal(Array(20).fill(1))
+      // A heartbeat can see the new head before the commit has returned.
+      expect(writes.filter(([writer]) => writer).length).to.be.below(3)
       // Latencies are drawn at random, so a notification sometimes overtakes the announcement.
       const others = writes.flatMap((reads) => reads.slice(1))
       expect(others.filter((reads) => reads > 0).length).to.be.below(others.length / 4)

@@ -160,6 +160,15 @@ describe('ReceiptKeeper', () => {
     expect(writes).to.deep.equal([])
   })
 
+  it('flushes once for the changes of a batch', async () => {
+    position = 9
+    const covered = [7, 8, 9].map((change) => keeper.cover(change, 1000))
+    expect(await Promise.all(covered.map(stateOf))).to.deep.equal(['waits', 'waits', 'waits'])
+    await flush()
+    expect(await Promise.all(covered)).to.deep.equal([true, true, true])
+    expect(writes).to.deep.equal([])
+  })
+
   it('waits for nothing behind a void receipt, until the write of a real one has begun', async () => {
     copyId = undefined
     keeper.update()
