@@ -3,7 +3,7 @@ import { endsConnection, toDatastoreError } from './failure.ts'
 import { repeatWhileLocked } from './lock-wait.ts'
 import type { Placement } from './placement.ts'
 import type { PostgresSession } from './session.ts'
-import { opening } from './session-settings.ts'
+import { beginOf, type Statement } from './statement.ts'
 
 /**
  * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or
@@ -22,7 +22,7 @@ export class Connection implements PostgresPoolClient {
    * Takes the first statement of each transaction through the gate, which supplies its guard; see
    * gated-pool.ts.
    */
-  passGate: ((text: string, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
+  passGate: ((first: Statement, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
   #guard: string | undefined
 
   constructor(
@@ -61,17 +61,23 @@ export class Connection implements PostgresPoolClient {
   query<R>(cursor: PostgresCursor<R>): PostgresCursor<R>
   query(sql: unknown, parameters: readonly unknown[] = []): unknown {
     if (typeof sql !== 'string') throw new TypeError('cursors are not used here')
-    if (!this.passGate || !this.#client.settings.beginsTransaction(sql))
-      return this.queryUngated(sql, parameters)
-    return this.passGate(sql, (guard) => this.#begin(sql, parameters, guard))
+    return this.send({ text: sql, values: parameters })
   }
 
-  readonly queryUngated = (sql: string, parameters: readonly unknown[] = []): Promise<unknown> =>
-    this.#client.settings.beginsTransaction(sql) ? this.#begin(sql, parameters) : this.#query(sql, parameters)
+  send(statement: Statement): Promise<unknown> {
+    if (!this.#client.settings.beginsTransaction(statement.text)) return this.#query(statement)
+    return this.passGate?.(statement, (guard) => this.#begin(statement, guard)) ?? this.#begin(statement)
+  }
+
+  readonly queryUngated = (text: string, values: readonly unknown[] = []): Promise<unknown> =>
+    this.#client.settings.beginsTransaction(text)
+      ? this.#begin({ text, values })
+      : this.#query({ text, values })
 
   /** Does nothing after a failure, since closing the connection rolls back too. */
   async rollback(): Promise<void> {
-    if (this.#failure === undefined) await this.#query('rollback', []).catch(() => undefined)
+    if (this.#failure === undefined)
+      await this.#query({ text: 'rollback', values: [] }).catch(() => undefined)
   }
 
   /** Returns the connection to the pool, or closes it after a failure or with `discard`. */
@@ -84,25 +90,21 @@ export class Connection implements PostgresPoolClient {
    * Sends the first statement of a transaction. It leaves no failed transaction open, so it can be sent
    * again.
    */
-  #begin(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {
+  #begin(statement: Statement, guard?: string): Promise<unknown> {
     this.#guard = guard
     return repeatWhileLocked(this.lockWaitMs, async () => {
       try {
-        return await this.#query(sql, parameters, guard)
+        return await this.#query(statement, guard)
       } catch (error) {
-        if (opening.test(sql)) await this.rollback()
+        if (beginOf(statement)) await this.rollback()
         throw error
       }
     })
   }
 
-  async #query(sql: string, parameters: readonly unknown[], guard?: string): Promise<unknown> {
+  async #query(statement: Statement, guard?: string): Promise<unknown> {
     try {
-      const limit = this.timeoutMs === undefined ? {} : { query_timeout: this.timeoutMs }
-      const result = await this.#client.settings.query(
-        { text: sql, values: [...parameters], ...limit },
-        guard,
-      )
+      const result = await this.#client.settings.query({ ...statement, query_timeout: this.timeoutMs }, guard)
       this.#onAnswer()
       return result
     } catch (error) {

@@ -1,22 +1,16 @@
 // Access to Postgres: pooled queries, transactions that return their log position, and separate connections.
 
-import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import pg from 'pg'
-import { type Actor, nameOfActor } from '../../base/actor.ts'
 import { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Position, Stamp } from '../../base/stamp.ts'
-import type { Connection } from './connection.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
-import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown, UserRevoked } from './errors.ts'
-import { refusesStatement } from './failure.ts'
-import { expectsActivation } from './fingerprint.ts'
+import { DatastoreUnusable, OutcomeUnknown } from './errors.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
@@ -24,68 +18,24 @@ import type { ListeningClient } from './listening-client.ts'
 import { lockAttemptMs } from './lock-wait.ts'
 import type { LoginMonitor } from './login-monitor.ts'
 import type { Placement } from './placement.ts'
-import {
-  type Activation,
-  keyringLock,
-  newestActivation,
-  noActivation,
-  noSealing,
-  Sealing,
-} from './sealing.ts'
+import { noSealing, type Sealing } from './sealing.ts'
 import { SealingSource } from './sealing-source.ts'
 import { ServerFinder } from './server-finder.ts'
 import { defaultPassword, hideVariables, PostgresSession, type SessionConfig } from './session.ts'
 import { probeSharing } from './shared-sessions.ts'
 import { createKysely, type Tables } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
+import {
+  type Committed,
+  type CommittedEvent,
+  type RegistrationRef,
+  type TransactionOptions,
+  WriteTransaction,
+} from './write-transaction.ts'
 
-export type { DatabaseOptions, ListeningClient }
+export type { Committed, CommittedEvent, DatabaseOptions, ListeningClient, RegistrationRef }
 
-export interface CommittedEvent extends Stamp {
-  /** The position of the first event of its transaction. */
-  readonly first: Position
-  readonly body: string
-}
-
-export interface Committed<T> {
-  readonly value: T
-  /** Newest event of the transaction, or the head of the log if it has none. */
-  readonly stamp: Stamp
-  /**
-   * Nodes that must apply the change: registered ones, and those removed by force that may still serve. Read
-   * while the log is locked, so that later registrations load the change.
-   */
-  readonly nodes: readonly RegistrationRef[]
-}
-
-/**
- * `life` is the position of the registration event. It is -1, which no acknowledgement matches, if a node
- * before 0.4.0 has registered during a restore.
- */
-export interface RegistrationRef {
-  readonly name: string
-  readonly life: Position
-  /**
-   * Time until a node that was removed by force stops serving, even if it never learns of that; null for
-   * others.
-   */
-  readonly lapsesMs: number | null
-  /** The last heartbeat is older than the row's time to live, because the node or the database was down. */
-  readonly expired: boolean
-}
-
-interface TransactionOptions {
-  /** Recorded in the events. */
-  readonly actor: Actor | null
-  /** Recorded in the first event. */
-  readonly message?: string | undefined
-  /** Of each statement, the commit included. Default: `queryTimeoutMs`. */
-  readonly timeoutMs?: number
-  /** The transaction begins when no other one has this text. */
-  readonly subject?: string | undefined
-  /** True if it writes secrets. It then waits for an activation of the keyring, and delays the next one. */
-  readonly seals?: boolean
-}
+type Work<T> = (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>
 
 /** Sends statements without parameters in one round trip, and returns the rows of each. */
 export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<unknown[][]>
@@ -97,8 +47,6 @@ export interface DatabaseDeps {
    */
   readonly needed?: () => NeededMigrations
 }
-
-const undefinedObject = '42704'
 
 const usualQueryTimeoutMs = 5000
 
@@ -269,42 +217,34 @@ export class Database {
   /**
    * Runs `work` in a transaction and returns its log position. Any error in `work` rolls back.
    *
-   * Making the constraints immediate fires the log's triggers, which lock the log. That, the read of the
-   * position and the commit are sent as one message, so that a node paused in between cannot hold the lock.
-   *
-   * @param work   its handle is invalid afterwards. It can seal only with the option `seals`.
+   * @param work   its handle is invalid afterwards. It holds no lock before its first statement. It can seal
+   *   only with the option `seals`, and then starts over if that statement meets a new activation.
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
    * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role: nothing changed
    * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
    */
-  async transaction<T>(
-    work: (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>,
-    { actor, message, timeoutMs, subject, seals }: TransactionOptions,
-  ): Promise<Committed<T>> {
+  transaction<T>(work: Work<T>, options: TransactionOptions): Promise<Committed<T>> {
+    const attempt = (sealing: Sealing) => this.#transact(work, options, sealing)
+    return options.seals ? this.sealing.use(attempt) : attempt(noSealing)
+  }
+
+  async #transact<T>(work: Work<T>, options: TransactionOptions, sealing: Sealing): Promise<Committed<T>> {
+    const { timeoutMs } = options
     const connection = await this.#gatedPool.connectFor('write')
     if (timeoutMs !== undefined) connection.lockWaitMs = timeoutMs
+    const transaction = new WriteTransaction(connection, options, sealing)
     try {
-      const opening = [
-        'begin isolation level read committed',
-        `set local troop.actor = ${literal(nameOfActor(actor ?? ''))}`,
-        // The guard has locked the tables by then, so this is the wait for rows and for the log.
-        `set local lock_timeout = ${connection.lockWaitMs}`,
-      ]
-      if (message) opening.push(`set local troop.message = ${literal(message)}`)
-      if (timeoutMs !== undefined) opening.push(`set local statement_timeout = ${timeoutMs}`)
-      const hasKeys = seals && !this.keyring.isEmpty
-      if (hasKeys) opening.push(`select pg_advisory_xact_lock_shared(${keyringLock})`)
-      if (subject !== undefined) opening.push(`select pg_advisory_xact_lock(${lockKeyOf(subject)})`)
-      if (hasKeys) opening.push(newestActivation)
-      const activation = await begin(connection, opening.join('; '), hasKeys === true)
-      const sealing = activation ? new Sealing(this.keyring, activation) : noSealing
-      if (timeoutMs !== undefined) connection.timeoutMs = timeoutMs + answerGraceMs
-      const scope = new TransactionScope(connection)
+      if (timeoutMs !== undefined) {
+        // A silent server must show within the usual time.
+        await transaction.open()
+        connection.timeoutMs = timeoutMs + answerGraceMs
+      }
+      const scope = new TransactionScope(transaction)
       const value = await scope.run(() => work(createKysely(scope), sealing))
-      return { value, ...(await commit(connection, actor)) }
+      return { value, ...(await transaction.commit()) }
     } catch (error) {
-      await connection.rollback()
+      await transaction.rollback()
       throw error
     } finally {
       connection.release()
@@ -412,80 +352,4 @@ function parseInteger(text: string): number {
   const value = Number(text)
   if (!Number.isSafeInteger(value)) throw new RangeError(`integer ${text} exceeds the safe range`)
   return value
-}
-
-/** Postgres cannot store a zero byte, and one would truncate the message. */
-function literal(text: string): string {
-  return pg.escapeLiteral(text.replaceAll('\0', ''))
-}
-
-/** The hash is made here, since the server may log a statement, and the subject may hold a secret. */
-function lockKeyOf(subject: string): number {
-  return createHash('sha256').update(subject).digest().readUIntBE(0, 6)
-}
-
-interface Rows<T> {
-  readonly command: string
-  readonly rows: readonly T[]
-}
-
-/** See migrations/gateway/0025_users.ts. */
-function userCheck(actor: Actor | null): string {
-  if (actor === null || typeof actor === 'string') return 'select'
-  return `select require_user(${literal(actor.userId)}, ${literal(JSON.stringify(actor.roles))})`
-}
-
-/** @param hasKeys  true if the last statement of `opening` selects the activation, which is then returned */
-async function begin(
-  connection: Connection,
-  opening: string,
-  hasKeys: boolean,
-): Promise<Activation | undefined> {
-  for (;;) {
-    const opened = (await connection.query(opening)) as unknown as Rows<Activation>[]
-    if (!hasKeys) return undefined
-    const activation = opened.at(-1)?.rows[0] ?? noActivation
-    if (connection.guard === undefined || expectsActivation(connection.guard, activation.id))
-      return activation
-    // The write has waited for an activation, so its guard is outdated, and would refuse the commit.
-    await connection.rollback()
-  }
-}
-
-async function commit(
-  connection: Connection,
-  actor: Actor | null,
-): Promise<Pick<Committed<never>, 'stamp' | 'nodes'>> {
-  // Nothing was sent, so nothing was committed.
-  if (connection.failure !== undefined) throw new DatastoreAway(connection.failure)
-  // A trigger may have been dropped since the transaction began. Now the written tables are locked against
-  // that.
-  const results = await connection
-    .query<unknown>(
-      `${connection.guard ?? 'select'}; set constraints all immediate; ${userCheck(actor)};
-       select position, encode(digest, 'hex') as digest from events order by position desc limit 1;
-       select name, coalesce(life, -1) as life, case when status = 'left' then
-           greatest(0, refuses_after_ms - extract(epoch from clock_timestamp() - forced_at) * 1000)::bigint
-         end as "lapsesMs",
-         status <> 'left' and last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure) as expired
-       from nodes where status <> 'left' or forced_at >= clock_timestamp() - refuses_after_ms * interval '1 ms';
-       commit`,
-    )
-    .catch((error) => {
-      // Only a rejected statement proves that the commit after it was not executed.
-      const refused = error instanceof DatastoreError && refusesStatement(error.cause)
-      if (!refused) throw new OutcomeUnknown(error)
-      if ((error.cause as pg.DatabaseError).constraint === 'require_user') throw new UserRevoked(error)
-      if (error.sqlState !== undefinedObject) throw error
-      throw new DatastoreUnusable('incomplete', 'the tables of the datastore are changing')
-    })
-  const [heads, lives, end] = (results as unknown as unknown[]).slice(-3) as [
-    Rows<Stamp>,
-    Rows<RegistrationRef>,
-    Rows<never>,
-  ]
-  if (end?.command !== 'COMMIT') throw new DatastoreError('the datastore did not commit')
-  const stamp = heads.rows[0]
-  if (!stamp) throw new OutcomeUnknown(new DatastoreError('the log has no events'))
-  return { stamp, nodes: lives.rows }
 }

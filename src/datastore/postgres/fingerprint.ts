@@ -52,8 +52,3 @@ export function guardOf(fingerprint: string, scope: Scope): string {
   return `${locks}select current_setting(case when ${conditions.join(' and ')} then 'role' else 'troop.datastore_has_changed' end)
     from (select count(*) from events where false) locked`
 }
-
-/** @param guard  of a transaction */
-export function expectsActivation(guard: string, id: number): boolean {
-  return guard.includes(`${activation} = ${id} `)
-}

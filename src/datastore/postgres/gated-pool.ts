@@ -6,8 +6,9 @@ import type { ConnectionPool } from './connection-pool.ts'
 import { guardOf, type Scope } from './fingerprint.ts'
 import type { Gate } from './gate.ts'
 import { inspect, type NeededMigrations } from './inspection.ts'
+import { prepared } from './prepared-statements.ts'
 import type { Purpose } from './session-pool.ts'
-import { opening } from './session-settings.ts'
+import { beginOf, type Statement } from './statement.ts'
 import { createKysely } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
@@ -21,6 +22,7 @@ export class GatedPool implements PostgresPool {
   readonly #gate: Gate
   readonly #needed: () => NeededMigrations
   #nextCountMs = 0
+  #guards: { readonly fingerprint?: string } & { [scope in Scope]?: string } = {}
 
   /** @param needed  called for each inspection, since a reload can bring plugins */
   constructor(pool: ConnectionPool, gate: Gate, needed: () => NeededMigrations) {
@@ -44,22 +46,28 @@ export class GatedPool implements PostgresPool {
   #gated(connection: Connection): Connection {
     // The inspection uses the same connection, since the pool may have no other.
     const ungated = () => createKysely(new TransactionScope({ query: connection.queryUngated }))
-    connection.passGate = (text, send) =>
+    connection.passGate = (first, send) =>
       this.#gate.pass({
         inspect: () => inspect(ungated(), this.#needed()),
-        send: (fingerprint) => send(guardOf(fingerprint, this.#scopeOf(text))),
+        send: (fingerprint) => send(this.#guardOf(fingerprint, this.#scopeOf(first))),
       })
     return connection
+  }
+
+  #guardOf(fingerprint: string, scope: Scope): string {
+    if (this.#guards.fingerprint !== fingerprint) this.#guards = { fingerprint }
+    this.#guards[scope] ??= prepared(guardOf(fingerprint, scope))
+    return this.#guards[scope]
   }
 
   /**
    * Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is
    * noticed.
    */
-  #scopeOf(text: string): Scope {
+  #scopeOf(first: Statement): Scope {
     const nowMs = systemClock.monotonic()
-    if (!opening.test(text) && nowMs < this.#nextCountMs) return 'tables'
+    if (!beginOf(first) && nowMs < this.#nextCountMs) return 'tables'
     this.#nextCountMs = nowMs + countIntervalMs
-    return opening.test(text) ? 'transaction' : 'triggers'
+    return beginOf(first) ? 'transaction' : 'triggers'
   }
 }

@@ -1,4 +1,4 @@
-// Gives single statements the sealing of the datastore. It remembers the last activation that it has read,
+// Gives statements the sealing of the datastore. It remembers the last activation that it has read,
 // and the statement itself checks in its snapshot that this is still the newest one (`Sealing.check`).
 import { type Kysely, sql } from 'kysely'
 import type { Keyring } from '../../base/keyring.ts'

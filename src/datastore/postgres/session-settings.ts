@@ -4,25 +4,16 @@
 import pg from 'pg'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
+import { PreparedStatements } from './prepared-statements.ts'
+import { beginOf, type Statement, sendStatement } from './statement.ts'
 
 /** Null stands for the value that a new session has. */
 export type Settings = Readonly<Record<string, string | number | null>>
 
 type Scope = 'session' | 'transaction'
 
-export interface Statement {
-  /** Without values, it may consist of several statements. */
-  readonly text: string
-  readonly values: unknown[]
-  readonly query_timeout?: number
-}
-
-/**
- * A statement that begins a transaction. It must come first, since no query may precede an isolation level.
- */
-export const opening = /^(begin|start transaction)\b[^;]*/
-
 const unknownSetting = '42704'
+const unknownStatement = '26000'
 
 const sessionSchemaQuery = 'select current_schema() as name'
 
@@ -58,6 +49,7 @@ export class SessionSettings {
   readonly #settings: Settings
   #placement: Placement
   #isPooled = false
+  #prepared = new PreparedStatements()
   /** True from a failure of `checkReadOnly` until any other, since the server may be a standby by then. */
   #sendsAllowWrites = false
 
@@ -116,16 +108,31 @@ export class SessionSettings {
    * Runs a statement under the settings, in one round trip. Several statements return an array of results.
    * @param guard  a statement that runs first in the same transaction, and whose result is dropped
    */
-  query(statement: Statement, guard?: string): Promise<unknown> {
-    const needsSettings = this.#isPooled && this.beginsTransaction(statement.text)
+  async query(statement: Statement, guard?: string): Promise<unknown> {
     const guards = guard ? [guard] : []
-    return needsSettings ? this.#beginPooled(statement, guards) : this.#queryAfter(guards, statement)
+    if (!this.beginsTransaction(statement.text)) return this.#queryAfter([], statement)
+    if (this.#isPooled) return this.#beginPooled(statement, guards)
+    if (this.#prepared.isFull) await this.#dropPrepared()
+    try {
+      return await this.#queryAfter(guards, statement)
+    } catch (error) {
+      // `discard all` has removed the prepared statements.
+      if (codeOf(error) !== unknownStatement) throw error
+      if (beginOf(statement)) await this.#client.query('rollback')
+      await this.#dropPrepared()
+      return this.#queryAfter(guards, statement)
+    }
+  }
+
+  async #dropPrepared(): Promise<void> {
+    await this.#client.query('deallocate all')
+    this.#prepared = new PreparedStatements()
   }
 
   /** Takes a second attempt when it first meets a session that another program has left read-only. */
   async #beginPooled(statement: Statement, guards: readonly string[]): Promise<unknown> {
     const settings = `${this.#setConfig('transaction')}, ${allowViews}`
-    const begin = opening.exec(statement.text)?.[0]
+    const begin = beginOf(statement)
     if (begin?.includes('read only')) return this.#queryAfter([settings, ...guards], statement)
     const preludes = [`${settings}, ${checkReadOnly}`, ...guards]
     if (!begin) preludes.unshift(readCommitted)
@@ -140,10 +147,7 @@ export class SessionSettings {
   }
 
   #queryAfter(preludes: readonly string[], statement: Statement): Promise<unknown> {
-    if (preludes.length === 0) return this.#client.query(statement)
-    return statement.values.length > 0
-      ? this.#queryBound(preludes, statement)
-      : this.#queryText(preludes, statement)
+    return sendStatement(this.#client, preludes, statement, this.#isPooled ? undefined : this.#prepared)
   }
 
   /**
@@ -163,24 +167,6 @@ export class SessionSettings {
     const { schema } = this.#placement
     return setConfig({ ...this.#settings, search_path: schema ? pg.escapeIdentifier(schema) : null }, scope)
   }
-
-  /** The statements of one text share a transaction. */
-  async #queryText(preludes: readonly string[], statement: Statement): Promise<unknown> {
-    const begin = opening.exec(statement.text)?.[0] ?? ''
-    const text = `${begin}; ${preludes.join('; ')}; ${statement.text.slice(begin.length)}`
-    const all = [await this.#client.query({ ...statement, text })].flat()
-    const results = all.toSpliced(begin ? 1 : 0, preludes.length)
-    return results.length === 1 ? results[0] : results
-  }
-
-  #queryBound(preludes: readonly string[], statement: Statement): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      const query = new QueryWithPreludes(statement, (error, result) =>
-        error ? reject(error) : resolve(result),
-      )
-      this.#client.query(Object.assign(query, { preludes, query_timeout: statement.query_timeout }))
-    })
-  }
 }
 
 /**
@@ -193,43 +179,4 @@ export function setConfig(settings: Settings, scope: Scope): string {
       `set_config('${name}', ${value === null ? 'null' : pg.escapeLiteral(String(value))}, ${scope === 'transaction'})`,
   )
   return `select ${calls.join(', ')}`
-}
-
-/** The methods by which pg drives a query. Its types omit them. */
-interface DrivenQuery extends pg.Submittable {
-  prepare(connection: pg.Connection): void
-  handleDataRow(message: unknown): void
-  handleCommandComplete(message: unknown, connection: pg.Connection): void
-}
-
-const Query = pg.Query as unknown as new (
-  statement: Statement,
-  callback: (error: Error | null, result: unknown) => void,
-) => DrivenQuery
-
-/**
- * Sends other statements ahead of one with values, and drops their results. No Sync message separates them,
- * so they share a transaction.
- * @see https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-PIPELINING
- */
-class QueryWithPreludes extends Query {
-  preludes: readonly string[] = []
-  #completed = 0
-
-  override prepare(connection: pg.Connection): void {
-    for (const text of this.preludes) {
-      connection.parse({ name: '', text, types: [] }, true)
-      connection.bind({}, true)
-      connection.execute({}, true)
-    }
-    super.prepare(connection)
-  }
-
-  override handleDataRow(message: unknown): void {
-    if (this.#completed >= this.preludes.length) super.handleDataRow(message)
-  }
-
-  override handleCommandComplete(message: unknown, connection: pg.Connection): void {
-    if (this.#completed++ >= this.preludes.length) super.handleCommandComplete(message, connection)
-  }
 }

@@ -110,12 +110,12 @@ export class PostgresStore extends PostgresReader implements Store {
       return rows
     }
     try {
-      const {
-        value: rows,
-        stamp,
-        nodes,
-      } = await this.#database.transaction(run, { actor, seals: true, ...options })
-      return { rows, stamp, nodes }
+      const { value: rows, ...committed } = await this.#database.transaction(run, {
+        actor,
+        seals: true,
+        ...options,
+      })
+      return { rows, ...committed }
     } catch (error) {
       throw toRefusal(error)
     }

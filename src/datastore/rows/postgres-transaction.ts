@@ -2,10 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { type Kysely, type RawBuilder, sql } from 'kysely'
+import pg from 'pg'
 import type { Row } from '../../base/json.ts'
 import { isSealed } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Table } from '../../model/tables/define.ts'
+import { prepared } from '../postgres/prepared-statements.ts'
 import type { Sealing } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
 import { toViolation } from './constraints.ts'
@@ -33,12 +35,12 @@ export class PostgresTransaction extends PostgresReader implements StoreTransact
     if (given.length === 0) return []
     const rows = given.map((row) => this.#sealing.seal(entity.name, row))
     const columns = columnsOf(entity).filter((column) => rows.some((row) => row[column] !== undefined))
-    const names = sql.join(columns.map((column) => sql.ref(column)))
+    const names = namesOf(columns)
     const values = columns.length
       ? sql`(${names}) select ${names} from ${toTableRows(entity, rows)}`
       : sql`default values`
-    const query = sql<Image>`
-      insert into ${sql.table(entity.name)} as entity ${values} returning to_jsonb(entity) as image`
+    const query = sql<Image>`${sql.raw(prepared('insert'))} into ${sql.table(entity.name)} as entity ${values}
+      returning to_jsonb(entity) as image`
     return this.#write('create', entity, query, rows)
   }
 
@@ -132,6 +134,11 @@ function columnsOf(entity: Table): string[] {
   return Object.keys(entity.fields)
 }
 
+/** One text costs kysely far less than a node for each column. */
+function namesOf(columns: readonly string[]): RawBuilder<unknown> {
+  return sql.raw(columns.map(pg.escapeIdentifier).join(', '))
+}
+
 /** Converts `rows` to the table's row type, with Postgres' own conversions from JSON. */
 function toTableRows(entity: Table, rows: readonly Row[]): RawBuilder<unknown> {
   for (const column of rows.flatMap((row) => Object.keys(row)))
@@ -141,10 +148,10 @@ function toTableRows(entity: Table, rows: readonly Row[]): RawBuilder<unknown> {
 
 function assignments(entity: Table, row: Row): RawBuilder<unknown> {
   const columns = columnsOf(entity).filter((column) => isMutable(entity, column))
-  const given = columns.filter((column) => row[column] !== undefined).map((column) => sql.ref(column))
+  const given = columns.filter((column) => row[column] !== undefined)
   const left = columns.filter((column) => row[column] === undefined)
   const defaults = left.map((column) => sql`${sql.ref(column)} = default`)
   if (given.length === 0) return sql.join(defaults)
-  const names = sql.join(given)
+  const names = namesOf(given)
   return sql.join([sql`(${names}) = (select ${names} from ${toTableRows(entity, [row])})`, ...defaults])
 }

@@ -231,7 +231,8 @@ export interface Store extends StampedReader, RowReader {
    * back.
    *
    * @param actor  recorded in the events
-   * @param work   must await its calls; the transaction is invalid afterwards
+   * @param work   must await its calls; the transaction is invalid afterwards. The transaction begins with
+   *   the first call, and `work` starts over if that call meets a new key of the keyring.
    * @throws {AlreadyExists} {DoesNotExist} {StillReferenced} a constraint is violated
    * @throws {NodesTooOld} for the first row that a registered node cannot serve
    * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role

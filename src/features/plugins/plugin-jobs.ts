@@ -11,6 +11,7 @@ import type { Random } from '../../base/random.ts'
 import { refuseSealed } from '../../base/sealed-row.ts'
 import { opened, requireOpened } from '../../catalog/opened-rows.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
+import type { StoreTransaction } from '../../datastore/rows/store.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -202,7 +203,9 @@ export class PluginJobs {
   async #transact<T>(subject: string, work: (rows: JobRows) => Promise<T>): Promise<Transacted<T>> {
     const { agent, plugins, config } = this.#deps
     let value!: T
-    const run = async (rows: JobRows) => {
+    const run = async (rows: StoreTransaction) => {
+      // The first statement takes the lock, and a job may read the time or act before it reads a row.
+      await rows.count()
       value = await work(openedRows(this.#deps.database.keyring, rows))
     }
     const written = await agent.store.write(onBehalfOfCaller(actor), run, { subject })

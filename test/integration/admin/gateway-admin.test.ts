@@ -616,7 +616,15 @@ describe('concurrent requests for one row', () => {
     const store = new PostgresStore(resources.use('database', openDatabase(test, patientDatabase)))
     const write = store.write.bind(store)
     store.write = (actor, work, options) =>
-      write(actor, (rows) => gate.promise.then(() => work(rows)), options)
+      write(
+        actor,
+        (rows) =>
+          rows
+            .count()
+            .then(() => gate.promise)
+            .then(() => work(rows)),
+        options,
+      )
     origin = resources.use('admin', await startGatewayAdmin({ store, plugins: [] })).origin
     const waiting = `select from pg_stat_activity where datname = current_database() and wait_event = 'advisory'`
     countWaiting = async () => (await test.query(waiting)).length

@@ -85,6 +85,7 @@ describe('the gate of the datastore', () => {
   it('refuses a commit if the trigger was disabled after the transaction began @slow', async () => {
     const writing = database.transaction(
       async (trx) => {
+        await sql`select`.execute(trx)
         await owned.query('alter table consumers disable trigger log_change')
         await insert.execute(trx)
       },
@@ -123,8 +124,11 @@ describe('the gate of the datastore', () => {
 
     it('lets a write that has begun finish first', async () => {
       let restored: Promise<unknown> | undefined
+      // The guard must take its locks also when it is prepared already.
+      await database.transaction(async () => {}, { actor: null })
       await database.transaction(
         async (trx) => {
+          await sql`select ${'first'}::text`.execute(trx)
           restored = restore.query('begin; lock table consumers, events; commit')
           await until(() => isWaiting('AccessExclusiveLock'))
           await insert.execute(trx)

@@ -68,7 +68,8 @@ describe('one connection of a node', () => {
   /** Opens a transaction, and returns the call that ends it. */
   async function hold(): Promise<() => Promise<unknown>> {
     const [begun, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const work = () => {
+    const work = async (trx: Database['primary']) => {
+      await sql`select 1`.execute(trx)
       begun.resolve()
       return done.promise
     }

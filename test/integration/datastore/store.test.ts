@@ -145,7 +145,7 @@ describeWithKeyring('Postgres store', (keys) => {
     expect(await removeRow(store, api, { name: 'a' })).to.equal(null)
   })
 
-  it('sends three statements to insert a row, and four to change, delete or exchange one', async () => {
+  it('sends two messages to insert a row, and three to change, delete or exchange one', async () => {
     await addConsumer({ username: 'a' })
     const { query } = pg.Client.prototype
     let sent = 0
@@ -165,7 +165,7 @@ describeWithKeyring('Postgres store', (keys) => {
         await statementsOf(() => updateRow(store, consumer, { username: 'a' }, () => b)),
         await statementsOf(() => exchangeRow(store, consumer, b, consumer, () => b)),
         await statementsOf(() => removeRow(store, consumer, b)),
-      ]).to.deep.equal([3, 4, 4, 4])
+      ]).to.deep.equal([2, 3, 3, 3])
     } finally {
       pg.Client.prototype.query = query
     }

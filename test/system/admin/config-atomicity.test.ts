@@ -11,8 +11,8 @@ import { type Answer, type NodeProcess, patientPostgres } from '../../support/no
 import { untilDatastoreAnswers } from '../../support/node/recovery.ts'
 import { until } from '../../support/wait.ts'
 
-/** Only the message of a commit begins with the guard. pg_stat_activity cuts off the statements after it. */
-const isCommit = `query like 'with unused as %'`
+/** Only the message of a commit begins with the guard. pg_stat_activity may cut off its end. */
+const isCommit = `query like 'execute troop%; set constraints all immediate%'`
 
 describe('a configuration file', () => {
   let group: NodeGroup

@@ -1,0 +1,53 @@
+// The statements that one session of the server keeps planned. Postgres itself plans a statement again when
+// one of its tables is altered or replaced, and takes the table locks at each execution.
+import { hash } from 'node:crypto'
+
+const mark = '/* prepared */ '
+
+/** Each takes about 50 KB in the server. A session that has this many drops them all. */
+export const preparedMax = 100
+
+/**
+ * Marks a statement that sessions keep prepared. Its plan may be made for empty tables and then stay, so the
+ * statement must not leave Postgres the choice to scan a table that grows.
+ */
+export function prepared(text: string): string {
+  return mark + text
+}
+
+export interface PreparedName {
+  readonly name: string
+  /** True if the caller must prepare the statement under this name. */
+  readonly isNew: boolean
+}
+
+export class PreparedStatements {
+  /** By text. */
+  readonly #names = new Map<string, string>()
+  #unconfirmed: string[] = []
+  /** Includes the names of failed messages, which the server may or may not have. */
+  #count = 0
+
+  get isFull(): boolean {
+    return this.#count >= preparedMax
+  }
+
+  /** Returns undefined for a statement that is sent as text. */
+  nameOf(text: string): PreparedName | undefined {
+    if (!text.startsWith(mark)) return undefined
+    const known = this.#names.get(text)
+    if (known) return { name: known, isNew: false }
+    if (this.isFull) return undefined
+    // With the hash, a name means the same statement in every session, even behind an unnoticed pooler.
+    const name = `troop_${this.#count++}_${hash('sha256', text).slice(0, 16)}`
+    this.#names.set(text, name)
+    this.#unconfirmed.push(text)
+    return { name, isNew: true }
+  }
+
+  /** Call it with the outcome of each message. A failed one may have ended before it prepared anything. */
+  settle(hasSucceeded: boolean): void {
+    if (!hasSucceeded) for (const text of this.#unconfirmed) this.#names.delete(text)
+    this.#unconfirmed = []
+  }
+}

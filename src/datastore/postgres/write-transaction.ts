@@ -1,0 +1,185 @@
+// A transaction that may write to the log. It begins with its first statement, and its commit returns its
+// position, so a write of one statement takes two round trips.
+import { hash } from 'node:crypto'
+import type pg from 'pg'
+import { type Actor, nameOfActor } from '../../base/actor.ts'
+import type { Position, Stamp } from '../../base/stamp.ts'
+import type { Connection } from './connection.ts'
+import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown, UserRevoked } from './errors.ts'
+import { refusesStatement } from './failure.ts'
+import { otherFingerprint } from './gate.ts'
+import { prepared } from './prepared-statements.ts'
+import { keyringLock, noSealing, type Sealing } from './sealing.ts'
+import { literal, type Opening, type Prelude } from './statement.ts'
+
+export interface CommittedEvent extends Stamp {
+  /** The position of the first event of its transaction. */
+  readonly first: Position
+  readonly body: string
+}
+
+export interface Committed<T> {
+  readonly value: T
+  /** Newest event of the transaction, or the head of the log if it has none. */
+  readonly stamp: Stamp
+  /**
+   * Nodes that must apply the change: registered ones, and those removed by force that may still serve. Read
+   * while the log is locked, so that later registrations load the change.
+   */
+  readonly nodes: readonly RegistrationRef[]
+  /** The whole transaction that ends at `stamp`; undefined if it is large. */
+  readonly events?: readonly CommittedEvent[] | undefined
+}
+
+/**
+ * `life` is the position of the registration event. It is -1, which no acknowledgement matches, if a node
+ * before 0.4.0 has registered during a restore.
+ */
+export interface RegistrationRef {
+  readonly name: string
+  readonly life: Position
+  /**
+   * Time until a node that was removed by force stops serving, even if it never learns of that; null for
+   * others.
+   */
+  readonly lapsesMs: number | null
+  /** The last heartbeat is older than the row's time to live, because the node or the database was down. */
+  readonly expired: boolean
+}
+
+export interface TransactionOptions {
+  /** Recorded in the events. */
+  readonly actor: Actor | null
+  /** Recorded in the first event. */
+  readonly message?: string | undefined
+  /** Of each statement, the commit included. Default: `queryTimeoutMs`. */
+  readonly timeoutMs?: number
+  /** The transaction begins when no other one has this text. */
+  readonly subject?: string | undefined
+  /** True if it writes secrets. It then waits for an activation of the keyring, and delays the next one. */
+  readonly seals?: boolean
+}
+
+/**
+ * The commit returns at most this many events and bytes. They fit into the buffers of the server's socket, so
+ * the server never waits for a paused node while the log is locked.
+ */
+const returnedMax = { events: 8, bytes: 8192 }
+
+const setLocal = prepared('select set_config($1, $2, true)')
+const lockKeyring = prepared(`select pg_advisory_xact_lock_shared(${keyringLock})`)
+const requireActivation = prepared('select require_activation($1, $2)')
+const lockSubject = prepared('select pg_advisory_xact_lock($1::bigint)')
+
+const recipients = prepared(`select name, coalesce(life, -1) as life, case when status = 'left' then
+    greatest(0, refuses_after_ms - extract(epoch from clock_timestamp() - forced_at) * 1000)::bigint
+  end as "lapsesMs",
+  status <> 'left' and last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure) as expired
+  from nodes where status <> 'left' or forced_at >= clock_timestamp() - refuses_after_ms * interval '1 ms'`)
+
+/** The end of the last transaction, newest first. A body above its share of the bytes is null. */
+const newestEvents = prepared(`select event.position, event.first, encode(digest, 'hex') as digest,
+    case when octet_length(body) * (head.position - head.first + 1) <= ${returnedMax.bytes} then body end as body
+  from (select position, first from events order by position desc limit 1) head,
+    lateral (select * from events where position >= head.first order by position desc limit ${returnedMax.events}) event
+  order by event.position desc`)
+
+export class WriteTransaction {
+  readonly #connection: Connection
+  readonly #actor: Actor | null
+  readonly #opening: Opening
+  /** The first statement. If it fails, no transaction is open, so all later ones fail with its error. */
+  #first: Promise<unknown> | undefined
+
+  constructor(connection: Connection, options: TransactionOptions, sealing: Sealing) {
+    this.#connection = connection
+    this.#actor = options.actor
+    this.#opening = openingOf(options, connection.lockWaitMs, sealing)
+  }
+
+  query(text: string, values: readonly unknown[] = []): Promise<unknown> {
+    if (this.#first) return this.#first.then(() => this.#connection.send({ text, values }))
+    this.#first = this.#connection.send({ text, values, opens: this.#opening })
+    return this.#first
+  }
+
+  open(): Promise<unknown> {
+    return this.#first ?? this.query('select')
+  }
+
+  async rollback(): Promise<void> {
+    await this.#first?.then(() => this.#connection.rollback()).catch(() => undefined)
+  }
+
+  /**
+   * Making the constraints immediate fires the log's triggers, which lock the log. That, the read of the
+   * position and the commit are sent as one message, so that a node paused in between cannot hold the lock.
+   */
+  async commit(): Promise<Omit<Committed<never>, 'value'>> {
+    await this.open()
+    // A trigger may have been dropped since the transaction began, so the guard runs again. Now the written
+    // tables are locked against that.
+    const { failure, guard = 'select' } = this.#connection
+    // Nothing was sent, so nothing was committed.
+    if (failure !== undefined) throw new DatastoreAway(failure)
+    const following = [
+      'set constraints all immediate',
+      ...userCheck(this.#actor),
+      recipients,
+      // A plan that was made for a short log would go on to scan it.
+      'set local enable_seqscan = off',
+      newestEvents,
+      'commit',
+    ]
+    const results = await this.#connection.send({ text: guard, values: [], following }).catch((error) => {
+      throw toCommitError(error)
+    })
+    const [lives, , newest, end] = (results as pg.QueryResult[]).slice(-4)
+    if (!lives || !newest || end?.command !== 'COMMIT')
+      throw new DatastoreError('the datastore did not commit')
+    const events: CommittedEvent[] = newest.rows.toReversed()
+    const head = events.at(-1)
+    if (!head) throw new OutcomeUnknown(new DatastoreError('the log has no events'))
+    const isWhole = events[0]?.position === head.first && events.every(({ body }) => body !== null)
+    const stamp = { position: head.position, digest: head.digest }
+    return { stamp, nodes: lives.rows, events: isWhole ? events : undefined }
+  }
+}
+
+function openingOf(options: TransactionOptions, lockWaitMs: number, sealing: Sealing): Opening {
+  const { actor, message, timeoutMs, subject } = options
+  // The guard has locked the tables by then, so `lock_timeout` is the wait for rows and for the log.
+  const preludes = [setting('troop.actor', nameOfActor(actor ?? '')), setting('lock_timeout', lockWaitMs)]
+  if (message) preludes.push(setting('troop.message', message))
+  if (timeoutMs !== undefined) preludes.push(setting('statement_timeout', timeoutMs))
+  if (sealing !== noSealing) {
+    const { id, key_id } = sealing.activation
+    preludes.push({ text: lockKeyring }, { text: requireActivation, values: [String(id), key_id] })
+  }
+  if (subject !== undefined) preludes.push({ text: lockSubject, values: [String(lockKeyOf(subject))] })
+  return { begin: 'begin isolation level read committed', preludes }
+}
+
+/** Postgres cannot store a zero byte, and one would truncate the message. */
+function setting(name: string, value: string | number): Prelude {
+  return { text: setLocal, values: [name, String(value).replaceAll('\0', '')] }
+}
+
+/** The hash is made here, since the server may log a statement, and the subject may hold a secret. */
+function lockKeyOf(subject: string): number {
+  return hash('sha256', subject, 'buffer').readUIntBE(0, 6)
+}
+
+/** See migrations/gateway/0025_users.ts. */
+function userCheck(actor: Actor | null): string[] {
+  if (actor === null || typeof actor === 'string') return []
+  return [`select require_user(${literal(actor.userId)}, ${literal(JSON.stringify(actor.roles))})`]
+}
+
+function toCommitError(error: unknown): unknown {
+  // Only a rejected statement proves that the commit after it was not executed.
+  if (!(error instanceof DatastoreError && refusesStatement(error.cause))) return new OutcomeUnknown(error)
+  if ((error.cause as pg.DatabaseError).constraint === 'require_user') return new UserRevoked(error)
+  if (error.sqlState !== otherFingerprint) return error
+  return new DatastoreUnusable('incomplete', 'the tables of the datastore are changing')
+}
