@@ -96,8 +96,7 @@ export class EntityWriter extends EntityReader {
     isPatch: boolean,
   ): Promise<Row | null> {
     const { entity } = place
-    if (!where) return null
-    await this.#removeExpired(entity, where)
+    if (!where || (await this.#removeExpired(entity, where)) === 'absent') return null
     let row: Row = {}
     const revise = async (current: Row) => {
       const old = await this.load(entity, current)
@@ -144,10 +143,11 @@ export class EntityWriter extends EntityReader {
   }
 
   /** Expired rows are deleted every minute, and may not stand in the way until then. */
-  async #removeExpired(entity: Entity, where: Filter): Promise<void> {
-    if (!entity.expires) return
+  async #removeExpired(entity: Entity, where: Filter): Promise<'absent' | 'may-exist'> {
+    if (!entity.expires) return 'may-exist'
     const row = await this.#rows.read(this.table(entity), where)
     if (row && this.isExpired(row)) await this.#rows.remove(this.table(entity), { id: row.id as string })
+    return row ? 'may-exist' : 'absent'
   }
 
   async #prepare(

@@ -119,7 +119,7 @@ class Neighbours {
       if (!((await this.read('routes', scope)) as readonly RouteRow[]).some(lacksOptions)) return
       await this.#readPreflightRoutes()
     } else if (failsOnStreams(plugin, model.streamRoleOf(name))) {
-      if (route) await this.read('routes', scope)
+      if (route || service) await this.read('routes', scope)
       else if (await this.maySearch('routes'))
         for (const protocol of ['tcp', 'tls', 'tls_passthrough'])
           await this.read('routes', scope, { protocols: [protocol] })

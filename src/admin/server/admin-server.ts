@@ -149,15 +149,29 @@ export function dispatch(
   onOtherMethod: OtherMethod,
   largeRoutes: readonly AdminOperation[] = [],
 ): Middleware {
-  const routes = router.routes() as unknown as Middleware
+  const parts = splitBySegment(router)
   return (ctx, next) => {
-    const layers = router.match(ctx.path, ctx.method).path
+    const part = parts.get(firstSegment(ctx.path)) ?? router
+    const layers = part.match(ctx.path, ctx.method).path
     const [first] = layers
     if (!first) throw notFound()
     // Several patterns can match, e.g. `/plugins/enabled` and `/plugins/:item`: the first one decides.
     const allowed = layers.filter(({ path }) => path === first.path).flatMap(({ methods }) => methods)
     if (!allowed.includes(ctx.method)) return onOtherMethod(ctx, allowed)
     checkContentLength(ctx.req, largeRoutes.find(({ path }) => path === first.path)?.bodyBytesMax)
-    return routes(ctx, next)
+    return (part.routes() as unknown as Middleware)(ctx, next)
   }
+}
+
+/** A router tries each of its hundreds of patterns. So each first segment gets one with fewer. */
+function splitBySegment({ stack, opts }: Router): ReadonlyMap<string | undefined, Router> {
+  const segments = stack.map(({ path }) => firstSegment(String(path)))
+  const partFor = (segment: string | undefined) =>
+    Object.assign(new Router(opts), { stack: stack.filter((_, i) => (segments[i] ?? segment) === segment) })
+  return new Map([...new Set(segments)].map((segment) => [segment, partFor(segment)]))
+}
+
+/** Returns undefined unless the segment is a plain word, as opposed to a pattern. */
+function firstSegment(path: string): string | undefined {
+  return /^\/([\w.-]*)(\/|$)/.exec(path)?.[1]
 }
