@@ -1,12 +1,16 @@
 // Runs an installed Kong with one worker on Postgres. It listens on 127.0.0.1 only, and sends no reports.
+
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
+import { ifExists } from '../../../src/base/os/if-exists.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { type DatastoreAddress, send } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 import { childrenOf } from '../../support/usage.ts'
+import { until } from '../../support/wait.ts'
 import { startProgram, writeCertificate } from './programs.ts'
 import { temporaryDirectory } from './stage.ts'
 import type { AdminApi } from './troop.ts'
@@ -46,19 +50,33 @@ export async function startKong(setup: KongSetup, releases: AsyncDisposableStack
   })
   const command = await startProgram('env', [...variables, setup.program, 'start'], adminPort)
   const ended = once(command, 'exit')
-  const readMaster = async () => Number(await readFile(join(prefix, 'pids', 'nginx.pid'), 'utf8'))
+  const master = await masterOf(command, prefix)
   // The command passes no signal on to nginx, but ends with it.
   releases.defer(async () => {
-    process.kill(await readMaster(), 'SIGTERM')
+    process.kill(master, 'SIGTERM')
     await ended
   })
   const gatewayAdmin = `http://127.0.0.1:${adminPort}`
   const askGateway: KongNode['askGateway'] = (method, path, body) => send(method, gatewayAdmin + path, body)
   // The port is open before the worker exists.
   await askGateway('GET', '/status')
-  const [pid, ...more] = await childrenOf(await readMaster())
+  const [pid, ...more] = await childrenOf(master)
   if (pid === undefined || more.length > 0) throw new Error('Kong does not have exactly one worker')
   return { pid, proxy: `http://127.0.0.1:${port}`, tlsPort, gatewayAdmin, askGateway }
+}
+
+/**
+ * Waits for the pid of nginx's master process. Kong first runs `nginx -t`, which opens the ports for a moment
+ * and leaves an empty pid file.
+ */
+async function masterOf(command: ChildProcess, prefix: string): Promise<number> {
+  let pid = 0
+  await until(async () => {
+    if (command.exitCode !== null) throw new Error(`kong start ended with ${command.exitCode}`)
+    pid = Number(await ifExists(readFile(join(prefix, 'pids', 'nginx.pid'), 'utf8')))
+    return pid > 0
+  })
+  return pid
 }
 
 /** Returns arguments for `env`. */
