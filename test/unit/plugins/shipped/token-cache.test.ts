@@ -39,6 +39,15 @@ describe('TokenCache', () => {
     expect(verified.map((line) => line.split(':')[0])).deep.equal(['first', 'second', 'third', 'first'])
   })
 
+  it('verifies a token that others have displaced only for another key @slow', () => {
+    const verify = verifier('one')
+    const texts = Array.from({ length: 6000 }, (_, exp) => signedToken({ exp }, 'secret'))
+    for (const token of [...texts, ...texts]) isSigned(token, verify)
+    expect(verified.length).equal(texts.length)
+    const changed = verifier('changed', false)
+    expect(texts.filter((token) => isSigned(token, changed))).length(0)
+  })
+
   it('does not cache tokens with a wrong signature', () => {
     const verify = verifier('one', false)
     for (let i = 0; i < 3; i++) expect(isSigned(text, verify)).equal(false)
