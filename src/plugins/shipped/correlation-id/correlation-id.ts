@@ -1,11 +1,13 @@
 // Adds a unique ID to each request for tracing it across services.
 import type { Clock } from '../../../base/clock.ts'
+import { memberAt } from '../../../base/json.ts'
+import { LazyPart } from '../../../base/logs/record-draft.ts'
 import type { Random } from '../../../base/random.ts'
 import { described, flag, record, required, text } from '../../../model/fields.ts'
 import type { PluginHost } from '../../api/host.ts'
-import type { PluginRequest } from '../../api/request.ts'
+import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
-import { defineShippedPlugin } from '../../api/shipped.ts'
+import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
@@ -19,6 +21,7 @@ export const correlationId = defineShippedPlugin({
   priority: 100_001,
   traits: { role: 'harmless', plainFields: ['header_name'] },
   streams: 'skips',
+  [takesDraft]: () => true,
   foresees: true,
   addsToRecord: true,
   schema: {
@@ -55,8 +58,10 @@ export const correlationId = defineShippedPlugin({
         ids.headers(response, config, request)
       },
       log(record, { header_name }) {
-        const { headers } = record.request as { readonly headers: Readonly<Record<string, string>> }
-        Object.assign(record, { correlation_id: headers[(header_name ?? usualName).toLowerCase()] })
+        const { headers } = record.request as { readonly headers: LogRecord }
+        const name = (header_name ?? usualName).toLowerCase()
+        const id = memberAt(headers instanceof LazyPart ? headers.toObject(name) : headers, [name])
+        Object.assign(record, { correlation_id: id })
       },
     }
   },

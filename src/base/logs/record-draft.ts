@@ -1,0 +1,97 @@
+// A log record whose costly parts are not made yet. Most plugins only read a few members or send the JSON,
+// and neither needs objects of all headers, or copies of rows.
+import type { Json, JsonObject } from '../json.ts'
+
+/** Has the members of the record. Some of these are a `LazyPart`, and must not be changed. */
+export class RecordDraft {
+  [name: string]: Json
+}
+
+export abstract class LazyPart {
+  /** Returns a new object, which plugins may change. With `wanted`, it may lack all other members. */
+  abstract toObject(wanted?: string): JsonObject
+  /** Returns the JSON of that object. */
+  abstract toText(writer: JsonWriter): string
+
+  /** Returns the form of this part for a draft, or for a whole record. */
+  formFor(isDraft: boolean): Json {
+    return isDraft ? (this as unknown as Json) : this.toObject()
+  }
+}
+
+/** A part of many records, such as a row. It is serialized once, and plugins can read its members. */
+export class SharedPart extends LazyPart {
+  readonly #members: JsonObject
+  #text: string | undefined
+
+  constructor(members: JsonObject) {
+    super()
+    this.#members = members
+    Object.assign(this, members)
+  }
+
+  toObject(): JsonObject {
+    return { ...this.#members }
+  }
+
+  toText(): string {
+    this.#text ??= JSON.stringify(this.#members)
+    return this.#text
+  }
+}
+
+/**
+ * Writes the same text as `JSON.stringify`. Most members are the same in the next record, so each place has a
+ * writer of its own, which remembers its last text.
+ */
+export class JsonWriter {
+  readonly #places: JsonWriter[] = []
+  #name: string | undefined
+  /** The name as JSON, between its comma and its colon. */
+  #start = ''
+  #value: unknown
+  #text = ''
+
+  write(record: JsonObject): string {
+    if (!(record instanceof RecordDraft)) return JSON.stringify(record)
+    // `join` copies the pieces into one text. In a queue, they would keep the request's head in memory.
+    return ['{', this.#members(record), '}'].join('')
+  }
+
+  /** Returns a member of an object, after a comma unless it is the first. */
+  member(index: number, name: string, value: unknown, encode = jsonOf): string {
+    this.#places[index] ??= new JsonWriter()
+    const place = this.#places[index]
+    if (place.#name !== name) {
+      place.#name = name
+      place.#start = `${index > 0 ? ',' : ''}${jsonOf(name)}:`
+      place.#value = undefined
+    }
+    if (typeof value === 'object' && value !== null) return place.#start + place.#object(value)
+    const isSame = place.#value === value
+    place.#value = value
+    // A text in one piece is slow to make and quick to copy, so only a value that came twice gets one.
+    place.#text = isSame ? place.#text || [place.#start, encode(value)].join('') : ''
+    return place.#text || place.#start + encode(value)
+  }
+
+  #object(value: object): string {
+    if (value instanceof LazyPart) return value.toText(this)
+    // A query has no prototype, and so takes no places. Clients choose how many members it has.
+    return value.constructor === Object ? `{${this.#members(value as JsonObject)}}` : JSON.stringify(value)
+  }
+
+  #members(object: JsonObject): string {
+    let text = ''
+    let index = 0
+    for (const name in object)
+      if (object[name] !== undefined) text += this.member(index++, name, object[name])
+    return text
+  }
+}
+
+/** Saves the slow call of `JSON.stringify` for numbers and printable ASCII. */
+export function jsonOf(value: unknown): string {
+  if (Number.isFinite(value)) return String(value)
+  return typeof value === 'string' && !/[^ !#-[\]-~]/.test(value) ? `"${value}"` : JSON.stringify(value)
+}
