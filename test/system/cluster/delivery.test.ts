@@ -78,7 +78,9 @@ describe('change delivery to other nodes', () => {
         if (isCommitted) connection.cut()
         isCommitted ||= data.includes('set constraints all immediate')
       }
-      const { status, headers } = await node.askGateway('POST', '/consumers/bob/key-auth', { key: 'new' })
+      // The commit does not return an event of this size, so the writer must read the log.
+      const large = { key: 'new', tags: Array.from({ length: 1000 }, (_, i) => `tag-${i}`) }
+      const { status, headers } = await node.askGateway('POST', '/consumers/bob/key-auth', large)
       expect([status, headers.get('x-troop-applied')]).to.deep.equal([201, '0/1'])
       expect((await node.call('/shop?apikey=new')).status, 'an unknown key').to.equal(401)
       expect(headers.get('x-troop-lagging')).to.equal(name)
