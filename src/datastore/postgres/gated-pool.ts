@@ -22,7 +22,6 @@ export class GatedPool implements PostgresPool {
   readonly #gate: Gate
   readonly #needed: () => NeededMigrations
   #nextCountMs = 0
-  #guards: { readonly fingerprint?: string } & { [scope in Scope]?: string } = {}
 
   /** @param needed  called for each inspection, since a reload can bring plugins */
   constructor(pool: ConnectionPool, gate: Gate, needed: () => NeededMigrations) {
@@ -49,15 +48,9 @@ export class GatedPool implements PostgresPool {
     connection.passGate = (first, send) =>
       this.#gate.pass({
         inspect: () => inspect(ungated(), this.#needed()),
-        send: (fingerprint) => send(this.#guardOf(fingerprint, this.#scopeOf(first))),
+        send: (fingerprint) => send(prepared(guardOf(fingerprint, this.#scopeOf(first)))),
       })
     return connection
-  }
-
-  #guardOf(fingerprint: string, scope: Scope): string {
-    if (this.#guards.fingerprint !== fingerprint) this.#guards = { fingerprint }
-    this.#guards[scope] ??= prepared(guardOf(fingerprint, scope))
-    return this.#guards[scope]
   }
 
   /**

@@ -15,12 +15,6 @@ export function prepared(text: string): string {
   return mark + text
 }
 
-export interface PreparedName {
-  readonly name: string
-  /** True if the caller must prepare the statement under this name. */
-  readonly isNew: boolean
-}
-
 export class PreparedStatements {
   /** By text. */
   readonly #names = new Map<string, string>()
@@ -32,8 +26,8 @@ export class PreparedStatements {
     return this.#count >= preparedMax
   }
 
-  /** Returns undefined for a statement that is sent as text. */
-  nameOf(text: string): PreparedName | undefined {
+  /** Returns undefined for a statement that is sent as text. The caller must prepare a new name. */
+  nameOf(text: string): { readonly name: string; readonly isNew: boolean } | undefined {
     if (!text.startsWith(mark)) return undefined
     const known = this.#names.get(text)
     if (known) return { name: known, isNew: false }
