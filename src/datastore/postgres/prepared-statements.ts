@@ -1,6 +1,7 @@
 // The statements that one session of the server keeps planned. Postgres itself plans a statement again when
 // one of its tables is altered or replaced, and takes the table locks at each execution.
 import { hash } from 'node:crypto'
+import type pg from 'pg'
 
 const mark = '/* prepared */ '
 
@@ -13,6 +14,15 @@ export const preparedMax = 100
  */
 export function prepared(text: string): string {
   return mark + text
+}
+
+/**
+ * Returns true if the server lacks a prepared statement (26000) or has its name already (42P05), as behind an
+ * unnoticed pooler, or if a column of its result has got another type, which has no SQLSTATE of its own.
+ */
+export function isStalePreparation(error: unknown): boolean {
+  const { code, routine } = error as pg.DatabaseError
+  return code === '26000' || code === '42P05' || routine === 'RevalidateCachedQuery'
 }
 
 export class PreparedStatements {

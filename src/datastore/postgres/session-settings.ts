@@ -4,7 +4,7 @@
 import pg from 'pg'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { choosePlacement, type Placement, type Schemas, schemasQuery } from './placement.ts'
-import { PreparedStatements } from './prepared-statements.ts'
+import { isStalePreparation, PreparedStatements } from './prepared-statements.ts'
 import { beginOf, type Statement, sendStatement } from './statement.ts'
 
 /** Null stands for the value that a new session has. */
@@ -13,7 +13,6 @@ export type Settings = Readonly<Record<string, string | number | null>>
 type Scope = 'session' | 'transaction'
 
 const unknownSetting = '42704'
-const unknownStatement = '26000'
 
 const sessionSchemaQuery = 'select current_schema() as name'
 
@@ -49,7 +48,8 @@ export class SessionSettings {
   readonly #settings: Settings
   #placement: Placement
   #isPooled = false
-  #prepared = new PreparedStatements()
+  /** Undefined behind a pooler, and once a prepared statement was stale, which would else happen again. */
+  #prepared: PreparedStatements | undefined = new PreparedStatements()
   /** True from a failure of `checkReadOnly` until any other, since the server may be a standby by then. */
   #sendsAllowWrites = false
 
@@ -92,6 +92,7 @@ export class SessionSettings {
       pg.QueryResult,
     ]
     this.#isPooled = changed.rows.length === 0
+    if (this.#isPooled) this.#prepared = undefined
     const { schema: configured } = this.#placement
     this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured, session.rows[0].name)
     if (this.#placement.schema !== configured) await this.#client.query(change())
@@ -112,14 +113,12 @@ export class SessionSettings {
     const guards = guard ? [guard] : []
     if (!this.beginsTransaction(statement.text)) return this.#queryAfter([], statement)
     if (this.#isPooled) return this.#beginPooled(statement, guards)
-    if (this.#prepared.isFull) await this.#dropPrepared()
+    if (this.#prepared?.isFull) await this.#dropPrepared()
     try {
       return await this.#queryAfter(guards, statement)
     } catch (error) {
-      // `discard all` has removed the prepared statements.
-      if (codeOf(error) !== unknownStatement) throw error
+      if (!isStalePreparation(error)) throw error
       if (beginOf(statement)) await this.#client.query('rollback')
-      await this.#dropPrepared()
       return this.#queryAfter(guards, statement)
     }
   }
@@ -146,8 +145,13 @@ export class SessionSettings {
     }
   }
 
-  #queryAfter(preludes: readonly string[], statement: Statement): Promise<unknown> {
-    return sendStatement(this.#client, preludes, statement, this.#isPooled ? undefined : this.#prepared)
+  async #queryAfter(preludes: readonly string[], statement: Statement): Promise<unknown> {
+    try {
+      return await sendStatement(this.#client, preludes, statement, this.#prepared)
+    } catch (error) {
+      if (isStalePreparation(error)) this.#prepared = undefined
+      throw error
+    }
   }
 
   /**

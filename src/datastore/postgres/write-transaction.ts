@@ -148,8 +148,7 @@ export class WriteTransaction {
 
 function openingOf(options: TransactionOptions, lockWaitMs: number, sealing: Sealing): Opening {
   const { actor, message, timeoutMs, subject } = options
-  // The guard has locked the tables by then, so `lock_timeout` is the wait for rows and for the log.
-  const preludes = [setting('troop.actor', nameOfActor(actor ?? '')), setting('lock_timeout', lockWaitMs)]
+  const preludes = [setting('troop.actor', nameOfActor(actor ?? ''))]
   if (message) preludes.push(setting('troop.message', message))
   if (timeoutMs !== undefined) preludes.push(setting('statement_timeout', timeoutMs))
   if (sealing !== noSealing) {
@@ -157,6 +156,9 @@ function openingOf(options: TransactionOptions, lockWaitMs: number, sealing: Sea
     preludes.push({ text: lockKeyring }, { text: requireActivation, values: [String(id), key_id] })
   }
   if (subject !== undefined) preludes.push({ text: lockSubject, values: [String(lockKeyOf(subject))] })
+  // The long wait is for rows and for the log. The locks above take short attempts (lock-wait.ts), since two
+  // long waits in one message would exceed the client's limit, and look like a silent server.
+  preludes.push(setting('lock_timeout', lockWaitMs))
   return { begin: 'begin isolation level read committed', preludes }
 }
 

@@ -4,12 +4,18 @@ import { sql } from 'kysely'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { Database } from '../../../src/datastore/postgres/database.ts'
 import { neededMigrations, ownModules } from '../../../src/datastore/postgres/migrate.ts'
-import { prepared, preparedMax } from '../../../src/datastore/postgres/prepared-statements.ts'
+import {
+  PreparedStatements,
+  prepared,
+  preparedMax,
+} from '../../../src/datastore/postgres/prepared-statements.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { gatewayTables } from '../../../src/model/stored.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
 import { plainDatabase } from '../../support/unguarded.ts'
+import { until } from '../../support/wait.ts'
 
 describe('a write transaction @slow', () => {
   let test: TestDatabase
@@ -83,14 +89,64 @@ describe('a write transaction @slow', () => {
     expect(await stored()).to.deep.equal(['bob'])
   })
 
-  it('prepares its insert once, and again after `discard all`', async () => {
+  it('prepares its insert once, and goes on after `discard all`', async () => {
     await add('ann')
-    await inSession('discard all')
     await add('bob')
-    await add('cy')
     const uses = `select generic_plans + custom_plans as uses from pg_prepared_statements where statement ~ 'insert'`
     expect(await inSession(uses)).to.deep.equal([{ uses: 2 }])
+    await inSession('discard all')
+    await add('cy')
     expect(await stored()).to.deep.equal(['ann', 'bob', 'cy'])
+  })
+
+  it('fails at most once after a column that its commit reads has got another type', async () => {
+    await add('ann')
+    await test.query('alter table events alter column first type integer')
+    await add('bob').catch(() => add('bob'))
+    expect(await stored()).to.deep.equal(['ann', 'bob'])
+  })
+
+  it('fails at most once after its session has lost a statement of the commit', async () => {
+    await add('ann')
+    const [lost] = await inSession(`select name from pg_prepared_statements where statement ~ 'lapsesMs'`)
+    await inSession(`deallocate ${lost?.name}`)
+    await add('bob').catch(() => add('bob'))
+    expect(await stored()).to.deep.equal(['ann', 'bob'])
+  })
+
+  it('succeeds in a session in which another node has prepared the same statements', async () => {
+    const text = prepared('select 1 as one')
+    await inSession(`prepare ${new PreparedStatements().nameOf(text)?.name} as ${text}`)
+    expect(await inSession(text)).to.deep.equal([{ one: 1 }])
+    expect((await add('ann')).events).to.have.length(1)
+  })
+
+  it('locks the logged tables also when its guard is planned already', async () => {
+    await add('ann')
+    const locks = sql`select from pg_locks where pid = pg_backend_pid() and relation = ${gatewayTables.routes.name}::regclass`
+    const { value } = await database.transaction((trx) => locks.execute(trx), { actor: null })
+    expect(value.rows).to.have.length(1)
+  })
+
+  it('reports a lock, and no outage, if it waits for its subject and then for a row', async () => {
+    await add('ann')
+    const writers = openDatabase(test, { ...patientDatabase, queryTimeoutMs: 2500 })
+    const lockRow = sql`select from gateway_consumers where username = ${'ann'} for update`
+    const write = () =>
+      writers
+        .transaction((trx) => lockRow.execute(trx), { actor: null, subject: 'ann' })
+        .catch((error) => error.sqlState ?? String(error))
+    const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+    const holding = database.transaction(
+      async (trx) => {
+        await lockRow.execute(trx)
+        const first = write()
+        await until(async () => (await test.query(waiting)).length > 0)
+        return Promise.all([first, write()])
+      },
+      { actor: null },
+    )
+    expect((await holding.finally(() => writers.stop())).value).to.deep.equal(['55P03', '55P03'])
   })
 
   it('keeps a limited number of statements, also of failing ones', async () => {
