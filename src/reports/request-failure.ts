@@ -25,7 +25,7 @@ const ownFailures: Readonly<Record<string, string>> = {
   ended: 'an administrator ended the request',
   'no-service': 'the route has no service',
   exhausted: 'the node had no file descriptor or port left',
-  'body-budget': 'the node had no memory left for the bodies of this route',
+  'body-budget': 'the node had no room left for the bodies of this route',
   unknown: 'Postgres did not answer',
   'write-failed': 'Postgres took no write',
   'not-fresh': 'the node may have lacked changes',

@@ -41,6 +41,8 @@ settings:
     access_log: /dev/stdout
     # A stopping pod accepts requests for this time, because load balancers learn of the stop a little later.
     drain_delay: 5s
+    # Bytes for each worker. A pod sees the free space of its whole node, and not its own limit.
+    body_disk_budget: 1073741824
   cluster:
     # For this many seconds, writes name a killed pod as lagging, and a node can start from its copy.
     # The default is 60, or 3600 with persistence and for data planes.
@@ -140,8 +142,8 @@ updateStrategy:
 # A pod is killed after this time, which must cover proxy.drain_delay and the longest request.
 terminationGracePeriodSeconds: 75
 
-# Without persistence, uploads can take 1.25 GiB of ephemeral-storage per worker. With a limit below that,
-# lower the setting proxy.body_disk_budget, or the pod can be evicted.
+# Without persistence, bodies can take 1.25 GiB of ephemeral-storage per worker. With a limit below that,
+# lower settings.proxy.body_disk_budget, or the pod can be evicted.
 resources:
   requests: {cpu: "1", memory: 384Mi}
 

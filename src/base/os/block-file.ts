@@ -1,13 +1,18 @@
-// A temporary file that is divided into blocks, so that any number of users take one file descriptor. It is
-// unlinked at once, so the system frees it however the thread ends. It exists only while a block is in use.
-import { type FileHandle, open, unlink } from 'node:fs/promises'
+// A temporary file that is divided into blocks, so that any number of users take one file descriptor. It has
+// no name, so the system frees it however the thread ends. It exists only while a block is in use.
+import { constants, type FileHandle, open, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
 
 /** One read from a socket fills a block. */
 export const blockBytes = 64 * 1024
 
+/** O_TMPFILE of Linux, for which Node has no constant. Other systems refuse to write to the directory. */
+const unnamedFlags = 0o20000000 | constants.O_DIRECTORY | constants.O_RDWR
+
 export class BlockFile {
   readonly #newPath: () => string
   readonly #isUsed: boolean[] = []
+  readonly #hasSpace: boolean[] = []
   /** All blocks before this index are in use. */
   #searchFrom = 0
   /** Reads and writes wait for this promise, so that they cannot overtake a truncation. */
@@ -34,16 +39,24 @@ export class BlockFile {
     }
     if (this.#isUsed.at(-1) !== false) return
     this.#isUsed.length = this.#isUsed.lastIndexOf(true) + 1
+    this.#hasSpace.length = this.#isUsed.length
     this.#shrink(this.#isUsed.length * blockBytes)
   }
 
+  /** True if `block` was filled before, so that a write to it takes no further space. */
+  hasSpace(block: number): boolean {
+    return this.#hasSpace[block] === true
+  }
+
+  /** Writes and reads can go on into the following blocks. */
   async write(block: number, offset: number, parts: readonly Buffer[]): Promise<void> {
     const handle = await this.#open()
-    const bytes = parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
     const position = block * blockBytes + offset
     // A disk that becomes full takes a part, and reports its error at the next write.
-    for (let at = 0; at < bytes.length; )
-      at += (await handle.write(bytes, at, bytes.length - at, position + at)).bytesWritten
+    for (let at = (await handle.writev(parts, position)).bytesWritten; at < bytes; )
+      at += (await handle.write(Buffer.concat(parts), at, bytes - at, position + at)).bytesWritten
+    for (let full = block; (full + 1) * blockBytes <= position + bytes; full++) this.#hasSpace[full] = true
   }
 
   /** Fills `target` from the beginning of `block`. */
@@ -76,9 +89,11 @@ export class BlockFile {
 }
 
 async function openUnlinked(path: string): Promise<FileHandle> {
+  const unnamed = await open(dirname(path), unnamedFlags, 0o600).catch(ignore)
+  if (unnamed) return unnamed
   const handle = await open(path, 'wx+', 0o600)
   try {
-    await unlink(path)
+    await rm(path, { force: true })
     return handle
   } catch (error) {
     await handle.close()

@@ -10,6 +10,7 @@ import type { NodeSetup } from '../../node/steps/node-setup.ts'
 import { hasOnlyRoutes } from '../../node/steps/readiness.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
+import { bodyProblems } from './body-problems.ts'
 import { ExpectedConfiguration } from './expected-configuration.ts'
 import { IdlePlugins } from './idle-plugins.ts'
 import { lagProblems } from './lag-problems.ts'
@@ -79,6 +80,7 @@ function createExpected(node: FeatureNode): ExpectedConfiguration {
 function problemsOfNode(node: FeatureNode): RowProblem[] {
   return [
     ...lagProblems(node.agent),
+    ...bodyProblems((lack) => node.workers.highest(lack), node.services.clock.now()),
     ...node.lostChanges.problems,
     ...(node.vault?.problems ?? []),
     ...loginProblems(node.datastore.database?.logins.refusal),

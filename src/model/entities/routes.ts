@@ -145,9 +145,12 @@ export const routeFields = {
   ),
   request_buffering: described(
     flag(true),
-    'Reads a body that comes without a length ahead, up to `proxy.body_disk_budget`, so that the service gets its length.',
+    'Reads the body before the request goes on, so that the service gets its length and does not wait for a slow client.',
   ),
-  response_buffering: withoutEffect(flag(true), 'responses are passed on as they arrive'),
+  response_buffering: described(
+    flag(true),
+    'Stores the part of a response that the client has not taken yet, so that the service does not wait for it.',
+  ),
   service: described(
     to('services'),
     'The service that gets the requests. Without one, a plugin has to respond.',

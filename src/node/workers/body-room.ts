@@ -1,10 +1,13 @@
-// The room that a worker has for uploads, by its settings, the memory and the file system of `working_dir`.
+// The room that a worker has for bodies, by its settings, the memory and the file system of `working_dir`.
 
-import { statfsSync } from 'node:fs'
+import { type StatsFs, statfsSync } from 'node:fs'
+import { readdir, rm, statfs } from 'node:fs/promises'
+import { freemem } from 'node:os'
 import { join } from 'node:path'
+import { admits } from '../../base/admission.ts'
 import { BlockFile } from '../../base/os/block-file.ts'
 import { systemRandom } from '../../base/random.ts'
-import type { BodyBudgetOptions } from '../../proxy/http/body-budget.ts'
+import type { BodyBudgetOptions, DiskSpace } from '../../proxy/http/body-budget.ts'
 import type { UploadRoom } from '../../proxy/pipeline/stalled-uploads.ts'
 import { memoryLimit } from '../../settings/body-budget.ts'
 import type { PublicConfig } from '../../settings/config.ts'
@@ -12,7 +15,10 @@ import type { PublicConfig } from '../../settings/config.ts'
 /** The types of tmpfs and ramfs, see statfs(2). */
 const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
 
-const diskBytesDefault = 2 ** 30
+const shareBytesDefault = 2 ** 30
+
+/** A quarter of the space, within these bounds, stays free for the local copy, logs and embedded Postgres. */
+const keptBytes = { min: 8 * 2 ** 20, max: 2 ** 30 }
 
 /** With TLS, the uploads that are always kept take about a fifth of the memory. */
 const memoryBytesPerUpload = 512 * 1024
@@ -22,34 +28,74 @@ const usableMemoryPart = 0.8
 
 export function bodyRoomOf(
   config: Pick<PublicConfig, 'working_dir' | 'workers' | 'proxy.body_budget' | 'proxy.body_disk_budget'>,
-): Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax'> {
-  const { working_dir: folder, 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
+): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'space'>> {
+  const { working_dir: folder, workers } = config
+  const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
   const { isMemory, freeBytes } = fileSystemOf(folder)
-  // A file on a tmpfs would take memory beside the budget, so the bodies stay within the budget.
-  if (isMemory) return { bytesMax, uploadBytesMax: Math.min(given ?? diskBytesDefault, bytesMax) }
-  return {
-    bytesMax,
-    // The local copy, the logs and an embedded Postgres need the same disk.
-    uploadBytesMax: given ?? Math.min(diskBytesDefault, Math.floor(freeBytes / 2 / config.workers)),
-    file: new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`)),
+  const shareBytes = isMemory
+    ? Math.min(given ?? shareBytesDefault, bytesMax)
+    : (given ?? Math.min(shareBytesDefault, Math.floor(freeBytes / 2 / workers)))
+  const newFile = () => new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`))
+  const rule = spaceRule(async () => freeBytesOf(await statfs(folder)), freeBytes, shareBytes * workers)
+  const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
+  removeLeftovers(folder).catch(() => undefined)
+  return { bytesMax, uploadBytesMax: given ?? Number.POSITIVE_INFINITY, file: newFile(), space }
+}
+
+/**
+ * Admits bodies by the present free space, which shows the files of all workers.
+ * @param sharesBytes  the shares of all workers, which bodies that can stream must leave free
+ */
+export function spaceRule(
+  readFreeBytes: () => Promise<number>,
+  startBytes: number,
+  sharesBytes: number,
+): DiskSpace['admits'] {
+  let mostBytes = Number.isFinite(startBytes) ? startBytes : 0
+  let reading: Promise<number> | undefined
+  return async (canStream, heldBytes, bytes) => {
+    reading ??= readFreeBytes().finally(() => {
+      reading = undefined
+    })
+    const freeBytes = await reading
+    mostBytes = Math.max(mostBytes, freeBytes)
+    const room = Math.max(0, mostBytes - Math.max(keptBytes.min, Math.min(keptBytes.max, mostBytes / 4)))
+    const reserve = Math.min(room / 5, keptBytes.max)
+    const taken = mostBytes - freeBytes + bytes
+    if (canStream) return taken + Math.min(sharesBytes, mostBytes / 2) <= room - reserve
+    return admits({ limit: room - reserve, reserve }, taken, heldBytes, 0)
   }
 }
 
 function fileSystemOf(folder: string): { isMemory: boolean; freeBytes: number } {
   try {
-    const { type, bavail, bsize } = statfsSync(folder)
-    return { isMemory: memoryTypes.includes(type), freeBytes: bavail * bsize }
+    const stats = statfsSync(folder)
+    return { isMemory: memoryTypes.includes(stats.type), freeBytes: freeBytesOf(stats) }
   } catch {
     // The first write reports the fault.
     return { isMemory: false, freeBytes: Number.POSITIVE_INFINITY }
   }
 }
 
-export function uploadRoomOf(workers: number): UploadRoom {
+function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs): number {
+  // Some network file systems report no size.
+  if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
+  const memoryBytes = memoryLimit() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
+  return Math.min(bavail * bsize, memoryBytes, freemem())
+}
+
+/** On a file system without unnamed files, a kill between open and unlink leaves an empty file. */
+async function removeLeftovers(folder: string): Promise<void> {
+  for (const name of await readdir(folder))
+    if (/^bodies\.[0-9a-f]{16}$/.test(name)) await rm(join(folder, name), { force: true })
+}
+
+/** @param tmpfsBytes  returns the memory that the node's bodies take in files */
+export function uploadRoomOf(workers: number, tmpfsBytes: () => number): UploadRoom {
   const memoryBytes = memoryLimit()
   return {
     uploadsKept: Math.ceil(memoryBytes / memoryBytesPerUpload / workers),
-    isMemoryShort: () => residentBytes() > memoryBytes * usableMemoryPart,
+    isMemoryShort: () => residentBytes() + tmpfsBytes() > memoryBytes * usableMemoryPart,
   }
 }
 

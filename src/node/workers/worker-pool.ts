@@ -235,6 +235,10 @@ export class WorkerPool {
     return this.#slots.reduce((sum, { counters }) => sum + counters.get(counter), 0)
   }
 
+  highest(counter: Counter): number {
+    return Math.max(...this.#slots.map(({ counters }) => counters.get(counter)))
+  }
+
   counters(): ProxyCounters {
     return new ProxyCounters(this.#sum('proxy'))
   }

@@ -418,7 +418,9 @@ class ProxyWorker implements WorkerMethods {
       minPositionWaitMs: config['proxy.min_position_wait'],
       heldBytesMax,
       bodyBudget: this.#bodyBudget,
-      uploadRoom: uploadRoomOf(config.workers),
+      uploadRoom: uploadRoomOf(config.workers, () =>
+        this.#bodyBudget.space?.isMemory ? this.#sumCounters().get('diskBodyBytes') : 0,
+      ),
       compression: config['proxy.gzip'] ? gzipRule(gzipOptionsOf(config)) : undefined,
       compressors: this.#compressors,
       bodyBytesMax: config['proxy.body_max'] || undefined,

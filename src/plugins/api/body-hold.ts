@@ -48,12 +48,16 @@ export const uncountedHold: BodyHold = {
  * pass.
  */
 export class BodyBudgetSpent extends TroopError {
+  readonly lack: 'memory' | 'disk space'
+
   /** @param cause  for the log, such as the error of the disk */
-  constructor(cause?: unknown) {
-    super('body-budget', 'the worker has no memory left for the bodies of this route', {
-      cause,
-      hint: 'look for stalled clients or a slow service, or raise proxy.body_budget',
-    })
+  constructor(cause?: unknown, lack: BodyBudgetSpent['lack'] = 'memory') {
+    const hint =
+      lack === 'memory'
+        ? 'look for stalled clients or a slow service, or raise proxy.body_budget'
+        : 'check the disk of working_dir, or raise proxy.body_disk_budget if it is set'
+    super('body-budget', `the worker has no ${lack} left for the bodies of this route`, { cause, hint })
+    this.lack = lack
   }
 }
 

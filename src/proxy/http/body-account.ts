@@ -2,7 +2,7 @@
 // holder of a body has to think of every ending.
 import assert from 'node:assert/strict'
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
-import type { Balance, BodyBudget, Urgency } from './body-budget.ts'
+import type { Balance, BodyBudget, DiskSpace, Urgency } from './body-budget.ts'
 import { type BodyDisk, BodyFile } from './body-disk.ts'
 import type { Waiter } from './body-queue.ts'
 
@@ -14,11 +14,14 @@ export const roomWaitMs = 30_000
 /** An incomplete upload of this size is not counted, since its connection takes more memory. */
 export const tinyBodyBytes = 4096
 
-/** The hold of a request's body, which can stall and can go to disk. */
+/** The hold of a body that can stall and can go to disk. */
 export interface UploadHold extends BodyHold {
   /** See `BodyBudgetOptions`. */
   readonly uploadBytesMax: number
+  readonly space?: DiskSpace | undefined
   readonly hasDisk: boolean
+  /** Chooses the room in which the body counts; see `Intake.canStream`. A change empties the hold. */
+  setStreamable(canStream: boolean): void
   /** While a body arrives, it counts from `tinyBodyBytes` on. */
   setArriving(isArriving: boolean): void
   /** Like `keep`, for a body that otherwise goes to disk. */
@@ -31,6 +34,7 @@ export const uncountedUpload: UploadHold = {
   ...uncountedHold,
   uploadBytesMax: 0,
   hasDisk: false,
+  setStreamable() {},
   setArriving() {},
   keepSpare: () => true,
   openFile: () => assert.fail('an uncounted body stays in memory'),
@@ -75,6 +79,7 @@ interface Wait extends Waiter {
 
 class Hold implements UploadHold {
   readonly #account: BodyAccount
+  #balance: Balance
   /** As counted: 0 for a small body. */
   #bytes = 0
   #uncountedBytesMax = smallBodyBytes
@@ -82,14 +87,25 @@ class Hold implements UploadHold {
 
   constructor(account: BodyAccount) {
     this.#account = account
+    this.#balance = account
   }
 
   get uploadBytesMax(): number {
     return this.#account.budget.uploadBytesMax
   }
 
+  get space(): DiskSpace | undefined {
+    return this.#account.budget.space
+  }
+
   get hasDisk(): boolean {
     return this.#account.budget.disk !== undefined
+  }
+
+  setStreamable(canStream: boolean): void {
+    const balance = canStream ? this.#account.budget.streamable : this.#account
+    if (balance !== this.#balance) this.release()
+    this.#balance = balance
   }
 
   setArriving(isArriving: boolean): void {
@@ -101,7 +117,9 @@ class Hold implements UploadHold {
   }
 
   openFile(): BodyFile {
-    return new BodyFile(this.#account.budget.disk as BodyDisk, this.#account.destination)
+    const { budget, destination } = this.#account
+    const disk = this.#balance === budget.streamable ? budget.streamableDisk : budget.disk
+    return new BodyFile(disk as BodyDisk, destination)
   }
 
   keep(bytes: number): boolean {
@@ -128,7 +146,7 @@ class Hold implements UploadHold {
   count(bytes: number): void {
     const account = this.#account
     const counted = account.isClosed ? 0 : this.#counted(bytes)
-    account.budget.add(account, counted - this.#bytes)
+    account.budget.add(this.#balance, counted - this.#bytes)
     this.#bytes = counted
   }
 
@@ -152,7 +170,8 @@ class Hold implements UploadHold {
     const account = this.#account
     const counted = this.#counted(bytes)
     if (counted === this.#bytes) return true
-    if (account.isClosed || !account.budget.tryAdd(account, counted - this.#bytes, urgency)) return false
+    if (account.isClosed || !account.budget.tryAdd(this.#balance, counted - this.#bytes, urgency))
+      return false
     this.#bytes = counted
     // A stream of many messages gets the whole time for each of them.
     if (counted === 0) account.waitLeftMs = roomWaitMs

@@ -3,9 +3,11 @@
 // One request at a time may overdraw: its bodies then count neither for its destination nor for the worker.
 // So a body that is larger than the budget passes, and half-read bodies that wait for each other's memory end
 // one after the other.
+//
+// Bodies that can stream are counted apart, in memory and on disk, so that no other body is refused for them.
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
-import { BodyDisk, type BodyDiskOptions } from './body-disk.ts'
+import { BodyDisk, type BodyDiskOptions, type DiskLack } from './body-disk.ts'
 import { BodyQueue } from './body-queue.ts'
 
 /** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
@@ -15,11 +17,22 @@ const pendingBytesMin = 64 * 2 ** 20
 const burstBytes = 16 * 2 ** 20
 
 /** ProxyCounters explains the names. */
+type BodyCounter = 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused'
+
 export interface BodyCounters {
-  add(
-    counter: 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused',
-    amount: number,
-  ): void
+  add(counter: BodyCounter | DiskLack, amount: number): void
+  get(counter: BodyCounter | DiskLack): number
+}
+
+/** The file system of the bodies, which all workers share. */
+export interface DiskSpace {
+  /** A worker's share bounds its bodies that can stream. Other bodies may exceed it while space is free. */
+  readonly shareBytes: number
+  readonly isMemory: boolean
+  /** A slow download in the file of the uploads would keep that file from shrinking. */
+  readonly streamableFile: BodyDiskOptions['file']
+  /** True if `bytes` may be written, after which their destination has `heldBytes`. */
+  admits(canStream: boolean, heldBytes: number, bytes: number): Promise<boolean>
 }
 
 export interface BodyBudgetOptions {
@@ -29,6 +42,7 @@ export interface BodyBudgetOptions {
   readonly uploadBytesMax?: number
   /** Without a file, all bodies stay in memory. */
   readonly file?: BodyDiskOptions['file']
+  readonly space?: DiskSpace
   readonly clock: Clock
   readonly counters: BodyCounters
   /** Called when the worker holds no body any more, after it held many. */
@@ -51,6 +65,10 @@ export class BodyBudget {
   readonly counters: BodyCounters
   readonly queue: BodyQueue
   readonly disk: BodyDisk | undefined
+  readonly streamableDisk: BodyDisk | undefined
+  readonly space: DiskSpace | undefined
+  /** The memory of all bodies that can stream. */
+  readonly streamable: Balance = { destination: '', bytes: 0 }
   readonly uploadBytesMax: number
   readonly #capacity: Capacity
   readonly #bytesByDestination = new Map<string, number>()
@@ -64,22 +82,45 @@ export class BodyBudget {
   readonly #onBurstEnd: BodyBudgetOptions['onBurstEnd']
   #overdrawn: Balance | undefined
 
-  constructor({ bytesMax, uploadBytesMax = 0, file, clock, counters, onBurstEnd }: BodyBudgetOptions) {
+  constructor({ bytesMax, uploadBytesMax = 0, file, space, clock, counters, onBurstEnd }: BodyBudgetOptions) {
     this.#onBurstEnd = onBurstEnd
     this.clock = clock
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
     this.#capacity = capacityOf(bytesMax)
     this.uploadBytesMax = uploadBytesMax
-    const pendingBytesMax = bytesMax + pendingBytesMin
-    this.disk =
-      file && uploadBytesMax > 0
-        ? new BodyDisk({ file, bytesMax: uploadBytesMax, pendingBytesMax, counters })
-        : undefined
+    this.space = space
+    this.disk = file && this.#createDisk(file, uploadBytesMax, false)
+    // A fifth and its own reserve fit into the reserve of the budget, so the other bodies keep the budget.
+    const streamableBytesMax = Math.min(uploadBytesMax / 5, space?.shareBytes ?? uploadBytesMax)
+    this.streamableDisk = file && this.#createDisk(space?.streamableFile ?? file, streamableBytesMax, true)
+  }
+
+  #createDisk(file: BodyDiskOptions['file'], bytesMax: number, canStream: boolean): BodyDisk | undefined {
+    if (this.uploadBytesMax === 0) return undefined
+    return new BodyDisk({
+      file,
+      bytesMax,
+      workerBytesMax: this.uploadBytesMax + capacityOf(this.uploadBytesMax).reserve,
+      pendingBytesMax: this.#capacity.limit + pendingBytesMin,
+      counters: this.counters,
+      hasSpace: (heldBytes, bytes) => this.space?.admits(canStream, heldBytes, bytes) ?? true,
+      // Any large download fills its buffer, which is no problem of the node.
+      onLack: (lack, isFault) => (canStream && !isFault ? undefined : this.recordLack(lack)),
+    })
+  }
+
+  recordLack(lack: DiskLack): void {
+    this.counters.add(lack, this.clock.now() - this.counters.get(lack))
   }
 
   /** Adds `bytes` to `balance` if there is room for them. */
   tryAdd(balance: Balance, bytes: number, urgency: Urgency): boolean {
+    if (balance === this.streamable) {
+      const isSpare = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
+      if (isSpare) this.add(balance, bytes)
+      return isSpare
+    }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
     if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
     const hasRoom = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
@@ -93,8 +134,9 @@ export class BodyBudget {
   add(balance: Balance, bytes: number): void {
     if (bytes === 0) return
     balance.bytes += bytes
-    this.#heldBytes += bytes
     this.counters.add('heldBodyBytes', bytes)
+    if (balance === this.streamable) return
+    this.#heldBytes += bytes
     if (balance !== this.#overdrawn) this.#addToDestination(balance.destination, bytes)
     else if (balance.bytes === 0) this.#overdrawn = undefined
     if (bytes < 0) this.queue.wake()

@@ -1,4 +1,4 @@
-// The room that one worker has on disk for request bodies, and the part of each body in it.
+// The room that one worker has on disk for one kind of bodies, and the part of each body in it.
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type BlockFile, blockBytes } from '../../base/os/block-file.ts'
@@ -10,17 +10,28 @@ export class DiskCrowded extends Error {
   }
 }
 
+const onlyReserveLeft = Object.assign(new Error('working_dir has only its reserve left'), { code: 'ENOSPC' })
+
+/** ProxyCounters explains the names. */
+export type DiskLack = 'diskBudgetSpentAt' | 'diskFailedAt'
+
 export interface BodyDiskOptions {
-  readonly file: Pick<BlockFile, 'allocate' | 'free' | 'read' | 'write'>
-  /** The setting `proxy.body_disk_budget`. */
+  readonly file: BlockFile
   readonly bytesMax: number
+  /** Bounds the bodies of both kinds together. */
+  readonly workerBytesMax: number
   /** Bounds the memory of the bytes that wait for a slow disk. */
   readonly pendingBytesMax: number
-  readonly counters: { add(counter: 'diskBodyBytes', amount: number): void }
+  readonly counters: { add(name: 'diskBodyBytes', amount: number): void; get(name: 'diskBodyBytes'): number }
+  /** See `DiskSpace.admits`. */
+  hasSpace(heldBytes: number, bytes: number): Promise<boolean> | boolean
+  /** @param isFault  true for an error of the system, and false for a bound of the gateway */
+  onLack(lack: DiskLack, isFault: boolean): void
 }
 
 export class BodyDisk {
   readonly file: BodyDiskOptions['file']
+  readonly onLack: BodyDiskOptions['onLack']
   readonly #options: BodyDiskOptions
   readonly #capacity: Capacity
   readonly #blocksByDestination = new Map<string, number>()
@@ -29,6 +40,7 @@ export class BodyDisk {
 
   constructor(options: BodyDiskOptions) {
     this.file = options.file
+    this.onLack = options.onLack
     this.#options = options
     this.#capacity = capacityOf(Math.ceil(options.bytesMax / blockBytes))
   }
@@ -39,12 +51,22 @@ export class BodyDisk {
 
   /** @throws {DiskCrowded} */
   allocate(destination: string, count: number): number[] {
-    if (this.#pendingBytes > this.#options.pendingBytesMax) throw new DiskCrowded('the disk is too slow')
+    const { pendingBytesMax, workerBytesMax, counters } = this.#options
+    if (this.#pendingBytes > pendingBytesMax) throw new DiskCrowded('the disk is too slow')
     const held = this.#blocksByDestination.get(destination) ?? 0
-    if (count > 0 && !admits(this.#capacity, this.#blocks, held, count))
+    const isWorkerFull = counters.get('diskBodyBytes') + (count - 1) * blockBytes >= workerBytesMax
+    if (count > 0 && (isWorkerFull || !admits(this.#capacity, this.#blocks, held, count))) {
+      this.onLack('diskBudgetSpentAt', false)
       throw new DiskCrowded('proxy.body_disk_budget is spent')
+    }
     this.#count(destination, count)
     return Array.from({ length: count }, () => this.file.allocate())
+  }
+
+  /** Fails like a full disk unless the file system can spare all pending bytes. */
+  async requireSpace(destination: string): Promise<void> {
+    const heldBytes = (this.#blocksByDestination.get(destination) ?? 0) * blockBytes
+    if (!(await this.#options.hasSpace(heldBytes, this.#pendingBytes))) throw onlyReserveLeft
   }
 
   free(destination: string, blocks: readonly number[]): void {
@@ -70,6 +92,8 @@ export class BodyFile {
   readonly #disk: BodyDisk
   readonly #destination: string
   readonly #blocks: number[] = []
+  /** The position of the first block, which `dropBefore` moves. */
+  #start = 0
   #isClosed = false
   /** Settles after the last operation. They run in turn, so that no block is freed while it is in use. */
   #idle: Promise<void> = Promise.resolve()
@@ -88,13 +112,17 @@ export class BodyFile {
       const disk = this.#disk
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
       const before = this.#blocks.length
-      const missing = Math.max(0, Math.ceil((position + bytes) / blockBytes) - before)
+      const missing = Math.max(0, Math.ceil((position + bytes - this.#start) / blockBytes) - before)
       for (const block of disk.allocate(this.#destination, missing)) this.#blocks.push(block)
       disk.addPending(bytes)
       try {
-        for (const { at, parts } of splitAtBlocks(position, chunks))
-          await disk.file.write(this.#blockAt(at), at % blockBytes, parts)
+        const blocks = this.#blocks.slice(this.#indexOf(position))
+        if (!blocks.every((block) => disk.file.hasSpace(block))) await disk.requireSpace(this.#destination)
+        const rest = [...chunks]
+        for (const { block, from, to } of this.#runs(position, position + bytes))
+          await disk.file.write(block, from % blockBytes, shiftBytes(rest, to - from))
       } catch (error) {
+        disk.onLack('diskFailedAt', error !== onlyReserveLeft)
         disk.free(this.#destination, this.#blocks.splice(before))
         const code = codeOf(error)
         if (code === 'EMFILE' || code === 'ENFILE') throw new DiskCrowded('no file descriptor is left', error)
@@ -109,9 +137,19 @@ export class BodyFile {
   /** Fills `target` from `position`, which is the beginning of a block. */
   read(position: number, target: Buffer): Promise<void> {
     return this.#inTurn(async () => {
-      for (let at = 0; at < target.length; at += blockBytes)
-        await this.#disk.file.read(this.#blockAt(position + at), target.subarray(at, at + blockBytes))
+      for (const { block, from, to } of this.#runs(position, position + target.length))
+        await this.#disk.file.read(block, target.subarray(from - position, to - position))
     })
+  }
+
+  /** Frees the whole blocks before `position`, or keeps them for the next writes. */
+  dropBefore(position: number, keepsBlocks: boolean): void {
+    this.#inTurn(async () => {
+      const blocks = this.#blocks.splice(0, this.#indexOf(position))
+      this.#start += blocks.length * blockBytes
+      if (keepsBlocks) this.#blocks.push(...blocks)
+      else this.#disk.free(this.#destination, blocks)
+    }).catch(ignore)
   }
 
   close(): void {
@@ -119,8 +157,18 @@ export class BodyFile {
     void this.#idle.then(() => this.#disk.free(this.#destination, this.#blocks.splice(0)))
   }
 
-  #blockAt(position: number): number {
-    return this.#blocks[Math.floor(position / blockBytes)] as number
+  #indexOf(position: number): number {
+    return Math.floor((position - this.#start) / blockBytes)
+  }
+
+  /** Splits a range into runs of adjacent blocks, each of which takes one system call. */
+  *#runs(position: number, end: number) {
+    for (let from = position, to = from; from < end; from = to) {
+      const block = this.#blocks[this.#indexOf(from)] as number
+      for (let next = block; to < end && this.#blocks[this.#indexOf(to)] === next; next++)
+        to = Math.min(end, to + blockBytes - (to % blockBytes))
+      yield { block, from, to }
+    }
   }
 
   #inTurn(operation: () => Promise<void>): Promise<void> {
@@ -131,21 +179,16 @@ export class BodyFile {
   }
 }
 
-function* splitAtBlocks(position: number, chunks: readonly Buffer[]) {
-  let piece = { at: position, parts: [] as Buffer[] }
-  let end = position
-  for (let rest of chunks) {
-    while (rest.length > 0) {
-      const part = rest.subarray(0, blockBytes - (end % blockBytes))
-      rest = rest.subarray(part.length)
-      piece.parts.push(part)
-      end += part.length
-      if (end % blockBytes > 0) continue
-      yield piece
-      piece = { at: end, parts: [] }
-    }
+/** Removes the first `bytes` from `chunks`, and returns them. */
+export function shiftBytes(chunks: Buffer[], bytes: number): Buffer[] {
+  const parts: Buffer[] = []
+  for (let left = bytes; left > 0; ) {
+    const chunk = chunks.shift() as Buffer
+    if (chunk.length > left) chunks.unshift(chunk.subarray(left))
+    parts.push(chunk.subarray(0, left))
+    left -= chunk.length
   }
-  if (piece.parts.length > 0) yield piece
+  return parts
 }
 
 function ignore(): void {}

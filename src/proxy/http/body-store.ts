@@ -1,32 +1,46 @@
-// The bytes of a request's body that the gateway holds: their beginning may be on disk, and the rest is in
-// memory. While a body arrives, it takes spare memory, or else the disk, or else it waits for memory.
+// The bytes of a body that the gateway holds: their beginning may be on disk, and the rest is in memory.
+// While a body arrives, it takes spare memory, or else the disk, or else it streams or waits for memory.
 import { blockBytes } from '../../base/os/block-file.ts'
+import { freeBytes } from '../../base/spare-bytes.ts'
 import { appendChunk, BodyBudgetSpent, smallBodyBytes } from '../../plugins/api/body-hold.ts'
 import { tinyBodyBytes, type UploadHold } from './body-account.ts'
-import type { BodyFile } from './body-disk.ts'
+import { type BodyFile, DiskCrowded, shiftBytes } from './body-disk.ts'
 import type { BodyHolder } from './request.ts'
 
-/** The reader of a body that has to be held whole. */
+/** The reader of a body that is held. */
 export interface Intake {
+  /**
+   * True if the body can go on without room. It then never waits for memory, and has less room: a quarter of
+   * the memory budget, and on disk `DiskSpace.shareBytes` or a fifth of `proxy.body_disk_budget`.
+   */
+  readonly canStream: boolean
   /** A larger body can only be held on disk. */
   readonly memoryBytesMax: number
   /** Content-Length, or 0. A large body waits for room for all of it, so that it never waits half read. */
   readonly declaredBytes: number
+  /** See base/spare-bytes.ts. */
+  readonly areChunksSpare?: boolean
   pause(): void
   resume(): void
   /** @param error  its cause says why the disk did not take the body */
   onNoRoom(error: BodyBudgetSpent): void
 }
 
-const noDisk = new Error(
-  'no temporary file is used: working_dir is a tmpfs or was full at the start, or proxy.body_disk_budget is 0',
-)
+const noDisk = new Error('no temporary file is used, since proxy.body_disk_budget is 0')
+
+/** A body on disk gathers this much for one write, if memory is spare. */
+export const writeBytes = 8 * blockBytes
+
+/** No hold counts the result of a read, so it has one block for this many bytes on disk, and four at most. */
+const fileBytesPerReadBlock = 32 * blockBytes
 
 export class BodyStore {
   readonly #holder: BodyHolder
   #hold: UploadHold | undefined
   #file: BodyFile | undefined
   #fileBytes = 0
+  /** The part of `#fileBytes` that `take` has removed. */
+  #takenBytes = 0
   #chunks: Buffer[] = []
   #memoryBytes = 0
   #intake: Intake | undefined
@@ -41,7 +55,7 @@ export class BodyStore {
   }
 
   get bytes(): number {
-    return this.#fileBytes + this.#memoryBytes
+    return this.#fileBytes - this.#takenBytes + this.#memoryBytes
   }
 
   get hasFile(): boolean {
@@ -70,6 +84,7 @@ export class BodyStore {
   /** Counts a body that the request can do without. Returns false if it has no room. */
   keep(isArriving: boolean): boolean {
     if (!this.#hold && this.bytes <= (isArriving ? tinyBodyBytes : smallBodyBytes)) return true
+    this.hold.setStreamable(false)
     this.hold.setArriving(isArriving)
     return this.hold.keep(this.#memoryBytes)
   }
@@ -83,11 +98,14 @@ export class BodyStore {
     }
     const { hold } = this
     this.#intake = intake
+    hold.setStreamable(intake.canStream)
     hold.setArriving(true)
-    const needsDisk = this.bytes > intake.memoryBytesMax
-    const mayStay = this.#fileBytes > 0 ? this.#memoryBytes < blockBytes : !needsDisk
-    if (!hold.hasDisk || (this.#diskFault && !needsDisk)) this.#waitForMemory(intake)
-    else if (!mayStay || !hold.keepSpare(this.#memoryBytes)) void this.#moveToDisk(intake)
+    const mayStay = this.#fileBytes > 0 ? this.#memoryBytes < writeBytes : this.bytes <= intake.memoryBytesMax
+    const skipsDisk = !hold.hasDisk || (this.#diskFault && this.#mayWaitForMemory(intake))
+    if (skipsDisk && !intake.canStream) this.#waitForMemory(intake)
+    else if (mayStay && hold.keepSpare(this.#memoryBytes)) return
+    else if (hold.hasDisk) void this.#moveToDisk(intake)
+    else this.#giveUp(intake)
   }
 
   async #moveToDisk(intake: Intake): Promise<void> {
@@ -99,14 +117,16 @@ export class BodyStore {
     if (this.#intake !== intake) return
     this.#isWriting = false
     this.#diskFault = fault
-    intake.resume()
+    if (fault && intake.canStream) return this.#giveUp(intake)
+    if (fault) intake.resume()
     if (fault) return this.#waitForMemory(intake)
     const rest = this.#memoryBytes > bytes ? Buffer.from(this.join().subarray(bytes)) : undefined
     this.#fileBytes += bytes
+    if (intake.areChunksSpare) this.#chunks.forEach(freeBytes)
     this.#dropChunks()
-    if (!rest) return
-    this.add(rest)
-    this.findRoom(intake)
+    if (rest) this.add(rest)
+    intake.resume()
+    if (rest && this.#intake === intake) this.findRoom(intake)
   }
 
   /** A small body is read on, since it needs no room once it is whole. */
@@ -114,10 +134,23 @@ export class BodyStore {
     if (this.bytes > smallBodyBytes) intake.pause()
   }
 
+  /** A tmpfs can be smaller than the memory budget, so memory makes up the worker's share. */
+  #mayWaitForMemory({ memoryBytesMax }: Intake): boolean {
+    const { space } = this.hold
+    return this.bytes <= Math.max(memoryBytesMax, space?.isMemory ? space.shareBytes : 0)
+  }
+
+  /** A body beyond the worker's share is too large by itself, even if other bodies crowd the disk. */
+  #giveUp(intake: Intake): void {
+    const cause = this.#diskFault ?? noDisk
+    const isTooLarge = this.bytes > (this.hold.space?.shareBytes ?? this.bytes)
+    const reason = isTooLarge ? new Error('the body is too large for the disk', { cause }) : cause
+    intake.onNoRoom(new BodyBudgetSpent(reason, 'disk space'))
+  }
+
   #waitForMemory(intake: Intake): void {
-    const refuse = () => intake.onNoRoom(new BodyBudgetSpent(this.#diskFault ?? noDisk))
-    if (this.bytes > intake.memoryBytesMax) {
-      refuse()
+    if (!this.#mayWaitForMemory(intake)) {
+      this.#giveUp(intake)
       return
     }
     const isSmall = this.bytes <= smallBodyBytes
@@ -126,9 +159,10 @@ export class BodyStore {
     if (room === this.#room) return
     this.#room = room
     const isCurrent = () => this.#intake === intake && this.#room === room
+    const cause = () => new DiskCrowded('the disk has no room either', this.#diskFault ?? noDisk)
     room?.then(
       () => isCurrent() && intake.resume(),
-      () => isCurrent() && refuse(),
+      () => isCurrent() && intake.onNoRoom(new BodyBudgetSpent(cause())),
     )
   }
 
@@ -148,9 +182,33 @@ export class BodyStore {
 
   /** @param position  the beginning of a block, below `fileBytes` */
   async readBlock(position: number): Promise<Buffer> {
-    const block = Buffer.allocUnsafe(Math.min(blockBytes, this.#fileBytes - position))
+    const blocks = Math.max(1, Math.min(4, Math.floor(this.bytes / fileBytesPerReadBlock)))
+    const block = Buffer.allocUnsafe(Math.min(blocks * blockBytes, this.#fileBytes - position))
     await (this.#file as BodyFile).read(position, block)
     return block
+  }
+
+  /**
+   * Removes the first bytes, for a store that serves as a queue. Calls must not overlap.
+   * @returns  undefined if there are none, or if they are being written, whose end the intake is told
+   */
+  take(): Buffer | Promise<Buffer> | undefined {
+    if (this.#takenBytes < this.#fileBytes) return this.#takeFromFile()
+    if (this.#isWriting) return undefined
+    this.closeFile()
+    const bytes = Math.min(this.#chunks[0]?.length ?? 0, blockBytes)
+    this.#memoryBytes -= bytes
+    this.#hold?.count(this.#memoryBytes)
+    return shiftBytes(this.#chunks, bytes)[0]
+  }
+
+  async #takeFromFile(): Promise<Buffer> {
+    const offset = this.#takenBytes % blockBytes
+    const bytes = (await this.readBlock(this.#takenBytes - offset)).subarray(offset)
+    this.#takenBytes += bytes.length
+    // If other bodies got the blocks of a full queue, its intake would have to wait until it is empty.
+    this.#file?.dropBefore(this.#takenBytes, Boolean(this.#intake && this.#diskFault))
+    return bytes
   }
 
   /**
@@ -198,5 +256,6 @@ export class BodyStore {
     this.#file?.close()
     this.#file = undefined
     this.#fileBytes = 0
+    this.#takenBytes = 0
   }
 }

@@ -90,6 +90,7 @@ export class BufferedBody {
         else resolve()
       }
       const intake: Intake = {
+        canStream: false,
         memoryBytesMax: bytesMax,
         declaredBytes,
         pause: () => source.pause(),

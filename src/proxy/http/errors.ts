@@ -265,10 +265,12 @@ export class BodyRefused extends Refusal {
 }
 
 /** The connection closes, since the rest of the request's body may be unread. */
-export const bodyBudgetSpent: GatewayResponse = {
-  status: 503,
-  body: { message: 'The gateway has no memory left for the bodies of this route' },
-  headers: { 'Retry-After': '1', Connection: 'close' },
+export function bodyBudgetSpent({ lack }: BodyBudgetSpent): GatewayResponse {
+  const message =
+    lack === 'memory'
+      ? 'The gateway has no memory left for the bodies of this route'
+      : 'The gateway has no disk space left for the bodies of this route'
+  return { status: 503, body: { message }, headers: { 'Retry-After': '1', Connection: 'close' } }
 }
 
 /** The response to an error of `RequestResolver`, always JSON. */
@@ -279,7 +281,7 @@ export function resolutionFailed(error: unknown): GatewayResponse {
   if (error instanceof NotFresh)
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)
-  if (error instanceof BodyBudgetSpent) return bodyBudgetSpent
+  if (error instanceof BodyBudgetSpent) return bodyBudgetSpent(error)
   if (unusableRowOf(error)) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')

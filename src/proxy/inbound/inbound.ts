@@ -59,6 +59,8 @@ export interface Reply {
    * @param status  the HTTP status of the failure, which a gRPC client gets as its own in the trailers
    */
   abort(status?: number): void
+  /** Calls `act` once `abort` would discard no chunk. By default, that holds while `write` has room. */
+  afterFlush?(act: () => void): void
   /** Passes on the reset of a service. Returns false, and does nothing, unless the client speaks gRPC. */
   resetCall?(errorCode: number): boolean
   /** Aborts for an administrator: discards unsent data, and does not wait for the client. */

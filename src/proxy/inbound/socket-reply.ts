@@ -57,6 +57,10 @@ export abstract class SocketReply implements Flushable {
     else this.socket.destroy()
   }
 
+  afterFlush(act: () => void): void {
+    this.socket.write('', 'latin1', act)
+  }
+
   reset(): void {
     resetSocket(this.socket)
   }

@@ -23,6 +23,7 @@ export interface UnsizedBodyOptions {
 }
 
 export class UnsizedBody implements BodySink, Intake {
+  readonly canStream = false
   readonly declaredBytes = 0
   readonly #body: RequestBody
   readonly #options: UnsizedBodyOptions

@@ -1,6 +1,6 @@
-// Writes the response of one request to its client. The body passes up to two stages on its way:
+// Writes the response of one request to its client. The body passes up to three stages on its way:
 //
-//   write ──► the plugins' transform, buffered or piped ──► compression ──► the reply
+//   write ──► the plugins' transform, buffered or piped ──► compression ──► a slow client's buffer ──► reply
 import type { Duplex } from 'node:stream'
 import { BodyBudgetSpent, type BodyHold } from '../../plugins/api/body-hold.ts'
 import type { CompressionRule } from '../../plugins/api/shipped.ts'
@@ -9,7 +9,7 @@ import type { Compressors } from '../compression/compressors.ts'
 import { negotiate } from '../compression/negotiation.ts'
 import { passableTrailers } from '../http/header-forwarding.ts'
 import type { Headers } from '../http/headers.ts'
-import type { IncomingRequest } from '../http/request.ts'
+import type { BodyHolder, IncomingRequest } from '../http/request.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import { addCodeIfPlain } from '../inbound/grpc-status.ts'
 import type { Reply } from '../inbound/inbound.ts'
@@ -17,6 +17,7 @@ import { BufferedResponse } from './buffered-response.ts'
 import type { Claim } from './fair-share.ts'
 import type { MutableResponse } from './mutable-response.ts'
 import type { PipedResponse } from './piped-body.ts'
+import { ResponseBuffer } from './response-buffer.ts'
 
 export interface ResponseWriterDeps {
   /** Bounds a response body that is buffered for a plugin. */
@@ -27,9 +28,9 @@ export interface ResponseWriterDeps {
 }
 
 /** The request that a writer responds to. It passes itself, so that a request allocates no callbacks. */
-export interface ResponseOwner {
-  /** Returns a new reservation in the worker's memory budget for bodies. */
-  holdBody(): BodyHold
+export interface ResponseOwner extends BodyHolder {
+  /** True if the service should not wait for a slow client. */
+  readonly buffersResponse: boolean
   /** Asks the upstream for more of its body. */
   resumeExchange(): void
   abortExchange(): void
@@ -52,6 +53,9 @@ export class ResponseWriter {
   /** The upstream's trailers wait here for the end of the transform. */
   #trailers: readonly string[] = noTrailers
   #compressed: CompressedResponse | undefined
+  #clientBuffer: ResponseBuffer | undefined
+  /** A body that is sent whole keeps no service waiting, and needs no buffer. */
+  #isWhole = false
   #status: number | undefined
   #headers: Headers | undefined
   /** Counts the bytes of the body that were written to the reply, after compression. */
@@ -128,7 +132,7 @@ export class ResponseWriter {
 
   /** Returns true if `write` copies a chunk of this size, so that the caller may reuse its buffer. */
   copiesChunk(bytes: number): boolean {
-    if (this.#bodyTransform || this.#compressed) return false
+    if (this.#bodyTransform || this.#compressed || this.#clientBuffer?.isPassing === false) return false
     return this.#reply.copiesChunk?.(bytes) === true
   }
 
@@ -139,8 +143,8 @@ export class ResponseWriter {
   }
 
   onDrain(): void {
-    if (this.#compressed) this.#compressed.onDrain()
-    else this.#resumeBody()
+    if (this.#clientBuffer) this.#clientBuffer.onDrain()
+    else this.#resumeStages()
   }
 
   /** Sends status 101, and returns the client's connection for the new protocol. */
@@ -152,6 +156,7 @@ export class ResponseWriter {
   }
 
   sendWhole(response: MutableResponse, body: Uint8Array, reason?: string, trailers = noTrailers): void {
+    this.#isWhole = true
     // A response to HEAD may have the length that GET would get.
     const hasLength = this.#incoming.method === 'HEAD' && response.headers.has('content-length')
     if (!isBodilessStatus(response.status) && !hasLength)
@@ -183,7 +188,7 @@ export class ResponseWriter {
 
   /** @param status  as for `Reply.abort` */
   abort(status?: number): void {
-    this.#compressed?.destroy()
+    this.release()
     this.#reply.abort(status)
   }
 
@@ -193,10 +198,15 @@ export class ResponseWriter {
     this.abort()
   }
 
-  /** Aborts the reply after the compressor has flushed the part of the body that it already has. */
+  /** Aborts the reply after the compressor and the buffer have passed on their parts of the body. */
   breakOff(status: number): void {
-    if (this.#compressed) this.#compressed.breakOff(() => this.abort(status))
-    else this.abort(status)
+    const abort = () => this.abort(status)
+    const flush = () => (this.#reply.afterFlush ? this.#reply.afterFlush(abort) : abort())
+    const finish = () => (this.#clientBuffer ? this.#clientBuffer.end(flush) : abort())
+    this.#clientBuffer?.stopIntake()
+    if (this.#clientBuffer) this.#compressed?.onDrain()
+    if (this.#compressed) this.#compressed.breakOff(finish)
+    else finish()
   }
 
   /** Stops the plugins' transform. It stays attached, so that no late chunk reaches the client unchanged. */
@@ -210,7 +220,8 @@ export class ResponseWriter {
     this.#trailers = noTrailers
   }
 
-  releaseCompressor(): void {
+  release(): void {
+    this.#clientBuffer?.destroy()
     this.#compressed?.destroy()
   }
 
@@ -296,7 +307,7 @@ export class ResponseWriter {
     this.#compressed = new CompressedResponse(this.#deps.compressors, plan, {
       writeHead: () => this.#reply.writeHead(status, reason, plan.headers),
       write: (chunk) => this.#writeChunk(chunk),
-      end: (trailers) => this.#reply.end(trailers),
+      end: (trailers) => this.#writeEnd(trailers),
       onError: (error) => this.#owner.fail(error),
       resume: () => this.#resumeBody(),
     })
@@ -308,12 +319,35 @@ export class ResponseWriter {
 
   #sendEnd(trailers = noTrailers): void {
     if (this.#compressed) this.#compressed.end(trailers)
-    else this.#reply.end(trailers)
+    else this.#writeEnd(trailers)
   }
 
   #writeChunk(chunk: Uint8Array, isSpare = false): boolean {
+    if (this.#clientBuffer) return this.#clientBuffer.write(chunk, isSpare)
+    if (this.#writeToReply(chunk, isSpare)) return true
+    if (this.#isWhole || !this.#owner.buffersResponse) return false
+    if (this.#headers?.get('x-accel-buffering')?.toLowerCase() === 'no') return false
+    this.#clientBuffer = new ResponseBuffer(this.#owner, {
+      write: (chunk, isSpare) => this.#reply.isOpen && this.#writeToReply(chunk, isSpare),
+      resume: () => this.#resumeStages(),
+      onError: (error) => this.#owner.fail(error),
+    })
+    return true
+  }
+
+  #writeToReply(chunk: Uint8Array, isSpare: boolean): boolean {
     this.#bodyBytes += chunk.length
     return this.#reply.write(chunk, isSpare)
+  }
+
+  #writeEnd(trailers: readonly string[]): void {
+    if (this.#clientBuffer) this.#clientBuffer.end(() => this.#reply.end(trailers))
+    else this.#reply.end(trailers)
+  }
+
+  #resumeStages(): void {
+    if (this.#compressed) this.#compressed.onDrain()
+    else this.#resumeBody()
   }
 
   #resumeBody(): void {

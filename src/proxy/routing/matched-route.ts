@@ -67,6 +67,10 @@ export class MatchedRoute implements Match {
     return this.#plan.route?.request_buffering !== false
   }
 
+  get buffersResponse(): boolean {
+    return this.#plan.route?.response_buffering !== false
+  }
+
   get hasVariants(): boolean {
     return this.#plan.hasVariants
   }

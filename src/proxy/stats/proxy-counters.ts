@@ -27,7 +27,8 @@ import {
  *
  * Bodies: `heldBodyBytes` count against the budget. For lack of room in it, `bodiesWaiting` wait,
  * `bodiesNotHeld` were passed on or let go, and `bodiesRefused` ended their request. `diskBodyBytes` are in
- * the temporary file.
+ * the temporary files. `diskBudgetSpentAt` and `diskFailedAt` are the times at which a body last exceeded
+ * `proxy.body_disk_budget`, or found the disk full or faulty.
  */
 const counterNames = [
   'active',
@@ -59,6 +60,8 @@ const counterNames = [
   'bodiesWaiting',
   'bodiesNotHeld',
   'bodiesRefused',
+  'diskBudgetSpentAt',
+  'diskFailedAt',
 ] as const
 export type Counter = (typeof counterNames)[number]
 

@@ -68,10 +68,8 @@ export const differingDirectives: Record<string, Row> = {
     atMost('8k'),
   ),
   PROXY_BUFFER_SIZE: difference('a response with more than 64 KiB of headers becomes a 502', atMost('64k')),
-  PROXY_BUFFERING: difference('responses always pass as they arrive', oneOf('off')),
-  PROXY_REQUEST_BUFFERING: difference(
-    'request_buffering of the route decides, and only for bodies without a length',
-  ),
+  PROXY_BUFFERING: difference('response_buffering of the route decides', oneOf('on')),
+  PROXY_REQUEST_BUFFERING: difference('request_buffering of the route decides', oneOf('on')),
   PROXY_HTTP_VERSION: difference('services get HTTP/1.1, or HTTP/2 for gRPC', oneOf('1.1')),
   PROXY_IGNORE_CLIENT_ABORT: difference('the request to a service ends when its client leaves', oneOf('off')),
   PROXY_SSL_SERVER_NAME: difference('Troop sends the server name to services with TLS', oneOf('on')),

@@ -74,13 +74,13 @@ export const bodySettings = {
       "a quarter of the memory beyond 384 MiB, within a container's limit, divided by `workers`; at least 16 MiB",
     unit: 'bytes',
     minimum: 0,
-    help: 'Memory of each worker for [all bodies that it holds](overload.md#bodies-in-memory). Beyond it, uploads go to disk, and bodies that a plugin needs wait or get 503.',
+    help: 'Memory of each worker for [all bodies that it holds](overload.md#bodies-in-memory). Beyond it, bodies go to disk, and bodies that a plugin needs wait or get 503.',
   },
   'proxy.body_disk_budget': {
     type: 'number',
-    defaultText: 'half of the space that is free at the start, divided by `workers`; at most 1 GiB',
+    defaultText: 'the free space, less a reserve',
     unit: 'bytes',
     minimum: 0,
-    help: 'Space of each worker in `working_dir` for [uploads that do not fit into memory](overload.md#bodies-in-memory). Beyond it, they get 503. A single larger upload is passed on in chunks. 0 writes no body to disk.',
+    help: 'Space of each worker in `working_dir` for [bodies that do not fit into memory](overload.md#bodies-on-disk). Beyond it, uploads without a length get 503, and a single larger one is passed on in chunks. Other bodies get a fifth of it, and then stream. 0 writes no body to disk.',
   },
 } as const satisfies Record<string, Setting>

@@ -1,7 +1,7 @@
 // The temporary file for bodies, as the system shows it in /proc.
 import { existsSync, readdirSync, readlinkSync, statSync } from 'node:fs'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { BlockFile, blockBytes } from '../../../src/base/os/block-file.ts'
@@ -52,14 +52,27 @@ describe('the temporary file for bodies', () => {
     file.free([block])
   })
 
-  it('is not used on a tmpfs', function () {
+  const roomIn = (working_dir: string, given?: number) =>
+    bodyRoomOf({ working_dir, workers: 1, 'proxy.body_budget': 1000, 'proxy.body_disk_budget': given })
+
+  it('is used on a tmpfs, within the memory', async function () {
     if (!existsSync('/dev/shm')) this.skip()
-    const config = {
-      working_dir: '/dev/shm',
-      workers: 1,
-      'proxy.body_budget': 1000,
-      'proxy.body_disk_budget': 5000,
+    const own = await mkdtemp('/dev/shm/troop-blocks-')
+    try {
+      const { space, uploadBytesMax } = roomIn(own, 5000)
+      expect({ ...space, uploadBytesMax }).include({ isMemory: true, shareBytes: 1000, uploadBytesMax: 5000 })
+      expect([await space.admits(false, 1, 1), await space.admits(false, 1, totalmem())]).deep.equal([
+        true,
+        false,
+      ])
+    } finally {
+      await rm(own, { recursive: true })
     }
-    expect(bodyRoomOf(config)).deep.equal({ bytesMax: 1000, uploadBytesMax: 1000 })
+  })
+
+  it('is removed at the next start if a kill has left its name', async () => {
+    for (const name of ['bodies.0123456789abcdef', 'bodies.txt']) await writeFile(join(folder, name), '')
+    roomIn(folder)
+    await eventually(() => expect(readdirSync(folder)).deep.equal(['bodies.txt']))
   })
 })

@@ -48,7 +48,7 @@ class WatchedFile extends BlockFile {
   }
 
   override async read(block: number, target: Buffer): Promise<void> {
-    await this.beforeRead?.(block)
+    for (let at = 0; at < target.length; at += blockBytes) await this.beforeRead?.(block + at / blockBytes)
     await super.read(block, target)
   }
 }
@@ -162,11 +162,13 @@ forEachProtocol('bodies on disk', (way) => {
     await put('/plain', body)
     expect(framingOf(body)).equal('chunked')
     expect(logged()).include('proxy.body_disk_budget')
+    expect(count('diskBudgetSpentAt')).equal(clock.now())
   })
 
   it('refuses a body if others of its route have spent the bound, and serves another route', async () => {
     await stall('/plain', textOf(diskBytes))
-    expect(await put('/plain', textOf(600_000))).equal(503)
+    const { status, body } = await answeredTo(begin('/plain', { body: [textOf(600_000)] }))
+    expect(`${status} ${body}`).match(/^503 .*no disk space left/s)
     expect(logged()).include('proxy.body_disk_budget is spent')
     expect(await put('/other', textOf(200_000))).equal(200)
   })
@@ -178,7 +180,7 @@ forEachProtocol('bodies on disk', (way) => {
     const before = file.writes
     const asked = { headers: ['Host', 'test', 'X-Canary', 'never'], body: [textOf(200_000)] }
     expect(await answeredTo(begin('/plain', asked))).include({ status: 200 })
-    expect(file.writes - before).above(1)
+    expect(file.writes).above(before)
   })
 
   it('sends a body again whose service has left while it was read from the file', async () => {

@@ -331,7 +331,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
 
   describe('streaming', () => {
     it('pauses a fast upstream for a slow client, with little buffering @slow', async () => {
-      forward()
+      forward({ streamsBodies: true })
       const total = 64 * 1024 * 1024
       let written = 0
       const stalled = new Promise<void>((resolve) => {

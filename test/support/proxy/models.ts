@@ -115,6 +115,7 @@ export const route: Model = {
       strip_path: stripsPath,
       preserve_host: preservesHost,
       request_buffering: !streamsBodies,
+      response_buffering: !streamsBodies,
     }).id as string
     return {
       id,

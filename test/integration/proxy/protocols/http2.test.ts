@@ -340,7 +340,7 @@ function suite(isEncrypted: boolean, model: Model): void {
     })
 
     it('pauses a response for a slow client @slow', async () => {
-      forward()
+      forward({ streamsBodies: true })
       let written = 0
       const size = 64 * 1024 * 1024
       const chunk = Buffer.alloc(64 * 1024)

@@ -1,0 +1,19 @@
+// Warns that bodies have lacked room on disk, since clients and services may not notice the harm.
+import type { DiskLack } from '../../proxy/http/body-disk.ts'
+import type { RowProblem } from '../../reports/row-problem.ts'
+
+/** Room returns as soon as a large body ends, so a warning must outlast its cause to be seen. */
+const shownMinutes = 5
+
+const causes = [
+  { lack: 'diskBudgetSpentAt', id: 'proxy.body_disk_budget', cause: 'this budget was spent' },
+  { lack: 'diskFailedAt', id: 'working_dir', cause: 'its disk was nearly full or could not be written' },
+] as const
+
+export function bodyProblems(lastTimeOf: (lack: DiskLack) => number, nowMs: number): RowProblem[] {
+  const recent = causes.filter(({ lack }) => lastTimeOf(lack) > Math.max(0, nowMs - shownMinutes * 60_000))
+  return recent.map(({ id, cause }) => {
+    const reason = `bodies found no room in the last ${shownMinutes} minutes, since ${cause}; large uploads without a length can get 503 or go on in chunks`
+    return { entity: 'settings', id, name: null, field: null, closes: false, reason }
+  })
+}
