@@ -2,7 +2,7 @@
 import { callers, publicKey } from './callers.ts'
 import { type EmptyPostgres, startEmptyPostgres } from './empty-postgres.ts'
 import { type KongSetup, migrateKong, startKong } from './kong-node.ts'
-import { isLarge, type Traffic } from './traffic.ts'
+import type { Traffic } from './traffic.ts'
 import { addRoute, portOf } from './troop.ts'
 
 interface KongPeer extends Omit<KongSetup, 'postgres'> {
@@ -31,10 +31,6 @@ async function configure(setup: KongPeer & KongSetup): Promise<void> {
   await using releases = new AsyncDisposableStack()
   const { askGateway } = await startKong(setup, releases)
   await addRoute({ askGateway, dir }, traffic, upstreamPort)
-  if (!isLarge(traffic)) return
-  // By default, Kong writes large bodies to disk.
-  const { status, text } = await askGateway('PATCH', `/routes/${traffic.id}`, { request_buffering: false })
-  if (status !== 200) throw new Error(`Kong keeps buffering requests: ${status} ${text}`)
 }
 
 async function addCallers({ pool }: EmptyPostgres): Promise<void> {

@@ -91,16 +91,14 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     ${addedHeaders}
     limit_req zone=consumers burst=${requestsPerSMax} nodelay;
     access_log ${dir}/requests.log json buffer=64k flush=20ms;`
-  // By default, nginx writes large bodies to disk. Here it passes them on as they come, as the others do.
-  const streaming = `client_max_body_size 0;
-    proxy_request_buffering off;
-    proxy_max_temp_file_size 0;
+  // nginx buffers both directions by default, as Troop does.
+  const largeBodies = `client_max_body_size 0;
     proxy_buffer_size ${largeBufferBytes};
     proxy_buffers 8 ${largeBufferBytes};`
   const upgrade = 'proxy_set_header Connection upgrade; proxy_set_header Upgrade $http_upgrade;'
   return `keepalive_requests 1000000000;
     client_body_buffer_size ${largeBufferBytes};
-    ${isLarge(traffic) ? streaming : ''}
+    ${isLarge(traffic) ? largeBodies : ''}
     map $http_apikey $consumer { ${apiKey} anna; }
     limit_req_zone $consumer zone=consumers:1m rate=${requestsPerSMax}r/s;
     log_format json escape=json '${logFormat}';
@@ -128,7 +126,6 @@ function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise
     ...(isLarge(traffic) && {
       nginx_proxy_proxy_buffer_size: largeBufferBytes,
       nginx_proxy_proxy_buffers: `8 ${largeBufferBytes}`,
-      nginx_proxy_proxy_max_temp_file_size: 0,
     }),
   }
   const upstreamPort = Number(upstream.split(':')[1])
