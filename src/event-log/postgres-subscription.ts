@@ -3,7 +3,6 @@ import assert from 'node:assert'
 import { sql } from 'kysely'
 import pg from 'pg'
 import pgListen, { type Subscriber } from 'pg-listen'
-import { nextTurn } from '../base/event-loop.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Database, ListeningClient } from '../datastore/postgres/database.ts'
 import { DatastoreUnusable } from '../datastore/postgres/errors.ts'
@@ -41,8 +40,7 @@ export function postgresSubscription(
       client.on('busy', onDelayed)
       client.on('closed', (error) => (error === undefined ? resolve() : reject(error)))
       subscriber.events.on('error', reject)
-      // A busy node finds the writer's announcement in the same turn, on a socket that it may read later.
-      subscriber.notifications.on(channel, (payload) => nextTurn().then(() => onPayload(payload)))
+      subscriber.notifications.on(channel, onPayload)
       await subscriber.connect()
       await subscriber.listenTo(channel)
     } finally {
