@@ -179,6 +179,12 @@ describe('the reports in /openapi.json', () => {
     await check('GET /keyring')
   })
 
+  it('describe the log level', async () => {
+    await check('GET /debug/node/log-level')
+    for (const scope of ['node', 'cluster', 'cluster/control-planes-nodes'])
+      await check(`PUT /debug/${scope}/log-level/{level=warn}`)
+  })
+
   it('describe tags, credentials and the hints for forms', async () => {
     await check('GET /tags?size=1')
     await check('GET /tags/{tag=shop}')
