@@ -32,10 +32,9 @@ export const notForUpstream =
 
 /** Returns the upstream's headers for the client. */
 export function upstreamResponseHeaders(status: number, { fields }: Headers): Headers {
-  // A 204 has no Content-Length (RFC 9110, 8.6), but some upstreams send one.
-  return new Headers(
-    without(fields, status === 204 ? notForClient | headerFlags.contentLength : notForClient),
-  )
+  // These responses have no Content-Length (RFC 9110, 8.6), but some upstreams send one.
+  const hasNoLength = status < 200 || status === 204
+  return new Headers(without(fields, hasNoLength ? notForClient | headerFlags.contentLength : notForClient))
 }
 
 const notForClient = headerFlags.hop | headerFlags.te | headerFlags.altSvc

@@ -275,6 +275,16 @@ function suite(isEncrypted: boolean, model: Model): void {
       expect((await askHttp2(session)).informed).deep.equal([103])
     })
 
+    for (const status of [102, 103])
+      it(`removes the Content-Length of a ${status}, for which clients would reset the stream`, async () => {
+        forward()
+        upstream.answer = (request, response) => {
+          request.socket.write(`HTTP/1.1 ${status} Soon\r\nContent-Length: 0\r\n\r\n`)
+          response.end('hello')
+        }
+        expect(await askHttp2(session)).deep.include({ informed: [status], status: 200 })
+      })
+
     it('sends its own responses like over HTTP/1.1', async () => {
       forward()
       const fields = ({

@@ -235,7 +235,8 @@ describe('forwarding', () => {
       'Content-Length',
       '3',
     ])
-    expect(upstreamResponseHeaders(204, raw).has('content-length')).equal(false)
+    for (const status of [102, 103, 204])
+      expect(upstreamResponseHeaders(status, raw).has('content-length'), `${status}`).equal(false)
   })
 
   it('removes trailers that frame or identify', () => {
