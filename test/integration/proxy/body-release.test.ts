@@ -5,6 +5,7 @@ import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../../src/plugins/api/shipped.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { luaOptions } from '../../support/plugins/lua-gateway.ts'
@@ -28,12 +29,27 @@ forEachProtocol('the release of held bodies', (way) => {
   let gateway: TestGateway
   let memory: WeakRef<object>
   let logged: Promise<Buffer> | undefined
+  let readAgain: () => Promise<Buffer>
   const plugins = [
-    definePlugin({
+    defineShippedPlugin({
       name: 'reads',
       phases: {
         async access(request) {
           memory = new WeakRef((await request.readBody()).buffer)
+        },
+      },
+    }),
+    definePlugin({
+      name: 'audits',
+      phases: {
+        async access(request) {
+          await request.readBody()
+          readAgain = () => request.readBody()
+          request.cleanups = [
+            () => {
+              logged = readAgain()
+            },
+          ]
         },
       },
     }),
@@ -97,6 +113,17 @@ forEachProtocol('the release of held bodies', (way) => {
     await answeredTo(exchange)
     await eventually(() => expect(logged).not.equal(undefined))
     expect(String(await logged) === body).equal(true)
+  })
+
+  it('holds the body for the timers and cleanups of a custom plugin that has only the phase access', async () => {
+    const { exchange, response } = await send('POST', 'audits')
+    expect(String(await readAgain()) === body).equal(true)
+    response.end()
+    await answeredTo(exchange)
+    await eventually(() => expect(logged).not.equal(undefined))
+    expect(String(await logged) === body).equal(true)
+    expect(String(await readAgain()) === body).equal(true)
+    expect(heldBytes()).equal(0)
   })
 
   it('holds the body for a later phase of Lua', async () => {
