@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { BlockFile } from '../base/os/block-file.ts'
 import { systemRandom } from '../base/random.ts'
+import { WriteBatch } from '../base/write-batch.ts'
 import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
 import { NodePermits } from '../limits/concurrency/node-permits.ts'
@@ -129,8 +130,10 @@ export class InProcessProxy {
     const { projections } = this.routes
     this.catalog = new ScriptedCatalog(this.router, accessLog?.secrets.follow(projections) ?? projections)
     const plugins = [...options.plugins, this.#recorder()]
+    const writes = new WriteBatch(clock)
     this.outbound = new HttpOutbound({
       clock,
+      writes,
       counters: this.counters,
       heldBytesMax,
       freshness: undefined,
@@ -218,6 +221,7 @@ export class InProcessProxy {
       counters: this.counters,
       limits: options.limits ?? {},
       connectionLimit: this.connectionLimit,
+      writes,
       graceMs: options.graceMs ?? 1000,
       fastLane: options.fastLane ?? true,
       http2: options.http2 ?? true,

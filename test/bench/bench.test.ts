@@ -66,6 +66,7 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
         /stall \| haproxy \| [1-9]/,
         /stall \| Troop \| [1-9]/,
         /^\| Troop \| \d/m,
+        /^\| Troop \| .* \| [\d.]+× \|$/m,
       ],
     },
   ],

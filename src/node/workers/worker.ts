@@ -18,6 +18,7 @@ import { Deadline } from '../../base/threads/deadline.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
+import { WriteBatch } from '../../base/write-batch.ts'
 import { WorkerCatalog } from '../../catalog/worker-catalog.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { ApiRouting } from '../../kong08/routing/api-routing.ts'
@@ -109,6 +110,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #router = new Router()
   readonly #routes: RouteTables
   readonly #catalog: WorkerCatalog
+  readonly #writes = new WriteBatch(systemClock)
   readonly #inboundOptions: HttpInboundOptions
   readonly #inbounds: (HttpInbound | StreamInbound)[] = []
   readonly #hosts: HostResolver
@@ -200,6 +202,7 @@ class ProxyWorker implements WorkerMethods {
       counters: this.#counters,
       limits: clientLimits(config),
       connectionLimit,
+      writes: this.#writes,
       fastLane: config['proxy.fast_lane'],
       http2: config['proxy.http2'],
       reusePort,
@@ -399,6 +402,7 @@ class ProxyWorker implements WorkerMethods {
           readMs: config['proxy.read_timeout'],
         },
         counters: this.#counters,
+        writes: this.#writes,
         resolver: this.#hosts,
         ...poolLimitsOf(config),
         balancing: this.#balancing,

@@ -74,6 +74,8 @@ export interface HttpInboundOptions {
    * reserve.
    */
   readonly connectionLimit?: ConnectionLimit
+  /** Default: a batch of this listener alone. */
+  readonly writes?: WriteBatch
   /** Time that `stop` gives open requests. Default 1,000. */
   readonly graceMs?: number
   /** Undefined for plain connections. */
@@ -140,7 +142,7 @@ export class HttpInbound implements Inbound {
     this.#handshakeQueue = new HandshakeQueue(this.#clock, this.#limits.headMs)
     this.#replyContext = {
       clock: this.#clock,
-      writes: new WriteBatch(),
+      writes: options.writes ?? new WriteBatch(this.#clock),
       date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
       keepsAlive: () => this.#keepsAlive && this.#connectionLimit.hasRoomToStay,
@@ -176,6 +178,8 @@ export class HttpInbound implements Inbound {
     }
     this.#proxyProtocol =
       options.proxyProtocol && new ProxyProtocol(this.#server, { ...options.proxyProtocol, ...common })
+    // The listeners above learn of a connection only after its PROXY header.
+    this.#server.on('connection', () => this.#replyContext.writes.onAccept())
   }
 
   async start(address: Listener): Promise<Address> {

@@ -9,6 +9,7 @@ import { type Address, formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { parentOf } from '../../base/node-internals/tls-socket.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
+import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import { plainAddress } from '../http/client-address.ts'
 import { ListenFailed } from '../http/errors.ts'
@@ -48,6 +49,7 @@ export interface StreamInboundOptions
     | 'reusePort'
     | 'limits'
     | 'connectionLimit'
+    | 'writes'
     | 'graceMs'
     | 'tls'
     | 'proxyProtocol'
@@ -61,6 +63,7 @@ export class StreamInbound implements Inbound {
   readonly #logThrottle: LogThrottle
   readonly #counters: ProxyCounters
   readonly #connectionLimit: ConnectionLimit
+  readonly #writes: WriteBatch
   readonly #server: Server
   /** This server does not listen, but gets the sockets on which the node terminates TLS. */
   readonly #tlsServer: TlsServer | undefined
@@ -78,6 +81,7 @@ export class StreamInbound implements Inbound {
     this.#counters = new ProxyCounters(options.counters)
     const connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, connectionsMax })
     this.#connectionLimit = connectionLimit
+    this.#writes = options.writes ?? new WriteBatch(clock)
     // A client that has ended its side may still wait for the answer.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#onAccept(socket))
     this.#tlsServer = tls && createStreamTlsServer(tls)
@@ -92,6 +96,8 @@ export class StreamInbound implements Inbound {
         timeoutMs,
         connectionLimit,
       })
+    // `#onAccept` learns of a connection only after its PROXY header.
+    this.#server.on('connection', () => this.#writes.onAccept())
   }
 
   async start(address: Listener): Promise<Address> {
@@ -161,6 +167,7 @@ export class StreamInbound implements Inbound {
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
     // The gateway does not know the protocol, so it can't tell whether the connection is idle.
     slot.markBusy()
+    this.#writes.addPipesTo(socket)
     this.#options.handler({
       socket,
       headerBytes: socket.bytesRead - socket.readableLength,
@@ -177,6 +184,7 @@ export class StreamInbound implements Inbound {
       slot.markOpening()
       this.#handshakes.set(socket, (decrypted) => {
         slot.markBusy()
+        this.#writes.addPipesTo(decrypted)
         resolve(decrypted)
       })
       socket.once('close', () => resolve(undefined))

@@ -47,6 +47,8 @@ export interface HttpOutboundOptions {
   readonly timeouts?: Partial<Timeouts>
   /** Memory of ProxyCounters. Default: memory that only this object reads. */
   readonly counters?: Float64Array
+  /** Default: a batch of this outbound's own. */
+  readonly writes?: WriteBatch
   /** Default: a resolver of this outbound's own. */
   readonly resolver?: HostResolver
   /** Default: no upstream has several targets. */
@@ -154,7 +156,7 @@ export class HttpOutbound implements Outbound {
         clock,
         heldBytesMax,
         counters,
-        writes: new WriteBatch(),
+        writes: options.writes ?? new WriteBatch(clock),
         // Closing idle connections frees descriptors for the whole process.
         onExhausted: () => this.#closeIdle(),
       },

@@ -30,13 +30,14 @@ export async function probe(port: number, seconds: number): Promise<Probed> {
   return { tookMs, late, lost: tookMs.filter((ms) => ms === Number.POSITIVE_INFINITY).length }
 }
 
-function timeRequest(port: number, agent: Agent | false, onLate: () => void): Promise<number> {
+/** Returns Infinity for a request that got no 200 in time. */
+export function timeRequest(port: number, agent: Agent | false, onLate?: () => void): Promise<number> {
   const startMs = systemClock.monotonic()
   return new Promise((resolve) => {
     const lose = () => resolve(Number.POSITIVE_INFINITY)
     const request = get({ host: '127.0.0.1', port, path: '/healthy', agent, timeout: patienceMs })
     request.on('error', lose).once('timeout', () => {
-      onLate()
+      onLate?.()
       request.destroy()
     })
     request.once('response', (response) => {

@@ -60,7 +60,7 @@ export class Http2Reader {
   readonly #lane = new Http2Connections({
     clock: systemClock,
     date: new DateLine(systemClock),
-    writes: new WriteBatch(),
+    writes: new WriteBatch(systemClock),
     limits: defaultLimits,
     connectionLimit: new ConnectionLimit({
       ...defaultLimits,

@@ -1,6 +1,8 @@
+import { PassThrough, Writable } from 'node:stream'
 import { setImmediate as turnOver } from 'node:timers/promises'
 import { expect } from 'chai'
-import { WriteBatch } from '../../../src/base/write-batch.ts'
+import { holdMs, WriteBatch } from '../../../src/base/write-batch.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
 
 describe('a write batch', () => {
   const flushed: string[] = []
@@ -8,7 +10,7 @@ describe('a write batch', () => {
   afterEach(() => void flushed.splice(0))
 
   it('flushes in order at the end of the event-loop iteration', async () => {
-    const batch = new WriteBatch()
+    const batch = new WriteBatch(new ManualClock())
     batch.add(named('a'))
     await Promise.resolve()
     batch.add(named('b'))
@@ -18,7 +20,7 @@ describe('a write batch', () => {
   })
 
   it('leaves writes that are added during a flush to the next iteration', async () => {
-    const batch = new WriteBatch()
+    const batch = new WriteBatch(new ManualClock())
     batch.add({
       flush: () => {
         flushed.push('first')
@@ -29,5 +31,55 @@ describe('a write batch', () => {
     expect(flushed).deep.equal(['first'])
     await turnOver()
     expect(flushed).deep.equal(['first', 'later'])
+  })
+
+  describe('while connections arrive', () => {
+    let clock: ManualClock
+    let batch: WriteBatch
+    beforeEach(() => {
+      clock = new ManualClock()
+      batch = new WriteBatch(clock)
+    })
+
+    /** Runs a turn for each entry, whose input comes before its end. Returns the flushes of each turn. */
+    async function run(turns: { tookMs?: number; accepts?: false; input?: () => void }[]) {
+      const results: string[] = []
+      await new Promise<void>((resolve) => {
+        const begin = (index: number) => {
+          if (index > 0) results.push(flushed.splice(0).join(''))
+          const turn = turns[index]
+          if (!turn) return resolve()
+          clock.advance(turn.tookMs ?? 0)
+          if (turn.accepts !== false) batch.onAccept()
+          batch.add(named(`${index}`))
+          turn.input?.()
+          setImmediate(begin, index + 1)
+        }
+        begin(0)
+      })
+      return results
+    }
+
+    it('holds nothing for single connections', async () => {
+      expect(await run([{}, { accepts: false }, {}])).deep.equal(['0', '1', '2'])
+    })
+
+    it('holds from the second one in a row until none waits', async () => {
+      expect(await run([{}, {}, {}, { accepts: false }])).deep.equal(['0', '', '', '123'])
+    })
+
+    it('flushes during a flood, and later where turns are long', async () => {
+      const turns = [{}, { tookMs: 100 }, { tookMs: 199 + holdMs }, { tookMs: 1 }, {}, { tookMs: holdMs }]
+      expect(await run(turns)).deep.equal(['0', '', '', '123', '', '45'])
+    })
+
+    it('lets the held bytes of a pipe go before the failure of its source is handled', async () => {
+      const source = new PassThrough()
+      const socket = new Writable({ write: (chunk, _, done) => done(void flushed.push(`${chunk}`)) })
+      batch.addPipesTo(socket)
+      source.once('close', () => socket.destroy()).pipe(socket)
+      const turns = [{}, {}, { input: () => source.write('last') }, { input: () => source.destroy() }]
+      expect(await run([...turns, { accepts: false }])).deep.equal(['0', '', '', 'last', '1234'])
+    })
   })
 })

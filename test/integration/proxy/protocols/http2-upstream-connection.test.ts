@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { expect } from 'chai'
+import { systemClock } from '../../../../src/base/clock.ts'
 import { WriteBatch } from '../../../../src/base/write-batch.ts'
 import {
   Http2UpstreamConnection,
@@ -21,7 +22,7 @@ describe('Http2UpstreamConnection', () => {
       counters: new ProxyCounters(counters),
       exactNow: () => 0,
       requests: new Set(),
-      writes: new WriteBatch(),
+      writes: new WriteBatch(systemClock),
     } as unknown as Http2UpstreamDeps
     const onSocket = (message: unknown) => {
       const { socket } = message as { readonly socket: Socket }
