@@ -21,12 +21,12 @@ const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
 interface Traffic {
   readonly first?: string
   readonly isStream?: boolean
-  readonly lane?: 'node'
+  readonly lane?: 'ordinary'
 }
 
 const kinds: Record<string, Traffic> = {
   requests: {},
-  'requests that node:http reads': { lane: 'node' },
+  'requests that node:http reads': { lane: 'ordinary' },
   WebSockets: { first: `GET / HTTP/1.1\r\nHost: test\r\n${upgrade}` },
   streams: { isStream: true },
 }
