@@ -205,6 +205,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const subjects = options.subjects ?? forEachKind(() => new SubjectCounters())
   const { fairShare = new FairShare({ capacity: capacityOf(Infinity), counters, subjects }) } = options
   const deps: ActiveRequestDeps = {
+    catalog,
     fairShare,
     resolver,
     errorTemplates: host.errorTemplates,

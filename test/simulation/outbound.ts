@@ -72,6 +72,7 @@ export class SimulatedOutbound implements Outbound {
     }
     this.#context = {
       timeouts: defaultTimeouts,
+      readAhead: { clock, heldBytesMax: 0, ms: Infinity },
       freshness: options.freshness,
       counters: http.counters,
       balancing: {

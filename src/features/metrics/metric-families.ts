@@ -36,7 +36,7 @@ export const familyGroups: readonly FamilyGroup[] = [
       histogram(
         [],
         'proxy_latency_seconds',
-        'Time from the request header until the request goes upstream: routing, plugins and their lookups.',
+        'Time from the request header until the request goes upstream: routing, plugins, their lookups and a buffered upload.',
         ({ proxy }) => one(proxy.latency('proxy')),
       ),
       histogram(

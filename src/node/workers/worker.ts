@@ -338,6 +338,7 @@ class ProxyWorker implements WorkerMethods {
   async #makeGateway(setup: ProxySetup): Promise<Gateway> {
     const { config, expectsRoutes, upstreamTls, pluginDir, pluginVersions } = setup
     const heldBytesMax = config['proxy.held_body_max']
+    const uploadPauseMs = config['proxy.upload_pause']
     const logger = this.#logger
     const freshness = new Deadline(this.#setup.freshness, systemClock)
     const plugins = await loadPlugins(shippedParts, config.custom_plugins, pluginDir, pluginVersions)
@@ -414,6 +415,8 @@ class ProxyWorker implements WorkerMethods {
         // Idle connections use descriptors that requests to other upstreams may need.
         keptMax: Math.ceil(config['proxy.connections_max'] / 2),
         heldBytesMax,
+        // The 408 of a stalled upload can be late, so a pause of the same length would end first.
+        uploadPauseMs: uploadPauseMs < config['proxy.upload_grace'] ? uploadPauseMs : Infinity,
       }),
       sendsProxyHeader: config.stream_proxy_protocol,
       trustedIps: config.trusted_ips,

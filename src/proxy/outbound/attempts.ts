@@ -8,6 +8,7 @@ import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstrea
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
 import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
+import { ReadAhead, type ReadAheadLimits } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { addressGoneCode } from './stalled-connections.ts'
@@ -23,6 +24,8 @@ import {
 export interface AttemptsContext<Receiver = ResponseReceiver> {
   /** For upstreams without time-outs of their own. */
   readonly timeouts: Timeouts
+  /** For buffered bodies with a length. */
+  readonly readAhead: ReadAheadLimits
   readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
   readonly freshness: Deadline | undefined
@@ -40,8 +43,8 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
 const keptBytesMax = 64 * 1024
 
 /**
- * For a service that breaks off within a request. A larger bound repeats larger uploads, and each one can
- * take as much memory.
+ * For a buffered body that streams on, or that a plugin holds. It cannot go to disk, so a larger bound takes
+ * memory from other requests while a service is slow.
  */
 const bufferedBytesMax = 512 * 1024
 
@@ -91,6 +94,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #isBudgeted = false
   /** Undefined if the upstream's host is a plain one. */
   #balanced: BalancedRequest | undefined
+  /** Undefined unless the first attempt has had to wait for the body. */
+  #readAhead: ReadAhead | undefined
+  #bufferedBytesMax = bufferedBytesMax
+  awaitsBody = false
 
   constructor(context: AttemptsContext<Receiver>, request: OutboundRequest, receiver: Receiver) {
     this.#context = context
@@ -101,6 +108,27 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
   start(): void {
+    if (this.body && this.request.isBuffered && !this.body.isAtHand) this.#holdBody(this.body)
+    else this.#begin()
+  }
+
+  #holdBody(body: RequestBody): void {
+    const { readAhead } = this.#context
+    const limits = body.declaredBytes === undefined ? { ...readAhead, ms: Infinity } : readAhead
+    this.awaitsBody = true
+    this.#readAhead = new ReadAhead(body, limits, {
+      onNoRoom: (error) => this.receiver.onBodyError?.(error),
+      onDone: (excess) => {
+        this.awaitsBody = false
+        if (body.isReceived && this.request.bodyHolder) this.#bufferedBytesMax = Infinity
+        this.receiver.onBodyHeld?.(() => this.#begin(), excess)
+      },
+    })
+    // A plugin that has not awaited `readBody` begins to listen in a microtask, and must miss no chunk.
+    queueMicrotask(() => this.#readAhead?.start())
+  }
+
+  #begin(): void {
     const { service } = this.request.upstream
     if (service?.key !== undefined && service.retries > 0)
       this.#context.retryBudget?.countRequest(service.key)
@@ -151,7 +179,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.body?.discard()
       if (this.#hasFailed) return
       this.#hasFailed = true
-      this.receiver.onFailure(error)
+      if (!this.body?.isBrokenOff) this.receiver.onFailure(error)
     })
   }
 
@@ -172,6 +200,11 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (this.#hasTargetLeft(failure)) {
       this.body?.pause()
       this.#send()
+      return
+    }
+    // The client may be resuming its upload already, and the target is not to blame for half a request.
+    if (this.body?.isBrokenOff) {
+      this.body.discard()
       return
     }
     if (!isHarmless) this.#balanced?.onFailure(error)
@@ -340,9 +373,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   get keptBytesMax(): number {
-    const { method, upstream, needsLength } = this.request
+    const { method, upstream, isBuffered } = this.request
     const isRepeated = upstream.service && isIdempotent(method)
-    if (isRepeated && needsLength && !upstream.isGrpc) return bufferedBytesMax
+    if (isRepeated && isBuffered) return this.#bufferedBytesMax
     // Over HTTP/2, the upstream can say that it did not process a request.
     // A target can leave before it gets anything.
     const isKept = upstream.isGrpc || upstream.target || isRepeated
@@ -365,15 +398,21 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   get bodyBytes(): number {
-    return this.#attempt?.bodyBytes ?? 0
+    return this.#attempt?.bodyBytes ?? this.body?.bytes ?? 0
   }
 
   resume(): void {
     this.#attempt?.resume()
   }
 
+  breakOff(): Promise<void> | undefined {
+    return this.#readAhead && this.body?.breakOff()
+  }
+
   abort(): void {
     this.#hasFailed ||= !this.#attempt
-    this.#attempt?.abort()
+    this.#readAhead?.stop()
+    if (this.#attempt) this.#attempt.abort()
+    else this.body?.discard()
   }
 }

@@ -12,11 +12,11 @@ import type { LoginOwner } from './connection-login.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { ConnectionWaiter, Pool } from './pool.ts'
+import { ReadAhead } from './read-ahead.ts'
 import type { BodySink, RequestBody } from './request-body.ts'
 import { requestHead, trailerText } from './request-head.ts'
 import type { MalformedResponse } from './response-parser.ts'
 import { Tunnel } from './tunnel.ts'
-import { UnsizedBody } from './unsized-body.ts'
 import {
   type AttemptOwner,
   isIdempotent,
@@ -72,7 +72,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   #isGathering = false
   /** Content-Length of the body; undefined for a chunked one. */
   #length: number | undefined
-  #unsizedBody: UnsizedBody | undefined
+  #readAhead: ReadAhead | undefined
   #waiting: Waiting = 'pool'
   /** When the first sweep saw the current wait; undefined before. */
   #since: number | undefined
@@ -130,34 +130,38 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   start(): void {
     const body = this.#body
     this.#pool.openRequests++
-    const readsAhead = this.#request.needsLength || this.#pool.traits.isHttp10 !== false
-    if (body && this.#length === undefined && readsAhead) this.#bufferUnsizedBody(body)
-    else this.#pool.acquire(this)
+    if (!body || this.#length !== undefined) this.#pool.acquire(this)
+    else if (this.#request.isBuffered) this.#frameAndConnect(body, !body.isReceived)
+    else if (this.#pool.traits.isHttp10 === false) this.#pool.acquire(this)
+    else this.#findLength(body)
   }
 
-  /** Buffers a body to learn its length, since the upstream may not support chunks, or not expect them. */
-  #bufferUnsizedBody(body: RequestBody): void {
+  /** Reads a body ahead that is meant to stream, since the upstream may not support chunks. */
+  #findLength(body: RequestBody): void {
     const { clock, heldBytesMax } = this.#context
-    const isHttp10 = this.#pool.traits.isHttp10 === true
+    const limits = { clock, heldBytesMax, ms: this.#pool.traits.isHttp10 ? Infinity : unknownVersionMs }
     this.#wait('client')
-    this.#unsizedBody = new UnsizedBody(body, {
-      clock,
-      heldBytesMax,
-      ms: isHttp10 || this.#request.needsLength ? undefined : unknownVersionMs,
+    this.#readAhead = new ReadAhead(body, limits, {
       onNoRoom: (error) => this.#receiver.onBodyError?.(error),
-      onDone: (excess) => {
-        if (excess && isHttp10) return this.#refuseUnsized()
-        if (excess && this.#request.needsLength) this.#receiver.onBodyUnsized?.(excess)
-        // Trailers need chunks, so HTTP/1.0 drops them.
-        if (!excess && body.isEnded && (isHttp10 || this.#request.trailers().length === 0)) {
-          this.#head = requestHead(this.#request, body.bytes).text
-          this.#length = body.bytes
-        }
-        this.#wait('pool')
-        this.#pool.acquire(this)
-      },
+      onDone: (excess) => this.#frameAndConnect(body, excess !== undefined),
     })
-    this.#unsizedBody.start()
+    this.#readAhead.start()
+  }
+
+  /** Gives a body that was read ahead its length, if it can have one. */
+  #frameAndConnect(body: RequestBody, isTooLarge: boolean): void {
+    const { isHttp10 } = this.#pool.traits
+    if (isTooLarge && isHttp10) {
+      this.#refuseUnsized()
+      return
+    }
+    // Trailers need chunks, so HTTP/1.0 drops them.
+    if (!isTooLarge && body.isReceived && (isHttp10 || this.#request.trailers().length === 0)) {
+      this.#head = requestHead(this.#request, body.bytes).text
+      this.#length = body.bytes
+    }
+    this.#wait('pool')
+    this.#pool.acquire(this)
   }
 
   /** Responds in place of an HTTP/1.0 upstream, which would read the body as empty. */
@@ -230,7 +234,6 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#wait('client')
     // Until the head is sent, the target can leave, and the next one needs the whole body.
     this.#body.sendTo(this, Number.POSITIVE_INFINITY)
-    if (!this.#connection?.needsDrain) this.#body.onSent()
     if (this.#waiting === 'client') this.#body.resume()
   }
 
@@ -242,7 +245,6 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   onDrain(): void {
     this.#since = undefined
-    this.#body?.onSent()
     if (this.#waiting === 'send') this.#wait(this.#isBodyEnded ? 'read' : 'client')
     if (!this.#isBodyEnded) this.#body?.resume()
   }
@@ -268,6 +270,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   onHead(status: number, reason: string, headers: Headers): void {
     if (this.#waiting === 'none') return
+    if (this.#body?.isBrokenOff) {
+      this.abort()
+      return
+    }
     if (status < 400 && !this.#learnVersion()) return
     if (this.#owner.rejects(status)) {
       this.#owner.onStatus(status)
@@ -401,6 +407,11 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   onBodyEnd(): void {
     const connection = this.#connection
     if (this.#waiting === 'none' || !connection) return
+    if (this.#body?.isBrokenOff) {
+      this.#wait('send')
+      connection.closeAfterWrites()
+      return
+    }
     if (this.#length !== undefined && this.#sentBytes < this.#length) {
       this.#fail('broken', 'the body is shorter than its Content-Length')
       return
@@ -463,7 +474,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#pool.openRequests--
     this.#owner.onRelease()
     if (this.#waiting === 'pool') this.#pool.cancel(this)
-    this.#unsizedBody?.stop()
+    this.#readAhead?.stop()
     this.#wait('none')
     if (this.#isCountedInUse) this.#context.counters.add('upstreamInUse', -1)
     return true

@@ -88,11 +88,10 @@ export interface HttpOutboundOptions {
    * one address. Lower takes more handshakes. Default 60,000.
    */
   readonly ageMs?: number
-  /**
-   * Largest body without a length that is buffered for an upstream that speaks HTTP/1.0, or has not responded
-   * yet. Default 8 MiB.
-   */
+  /** The setting `proxy.held_body_max`. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
+  /** The setting `proxy.upload_pause`, or Infinity. Default 10,000. */
+  readonly uploadPauseMs?: number
 }
 
 interface OutboundContext extends AttemptsContext {
@@ -134,7 +133,7 @@ export class HttpOutbound implements Outbound {
   #sweepMs = sweepMsMax
 
   constructor(options: HttpOutboundOptions) {
-    const { clock, heldBytesMax = heldBytesMaxDefault } = options
+    const { clock, heldBytesMax = heldBytesMaxDefault, uploadPauseMs = 10_000 } = options
     const timeouts = { ...defaultTimeouts, ...options.timeouts }
     this.#options = options
     this.#resolver = options.resolver ?? new HostResolver({ clock })
@@ -150,6 +149,7 @@ export class HttpOutbound implements Outbound {
     this.#context = {
       timeouts,
       counters,
+      readAhead: { clock, heldBytesMax, ms: uploadPauseMs },
       retryBudget: options.retryBudget,
       freshness: options.freshness,
       http: {

@@ -23,11 +23,8 @@ export interface OutboundRequest {
   readonly body: RequestStream | null
   /** True if `body` is the client's own request stream, and no plugin has read from that stream. */
   readonly isBodyUntouched?: boolean
-  /**
-   * True to read a body without a length ahead, and send its length: many servers expect one. Larger ones
-   * than `proxy.body_disk_budget` go in chunks.
-   */
-  readonly needsLength?: boolean
+  /** True to read the body before a target is chosen (read-ahead.ts). */
+  readonly isBuffered?: boolean
   /** Counts a body that is read ahead or kept for a retry. Undefined if its memory is counted already. */
   readonly bodyHolder?: BodyHolder | undefined
   /** Names and values in turn. Called once `body` has ended. */
@@ -57,6 +54,12 @@ export interface FailureReceiver {
    * The body cannot go upstream, through no fault of the upstream. The receiver has to abort the exchange.
    */
   onBodyError?(error: unknown): void
+  /**
+   * Ends `Exchange.awaitsBody`. The receiver may change the request's upstream, and has to call `send`, which
+   * throws as `Outbound.send` does.
+   * @param excess  says why a body goes in chunks, if it is too large to learn its length
+   */
+  onBodyHeld?(send: () => void, excess: Error | undefined): void
   /** The whole body was read, and no attempt needs it any more. This can be called again, and at any time. */
   onBodyReleased?(): void
 }
@@ -76,8 +79,6 @@ export interface ResponseReceiver extends FailureReceiver {
    */
   copiesChunk?(bytes: number): boolean
   onEnd(trailers: readonly string[]): void
-  /** The body needs a length, but goes in chunks because it is too large to be held. */
-  onBodyUnsized?(reason: Error): void
   /** The request exceeds a limit of the upstream, and was held back. Nothing else is called afterwards. */
   onRefusal?(refusal: Refusal): void
   /**
@@ -90,13 +91,21 @@ export interface ResponseReceiver extends FailureReceiver {
 export interface Exchange {
   /** The attempts to send the request, oldest first. */
   readonly attempts: readonly AttemptRecord[]
-  /** Bytes of the request's body sent so far. */
+  /** Bytes of the request's body read so far. */
   readonly bodyBytes: number
+  /** True if `send` has only begun to read the body. */
+  readonly awaitsBody?: boolean
   /** `Set-Cookie` for the client, by which its next requests reach the same target. */
   readonly cookie?: string | undefined
   /** Tells the balancer how the last attempt has ended (pipeline/request-outcome.ts). */
   onOutcome?(outcome: number, error?: UpstreamFailed): void
   resume(): void
+  /**
+   * The client has left before the response. The upstream still gets the received part of a buffered body, so
+   * that the upload can be resumed. The receiver gets no response and no failure.
+   * @returns  a promise for the end of the exchange; undefined if there is no such part, and `abort` is due
+   */
+  breakOff?(): Promise<void> | undefined
   /** The receiver is not called any more. */
   abort(): void
 }

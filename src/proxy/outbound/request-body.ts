@@ -15,16 +15,23 @@ export interface BodySink {
    * @param isSpare  see base/spare-bytes.ts
    */
   onBodyData(chunk: Buffer | string, isSpare?: boolean): void
+  /** Also called after the last byte of a body that has broken off. */
   onBodyEnd(): void
 }
 
-/** The progress of a sink through the part of the body that is on disk. */
+/** The progress of a sink through the bytes that were read before. */
 interface Replay {
   position: number
-  isReading: boolean
+  /** These unsent chunks follow the file. */
+  readonly chunks: Buffer[]
+  isRunning: boolean
 }
 
 export class RequestBody {
+  /** Content-Length. Undefined without one, and for a body that came as a text. */
+  readonly declaredBytes: number | undefined
+  /** True while no plugin has seen a chunk. */
+  ownsChunks = true
   readonly #source: RequestStream
   readonly #request: OutboundRequest
   readonly #receiver: FailureReceiver
@@ -38,10 +45,11 @@ export class RequestBody {
   #isPaused = true
   #isReadAhead = false
   #hasRoom = true
-  /** True while the sink may still have many kept bytes in memory. */
-  #isQueued = false
   #sink: BodySink | undefined
   #replay: Replay | undefined
+  #isDiscarded = false
+  /** Set when the body breaks off, and resolved when it is discarded. */
+  #delivery: PromiseWithResolvers<void> | undefined
 
   constructor(source: RequestStream, request: OutboundRequest, receiver: FailureReceiver) {
     this.#source = source
@@ -54,19 +62,31 @@ export class RequestBody {
       this.#isReceived = true
       return
     }
-    // The body is read once there is a connection.
+    const length = request.headers.get('content-length')
+    this.declaredBytes = length === undefined ? undefined : Number(length)
     source.pause()
-    source.on('data', (chunk: Buffer) => this.#onData(chunk))
-    source.on('end', () => {
-      this.#isReceived = true
-      if (!this.#replay) this.#sink?.onBodyEnd()
-      this.#freeIfUnused()
-    })
+    source.on('data', (chunk: Buffer) => this.isBrokenOff || this.#onData(chunk))
+    source.on('end', () => this.isBrokenOff || this.#onEnd())
   }
 
   /** Bytes read so far. */
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** True once the client sends no more. */
+  get isReceived(): boolean {
+    return this.#isReceived
+  }
+
+  /** True if the whole body is in memory already, since it came with its head or a plugin holds it. */
+  get isAtHand(): boolean {
+    if (this.declaredBytes === undefined) return this.#isReceived
+    return !this.#request.bodyHolder || this.#source.readableLength >= this.declaredBytes
+  }
+
+  get isBrokenOff(): boolean {
+    return this.#delivery !== undefined
   }
 
   /** True once the sink has got the whole body. */
@@ -91,21 +111,44 @@ export class RequestBody {
     return this.#openStore()
   }
 
+  endReadAhead(): void {
+    const store = this.#openStore()
+    // `count` ignores a small body, although thousands of them can stall.
+    const mayStall = this.#bytes < (this.declaredBytes ?? 0) && this.#bytes <= smallBodyBytes
+    this.#sink = undefined
+    this.pause()
+    if (mayStall) this.#hasRoom = store.keep(true)
+    else store.count()
+  }
+
+  /** Ends a body with a length where its client has left it. Returns the result of `Exchange.breakOff`. */
+  breakOff(): Promise<void> | undefined {
+    const source = this.#source
+    const bytes = this.#bytes + source.readableLength
+    if (this.#isDiscarded || bytes === 0 || bytes >= (this.declaredBytes ?? 0)) return undefined
+    this.#delivery = Promise.withResolvers()
+    // A destroyed stream emits no more data, but it still returns the bytes that it has.
+    const rest: Buffer | null = source.read(source.readableLength)
+    if (rest) this.#onData(rest)
+    this.#onEnd()
+    source.resume()
+    return this.#delivery.promise
+  }
+
   /**
-   * Gives `sink` the bytes that were read before, and the rest after `resume`. If bytes are on disk, all wait
-   * for `resume`.
+   * Gives `sink` a text at once, and all other bytes after `resume`, no faster than it takes them.
    * @param keptBytesMax  with more bytes, the body can't be sent again. Infinity keeps it even without room
    *   in the budget.
    */
   sendTo(sink: BodySink, keptBytesMax: number): void {
     assert(this.#canBeSent, 'a body is sent from its beginning')
-    const chunks = this.#store?.chunks
+    const store = this.#store
     this.#isReadAhead = false
-    this.#isQueued = this.#bytes > smallBodyBytes
-    this.#replay = this.#store?.fileBytes ? { position: 0, isReading: false } : undefined
+    this.#replay = store?.bytes ? { position: 0, chunks: [...store.chunks], isRunning: false } : undefined
     this.#sink = sink
     this.keepAtMost(keptBytesMax)
-    if (!this.#replay) this.#sendFromMemory(sink, chunks)
+    if (this.#text !== undefined) sink.onBodyData(this.#text)
+    if (this.isEnded) sink.onBodyEnd()
   }
 
   /** A body with more bytes can't be sent again. */
@@ -114,21 +157,15 @@ export class RequestBody {
     if (this.#bytes > bytes || (!this.#hasRoom && Number.isFinite(bytes))) this.release()
   }
 
-  /** The sink has passed on all that it got. */
-  onSent(): void {
-    this.#isQueued = false
-    this.#freeIfUnused()
-  }
-
   pause(): void {
     this.#isPaused = true
-    this.#source.pause()
+    if (!this.isBrokenOff) this.#source.pause()
   }
 
   resume(): void {
     this.#isPaused = false
     if (!this.#replay) this.#source.resume()
-    else if (!this.#replay.isReading) void this.#sendFromDisk(this.#replay)
+    else if (!this.#replay.isRunning) void this.#sendReplay(this.#replay)
   }
 
   /** The body won't be sent again. */
@@ -139,42 +176,44 @@ export class RequestBody {
 
   /** Reads and drops the rest, or the client's connection could not be reused. */
   discard(): void {
+    this.#isDiscarded = true
+    this.#delivery?.resolve()
     this.#sink = undefined
-    this.#isQueued = false
     this.release()
     if (!this.#isReceived) this.#source.resume()
   }
 
-  #sendFromMemory(sink: BodySink, chunks: readonly Buffer[] | undefined): void {
-    if (this.#text !== undefined) sink.onBodyData(this.#text)
-    else if (chunks) for (const chunk of chunks) sink.onBodyData(chunk)
-    if (this.#isReceived) sink.onBodyEnd()
-  }
-
-  /** Sends one block. Any call of the sink can end its attempt, and begin another one. */
-  async #sendFromDisk(replay: Replay): Promise<void> {
+  /** Sends until the sink pauses. Any call of the sink can end its attempt, and begin another one. */
+  async #sendReplay(replay: Replay): Promise<void> {
     const store = this.#store
     const sink = this.#sink
     if (!store || !sink) return
     try {
-      replay.isReading = true
-      const block = await store.readBlock(replay.position).catch((error) => {
-        throw new BodyBudgetSpent(error)
-      })
-      if (this.#sink !== sink) return
-      replay.isReading = false
-      replay.position += block.length
-      sink.onBodyData(block, true)
-      if (this.#sink === sink && replay.position === store.fileBytes) {
-        this.#replay = undefined
-        this.#isQueued = store.bytes - store.fileBytes > smallBodyBytes
-        this.#sendFromMemory(sink, store.chunks)
-        this.#freeIfUnused()
+      replay.isRunning = true
+      while (!this.#isPaused && this.#replay === replay) {
+        const isOnDisk = replay.position < store.fileBytes
+        const chunk = isOnDisk
+          ? await store
+              .readBlock(replay.position)
+              .catch((error) => Promise.reject(new BodyBudgetSpent(error)))
+          : (replay.chunks.shift() as Buffer)
+        if (this.#sink !== sink) return
+        replay.position += chunk.length
+        sink.onBodyData(chunk, isOnDisk)
+        if (this.#sink !== sink) return
+        if (replay.position >= store.fileBytes && replay.chunks.length === 0) this.#endReplay()
       }
-      if (this.#sink === sink && !this.#isPaused) this.resume()
+      replay.isRunning = false
     } catch (error) {
       if (this.#sink === sink) this.#receiver.onBodyError?.(error)
     }
+  }
+
+  #endReplay(): void {
+    this.#replay = undefined
+    if (this.#isReceived) this.#sink?.onBodyEnd()
+    else if (!this.#isPaused) this.#source.resume()
+    this.#freeIfUnused()
   }
 
   #onData(chunk: Buffer): void {
@@ -182,18 +221,26 @@ export class RequestBody {
     // A plugin that begins to read later may keep the chunks. It listens beside this object, or it stops the
     // flow and pulls them.
     const isOnlyReader = this.#source.readableFlowing === true && this.#source.listenerCount('data') === 1
-    const isSpare = this.#request.isBodyUntouched === true && isOnlyReader && !this.#canBeSent
+    this.ownsChunks &&= this.#request.isBodyUntouched === true && isOnlyReader
+    const isSpare = this.ownsChunks && !this.#canBeSent
     if (this.#canBeSent) this.#keep(chunk)
-    if (this.#sink) this.#sink.onBodyData(chunk, isSpare)
+    if (this.#sink && this.#replay) this.#replay.chunks.push(chunk)
+    else if (this.#sink) this.#sink.onBodyData(chunk, isSpare)
     // A plugin that does not await the body has begun its flow. The rest waits for the connection.
     else if (this.#canBeSent) this.pause()
+  }
+
+  #onEnd(): void {
+    this.#isReceived = true
+    if (!this.#replay) this.#sink?.onBodyEnd()
+    this.#freeIfUnused()
   }
 
   #keep(chunk: Buffer): void {
     const store = this.#openStore()
     store.add(chunk)
     if (this.#isReadAhead) return
-    const isArriving = this.#bytes !== Number(this.#request.headers.get('content-length'))
+    const isArriving = this.#bytes !== this.declaredBytes
     if (this.#bytes <= this.#keptBytesMax) this.#hasRoom &&= store.keep(isArriving)
     this.keepAtMost(this.#keptBytesMax)
   }
@@ -204,7 +251,7 @@ export class RequestBody {
   }
 
   #freeIfUnused(): void {
-    if (this.#canBeSent || this.#isQueued || (this.#replay && this.#sink)) return
+    if (this.#canBeSent || (this.#replay && this.#sink)) return
     this.#store?.release()
     this.#store = undefined
     if (this.#isReceived) this.#receiver.onBodyReleased?.()

@@ -190,6 +190,11 @@ export class UpstreamConnection {
     this.#owner.onRelease(this)
   }
 
+  /** The user gets `onClose` once the system has taken all that was written. */
+  closeAfterWrites(): void {
+    this.#socket.destroySoon()
+  }
+
   destroy(): void {
     this.#user = undefined
     this.parser.detach()

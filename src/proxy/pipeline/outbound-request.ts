@@ -31,7 +31,7 @@ export function outboundRequest(match: Match, request: ProxyRequest, upstream: U
     headers: match.dialect.upstreamHeaders(request),
     body,
     isBodyUntouched: body === incoming.body && body?.readableFlowing === null && !body.readableDidRead,
-    needsLength: match.buffersRequest === true,
+    isBuffered: match.buffersRequest === true && !upstream.isGrpc,
     bodyHolder: request.isBodyHeld ? undefined : request,
     trailers: () => passableTrailers(request.trailers()),
     upgrade: incoming.upgrade,
@@ -41,6 +41,15 @@ export function outboundRequest(match: Match, request: ProxyRequest, upstream: U
     origin: request,
     tlsHost: upstream.encrypted && match.preservesHost ? host : undefined,
   }
+}
+
+/** A deployment can move a service during an upload, and stop the old servers, which know of no request. */
+export function followService(outgoing: OutboundRequest, match: Match, request: ProxyRequest): void {
+  const { headers, preservesHost, upstream } = outgoing
+  const changed = match.changedUpstreamOf?.(request)
+  if (!changed) return
+  if (!preservesHost && headers.get('Host') === upstream.authority) headers.set('Host', changed.authority)
+  outgoing.upstream = changed
 }
 
 /**

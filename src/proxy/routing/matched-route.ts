@@ -90,6 +90,10 @@ export class MatchedRoute implements Match {
     return targetPort === undefined ? changed : { ...changed, targetPort }
   }
 
+  changedUpstreamOf({ service, serviceChanges }: ProxyRequest): Upstream | undefined {
+    return service && !serviceChanges ? this.#plans.changedUpstreamOf(service) : undefined
+  }
+
   isSame(other: Match | null): boolean {
     return other instanceof MatchedRoute && other.#plan === this.#plan
   }

@@ -95,6 +95,13 @@ export const proxySettings = {
     minimum: '100ms',
     help: 'Time an upload may stall or stay below `proxy.upload_rate_min` before the client gets 408. Waiting for the upstream does not count.',
   },
+  'proxy.upload_pause': {
+    type: 'duration',
+    default: '10s',
+    minimum: '100ms',
+    reload: true,
+    help: 'Time a client may pause before its [buffered upload](proxying.md#are-bodies-buffered) with a length streams to the service. At `proxy.upload_grace` or above, no service waits for a stalled client, but a client that waits for the response first gets 408.',
+  },
   'proxy.upload_rate_min': {
     type: 'number',
     default: 0,

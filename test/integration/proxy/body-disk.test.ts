@@ -195,10 +195,10 @@ forEachProtocol('bodies on disk', (way) => {
     expect([await put('/plain', body), framingOf(body)]).deep.equal([200, 500_000])
   })
 
-  it('frees the file when the service has the body, before its response', async () => {
+  it('frees the file when the service has the body of a POST, before its response', async () => {
     const { promise: isRead, resolve } = Promise.withResolvers<void>()
     upstream.answer = (request) => request.resume().on('end', resolve)
-    begin('/plain', { body: [textOf(600_000)] })
+    begin('/plain', { method: 'POST', body: [textOf(600_000)] })
     await isRead
     await eventually(() => expect([count('diskBodyBytes'), count('open')]).deep.equal([0, 1]))
   })
@@ -292,7 +292,7 @@ forEachProtocol('bodies on disk', (way) => {
 
   it('counts the copies of small stalled uploads that are kept for a retry', async () => {
     const asked = { headers: ['Host', 'test', 'Content-Length', '64000'], isOpen: true }
-    for (let i = 0; i < 8; i++) begin('/plain', asked).body.write(textOf(63_000))
+    for (let i = 0; i < 8; i++) begin('/streams', asked).body.write(textOf(63_000))
     await eventually(() => expect(count('bodiesNotHeld')).at.least(4))
   })
 

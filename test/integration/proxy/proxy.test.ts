@@ -369,7 +369,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
     })
 
     it('pauses a fast client for a slow upstream, with little buffering @slow', async () => {
-      forward()
+      forward({ streamsBodies: true })
       const resumed = Promise.withResolvers<http.IncomingMessage>()
       upstream.answer = (request, response) => {
         request.pause()
@@ -452,7 +452,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
     })
 
     it('aborts the upstream request when the client disconnects during its upload', async () => {
-      forward()
+      forward({ streamsBodies: true })
       const aborted = Promise.withResolvers<void>()
       const arrived = Promise.withResolvers<void>()
       upstream.answer = (request) => {

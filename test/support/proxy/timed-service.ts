@@ -91,6 +91,7 @@ export class TimedService {
       const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
       return {
         timeouts: defaultTimeouts,
+        readAhead: { clock, heldBytesMax: 0, ms: Infinity },
         counters,
         tlsFault: () => undefined,
         isAskingAgain: () => false,

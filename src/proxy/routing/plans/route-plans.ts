@@ -64,6 +64,14 @@ export class RoutePlans {
     return place.plan
   }
 
+  /** Returns undefined unless the service has a newer row with the same protocol and path. */
+  changedUpstreamOf(old: ServiceRow): Upstream | undefined {
+    const tables = this.#tables
+    const row = tables.service(old.id)
+    if (!row || row === old || row.protocol !== old.protocol || row.path !== old.path) return undefined
+    return serviceUpstream(row, tables.certificate(row.client_certificate), tables.authoritiesOf(row))
+  }
+
   /** Adds the plugins of the consumer and its groups to the plan's chain. Rejects if a lookup fails. */
   chainForConsumer(view: View, consumer: Unchecked<ConsumerRow>, plan: RoutePlan): Chain | Promise<Chain> {
     // A plugin can make up a consumer, with an id that Postgres would refuse to look up.

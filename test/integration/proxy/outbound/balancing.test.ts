@@ -21,6 +21,7 @@ import { HealthMonitor } from '../../../../src/proxy/balancing/health-monitor.ts
 import type { TargetAddress } from '../../../../src/proxy/balancing/target-address.ts'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-context.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
@@ -452,7 +453,9 @@ describe('balancing', () => {
 
   it('chooses again if the target leaves before the request is sent to it', async () => {
     configure([100])
-    // The upload has no length, so it is read before the request is sent.
+    // The upload has no length, so it is read for a while after the choice of a target.
+    const service = gateway.add('services', { host: 'up' }).id as string
+    gateway.add('routes', { hosts: ['test'], paths: ['/'], service, request_buffering: false })
     const upload = begin(gateway.port, '/', {
       method: 'POST',
       headers: ['Host', 'test'],
@@ -475,7 +478,8 @@ describe('balancing', () => {
       body: [half],
       isOpen: true,
     })
-    await until(() => monitor.find('id of up')?.findAddress(1)?.memory.open === 1)
+    await until(() => new ProxyCounters(gateway.counters).get('heldBodyBytes') > 0)
+    expect(monitor.find('id of up')?.findAddress(1)?.memory.open).to.equal(0)
     configure([undefined, 100])
     upload.body.end(half)
     const { status } = await upload.answer

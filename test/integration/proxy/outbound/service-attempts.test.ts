@@ -94,7 +94,7 @@ describe('attempts to reach a service', () => {
     expect(requests).length(4)
   })
 
-  it('sends a body again, but neither a large one nor a POST', async () => {
+  it('sends a body again, but neither a large one that streams nor a POST', async () => {
     const server = await serve((socket, count) => (count === 1 ? socket.destroy() : socket.write(fine)))
     addService({ port: server.port })
     const arrived = async (method: string, body: string | string[]) => {
@@ -105,8 +105,7 @@ describe('attempts to reach a service', () => {
     expect(await arrived('PUT', 'hello')).deep.equal([200, 'hello', 'hello'])
     expect(await arrived('PUT', ['hel', 'lo'])).deep.equal([200, 'hello', 'hello'])
     expect(await arrived('POST', 'hello')).deep.equal([502, 'hello'])
-    expect(await arrived('PUT', 'x'.repeat(500_000))).deep.equal([200, 'xxxxx', 'xxxxx'])
-    expect(await arrived('PUT', 'x'.repeat(600_000))).deep.equal([502, 'xxxxx'])
+    expect(await arrived('PUT', 'x'.repeat(600_000))).deep.equal([200, 'xxxxx', 'xxxxx'])
     gateway.catalog.remove('gateway_routes', () => true)
     addService({ port: server.port }, { request_buffering: false })
     expect(await arrived('PUT', 'x'.repeat(100_000))).deep.equal([502, 'xxxxx'])

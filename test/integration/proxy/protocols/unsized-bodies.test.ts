@@ -94,7 +94,7 @@ forEachProtocolAndModel('request bodies without Content-Length', (way, model) =>
   it('responds with 411 if the body is too large to buffer for an HTTP/1.0 upstream', async () => {
     model.forward(gateway, { host: 'test', url: old.url })
     await way.ask(gateway, '/')
-    const { status, body } = await way.ask(gateway, '/', inPieces('x'.repeat(10_001)))
+    const { status, body } = await way.ask(gateway, '/', inPieces('x'.repeat(20_000)))
     expect(status).equal(411)
     expect(body).include('more than 10000 bytes (proxy.held_body_max) needs a Content-Length')
     expect(old.heads).length(1)
@@ -102,7 +102,7 @@ forEachProtocolAndModel('request bodies without Content-Length', (way, model) =>
 
   it('responds with 502 if an upstream turns out to speak HTTP/1.0 after it got chunks', async () => {
     model.forward(gateway, { host: 'test', url: old.url })
-    expect((await way.ask(gateway, '/', inPieces('x'.repeat(10_001)))).status).equal(502)
+    expect((await way.ask(gateway, '/', inPieces('x'.repeat(20_000)))).status).equal(502)
     expect(String(gateway.lines.at(-1)?.fields.error)).match(/speaks HTTP\/1\.0/)
   })
 

@@ -1,0 +1,249 @@
+// Requests on a route with `request_buffering`, on real sockets. The clock stands still unless a test moves
+// it.
+import { randomBytes } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { expect } from 'chai'
+import type { Row } from '../../../src/base/json.ts'
+import { definePlugin } from '../../../src/plugins/api/plugin.ts'
+import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
+import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
+import { answeredTo, type PendingExchange } from '../../support/proxy/raw-http.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
+
+const pauseMs = 10_000
+const heldBytesMax = 150_000
+const sizes = { 'a small body': 1000, 'a body in memory': 140_000, 'a body on disk': 600_000 }
+
+const textOf = (bytes: number) => randomBytes(bytes / 2).toString('hex')
+
+const refuses = definePlugin({ name: 'refuses', phases: { access: () => ({ status: 403, body: {} }) } })
+
+forEachProtocol('buffered uploads', (way) => {
+  let upstream: Upstream
+  let gateway: TestGateway
+  let clock: ManualClock
+  let service: Row
+  let route: Row
+  let begun: PendingExchange[]
+  /** Returns the bytes that the gateway has read of the newest body. */
+  let readBytes: () => number
+  /** The requests of the service, also incomplete ones. */
+  let seen: { readonly request: IncomingMessage; body: string }[]
+
+  async function start(options: TestGatewayOptions = {}): Promise<void> {
+    begun = []
+    seen = []
+    readBytes = () => 0
+    clock = new ManualClock()
+    upstream = await new Upstream().start()
+    upstream.answer = (request, response) => {
+      const entry = { request, body: '' }
+      seen.push(entry)
+      request.on('data', (chunk) => (entry.body += chunk)).on('end', () => response.end())
+    }
+    gateway = new TestGateway({ lane: way.lane, clock, heldBytesMax, plugins: [refuses], ...options })
+    const send = gateway.outbound.send.bind(gateway.outbound)
+    gateway.outbound.send = (request, receiver) => {
+      const exchange = send(request, receiver)
+      readBytes = () => exchange.bodyBytes
+      return exchange
+    }
+    await gateway.start()
+    service = gateway.add('services', { host: '127.0.0.1', port: upstream.port })
+    route = gateway.add('routes', { hosts: ['test'], service: service.id as string })
+  }
+
+  afterEach(async () => {
+    for (const exchange of begun) exchange.abandon()
+    const gauges = ['open', 'heldBodyBytes', 'diskBodyBytes', 'upstreamInUse'] as const
+    await eventually(() => expect(gauges.map(count)).deep.equal([0, 0, 0, 0]))
+    const stopped = gateway.stop()
+    clock.advance(1000)
+    await stopped
+    await upstream.stop()
+  })
+
+  const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
+  const matches = (body: string) => seen.map((entry) => entry.body === body)
+
+  function begin(length: number, more: string[] = [], method = 'PUT'): PendingExchange {
+    const headers = ['Host', 'test', 'Content-Length', String(length), ...more]
+    const exchange = way.begin(gateway, '/', { method, headers, isOpen: true })
+    begun.push(exchange)
+    return exchange
+  }
+
+  /** Leaves an upload open that lacks three bytes after `part`. */
+  async function upload(part: string, method?: string): Promise<PendingExchange> {
+    const exchange = begin(part.length + 3, [], method)
+    exchange.body.write(part)
+    await until(() => readBytes() === part.length)
+    return exchange
+  }
+
+  function finish(exchange: PendingExchange) {
+    exchange.body.end('end')
+    return answeredTo(exchange)
+  }
+
+  /** The service closes the connection of its next request after the first bytes of the body. */
+  function failOnce(): void {
+    const { answer } = upstream
+    upstream.answer = (request) => {
+      upstream.answer = answer
+      request.once('data', () => request.socket.destroy())
+    }
+  }
+
+  it('keeps a steady slow client from the service, and counts its time as that of the proxy', async () => {
+    await start()
+    const exchange = begin(7)
+    for (let bytes = 1; bytes <= 4; bytes++) {
+      exchange.body.write('x')
+      await until(() => readBytes() === bytes)
+      clock.advance(pauseMs - 1000)
+    }
+    expect([upstream.connections, gateway.gateway.countOpen(0)]).deep.equal([0, []])
+    const { headers } = await finish(exchange)
+    expect(headers).include({ 'x-kong-proxy-latency': '36000', 'x-kong-upstream-latency': '0' })
+    expect(matches('xxxxend')).deep.equal([true])
+  })
+
+  for (const [title, bytes] of Object.entries(sizes)) {
+    it(`streams ${title} on when its client pauses`, async () => {
+      await start({ outbound: { uploadPauseMs: 1 } })
+      const part = textOf(bytes)
+      const exchange = await upload(part)
+      expect(upstream.connections).equal(0)
+      await until(() => clock.hasTimerIn(1))
+      clock.advance(1)
+      await until(() => seen[0]?.body === part)
+      expect(await finish(exchange)).include({ status: 200 })
+      expect(matches(`${part}end`)).deep.equal([true])
+    })
+
+    it(`gives the service all received bytes of ${title} that breaks off`, async () => {
+      await start()
+      const part = textOf(bytes)
+      const exchange = await upload(part, 'PATCH')
+      expect(upstream.connections).equal(0)
+      exchange.abandon()
+      await until(() => seen[0]?.request.destroyed === true && count('open') === 0)
+      expect([matches(part), seen[0]?.request.complete]).deep.equal([[true], false])
+      expect(gateway.lines.filter(({ sentence }) => sentence !== 'a client was refused')).deep.equal([])
+    })
+  }
+
+  if (!way.isHttp2)
+    it('gives the service the bytes that arrive just before the end of the connection', async () => {
+      await start()
+      const part = textOf(400_000)
+      const exchange = begin(500_000)
+      exchange.body.write(part, () => exchange.abandon())
+      await until(() => seen[0]?.request.destroyed === true)
+      expect(matches(part)).deep.equal([true])
+    })
+
+  it('does not retry an upload that broke off', async () => {
+    await start()
+    failOnce()
+    const exchange = await upload(textOf(400_000))
+    exchange.abandon()
+    await until(() => count('open') === 0 && upstream.requests > 0)
+    expect([upstream.requests, count('retries')]).deep.equal([1, 0])
+  })
+
+  it('ends an upload that broke off if its service is down', async () => {
+    await start()
+    const exchange = await upload('part')
+    await upstream.stop()
+    exchange.abandon()
+    await until(() => count('open') === 0)
+    expect(count('retries')).equal(0)
+  })
+
+  it('lets no service wait for a stalled client if pauses have no limit', async () => {
+    await start({ outbound: { uploadPauseMs: Infinity } })
+    const exchange = await upload('part')
+    clock.advance(59_000)
+    expect(gateway.gateway.countOpen(0)).deep.equal([])
+    clock.advance(16_000)
+    expect(await answeredTo(exchange)).include({ status: 408 })
+    await until(() => seen[0]?.request.destroyed === true)
+    expect(matches('part')).deep.equal([true])
+  })
+
+  for (const diskBytes of [0, 200_000])
+    it(`streams a body on that fills the memory and ${diskBytes} bytes of disk`, async () => {
+      await start({ budgetBytes: 100_000, diskBytes })
+      const part = textOf(800_000)
+      const exchange = await upload(part)
+      await until(() => seen[0]?.body === part)
+      expect(await finish(exchange)).include({ status: 200 })
+      expect([matches(`${part}end`), count('bodiesRefused')]).deep.equal([[true], 0])
+    })
+
+  for (const [method, status] of Object.entries({ PUT: 200, POST: 502 }))
+    it(`gives ${status} to a large ${method} whose first attempt fails`, async () => {
+      await start()
+      failOnce()
+      const part = textOf(600_000)
+      expect(await finish(await upload(part, method))).include({ status })
+      expect(matches(`${part}end`)).deep.equal(status === 200 ? [true] : [])
+    })
+
+  it('passes on an early response of the service', async () => {
+    await start()
+    upstream.answer = (_request, response) => response.writeHead(413, { Connection: 'close' }).end('large')
+    expect(await finish(await upload(textOf(600_000)))).include({ status: 413, body: 'large' })
+  })
+
+  it('answers Expect without the service', async () => {
+    await start()
+    const exchange = begin(3, ['Expect', '100-continue'])
+    await nextEvent(exchange.body, 'continue')
+    expect(upstream.connections).equal(0)
+    expect(await finish(exchange)).include({ status: 200 })
+    expect(seen[0]?.request.headers).not.property('expect')
+  })
+
+  it('does not ask for the body of a request that a plugin refuses', async () => {
+    await start()
+    gateway.add('plugins', { name: 'refuses', config: {} })
+    const answer = await answeredTo(begin(600_000, ['Expect', '100-continue']))
+    expect(answer).deep.include({ status: 403, informed: [] })
+  })
+
+  it('sends nothing of an upload that an administrator ends', async () => {
+    await start()
+    const exchange = await upload(textOf(200_000))
+    const ended = gateway.gateway.endRequests({ kind: 'route', ids: [route.id as string] })
+    expect(await answeredTo(exchange)).include({ status: 503 })
+    await ended
+    exchange.abandon()
+    await until(() => count('open') === 0)
+    expect(upstream.connections).equal(0)
+  })
+
+  it('follows a service that has moved during the upload', async () => {
+    await start()
+    const exchange = await upload('part')
+    const old = upstream
+    upstream = await new Upstream().start()
+    gateway.catalog.put('gateway_services', { ...service, port: upstream.port })
+    await old.stop()
+    expect(await finish(exchange)).include({ status: 200 })
+    expect(upstream.seen[0]).nested.include({ body: 'partend', 'headers.host': `127.0.0.1:${upstream.port}` })
+  })
+
+  it('streams at once without request_buffering', async () => {
+    await start()
+    gateway.catalog.put('gateway_routes', { ...route, request_buffering: false })
+    const exchange = await upload('part')
+    await until(() => seen[0]?.body === 'part')
+    expect(await finish(exchange)).include({ status: 200 })
+  })
+})
