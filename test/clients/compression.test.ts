@@ -18,6 +18,8 @@ const files = { small: randomBytes(1000).toString('hex'), large: randomBytes(300
 
 const env = {
   TROOP_KONG_ENV: 'true',
+  // By default, the node would compress and store 1 GiB for the clients that do not read.
+  TROOP_PROXY_BODY_DISK_BUDGET: String(2 ** 28),
   KONG_DATABASE: 'postgres',
   KONG_NGINX_PROXY_GZIP: 'on',
   KONG_NGINX_PROXY_GZIP_TYPES: 'text/css text/plain',

@@ -152,6 +152,10 @@ describe('/metrics', () => {
       expect(await values()).to.deep.equal([100_000, 0, 1, 0, 0])
       stalled.abandon()
       await until(async () => (await values())[0] === 0)
+      await ask(port, '/', { method: 'POST', body: ['x'.repeat(9 * 2 ** 20)] })
+      await eventually(async () =>
+        expect((await node.askGateway('GET', '/cluster/problems')).text).to.include('proxy.body_disk_budget'),
+      )
     })
 
     it('counts requests by result, and measures their duration', async () => {
