@@ -166,11 +166,13 @@ forEachProtocol('buffered uploads', (way) => {
   })
 
   it('lets no service wait for a stalled client if pauses have no limit', async () => {
-    await start({ outbound: { uploadPauseMs: Infinity } })
+    // No write ends while the clock jumps, so the other timeouts of the connection must be longer.
+    const limits = { upload: { graceMs: 2 * pauseMs, bytesPerSecond: 0 } }
+    await start({ limits, outbound: { uploadPauseMs: Infinity } })
     const exchange = await upload('part')
-    clock.advance(59_000)
-    expect(gateway.gateway.countOpen(0)).deep.equal([])
-    clock.advance(16_000)
+    const isSent = () => gateway.gateway.countOpen(0).length > 0
+    while (!isSent() && clock.now() < 3 * pauseMs) clock.advance(100)
+    expect(clock.now()).at.least(2 * pauseMs)
     expect(await answeredTo(exchange)).include({ status: 408 })
     await until(() => seen[0]?.request.destroyed === true)
     expect(matches('part')).deep.equal([true])
