@@ -125,7 +125,7 @@ export class RequestBody {
   breakOff(): Promise<void> | undefined {
     const source = this.#source
     const bytes = this.#bytes + source.readableLength
-    if (this.#isDiscarded || bytes === 0 || bytes >= (this.declaredBytes ?? 0)) return undefined
+    if (this.#isDiscarded || bytes === 0 || this.declaredBytes === undefined) return undefined
     this.#delivery = Promise.withResolvers()
     // A destroyed stream emits no more data, but it still returns the bytes that it has.
     const rest: Buffer | null = source.read(source.readableLength)

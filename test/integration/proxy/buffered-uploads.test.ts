@@ -147,6 +147,28 @@ forEachProtocol('buffered uploads', (way) => {
       expect(matches(part)).deep.equal([true])
     })
 
+  for (const [title, bytes] of Object.entries(way.isHttp2 ? {} : sizes))
+    it(`gives the service all of ${title} whose client does not wait for the response`, async () => {
+      await start()
+      const part = textOf(bytes)
+      const exchange = await upload(part, 'POST')
+      exchange.body.write('end', () => exchange.abandon())
+      await until(() => seen[0]?.request.complete === true && count('open') === 0)
+    })
+
+  it('closes the connection to the service when the client leaves after its upload', async () => {
+    await start()
+    const whole = new Promise<IncomingMessage>((resolve) => {
+      upstream.answer = (request) => request.resume().on('end', () => resolve(request))
+    })
+    const exchange = await upload('part')
+    exchange.body.end('end')
+    const { socket } = await whole
+    exchange.abandon()
+    await until(() => socket.destroyed && count('open') === 0)
+    expect([count('retries'), gateway.lines]).deep.equal([0, []])
+  })
+
   it('does not retry an upload that broke off', async () => {
     await start()
     failOnce()
