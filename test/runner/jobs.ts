@@ -48,6 +48,7 @@ const longest = [
   'test/clients/restores.test.ts',
   'test/clients/unusable-postgres.test.ts',
   'test/model/model.test.ts',
+  'test/clients/transparency/slow-clients.test.ts',
   'test/system/cli/cli.test.ts',
   'test/system/faults/faults.test.ts',
 ]

@@ -20,6 +20,7 @@ const parts: Readonly<Record<string, Part>> = {
   identity: { files: ['clients/{keycloak,ldap-auth,oauth2,acme,hybrid-acme,vault-agent}'] },
   languages: { files: ['clients/{java,python,luajit,grpc-clients,grpc-servers,grpcio}'] },
   tracing: { files: ['clients/{span-receivers,opentelemetry}'] },
+  storage: { files: ['clients/transparency/storage'] },
   upgrades: {
     files: [
       'system/upgrades/*',

@@ -72,11 +72,6 @@ const workerTimeout = {
     error: /hang up|EPIPE|ECONNRESET|status 500/,
     reason: 'gunicorn ends a worker after 30 s on a request.',
   },
-  troop: {
-    error: /status 50[02]/,
-    reason: `nginx stores each upload first. Troop passes an upload with a length on as it arrives, as all its
-      releases do. Services that report progress or refuse early rely on that, and it needs no disk.`,
-  },
 }
 
 const djangoTraffic = [
