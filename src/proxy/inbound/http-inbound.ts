@@ -347,9 +347,12 @@ export class HttpInbound implements Inbound {
    * closes the connection after the response, since the next bytes could be the body or another request.
    */
   #onExpectContinue(request: IncomingMessage, response: ServerResponse): void {
-    request.once('resume', () => {
+    const sendContinue = () => {
       if (!response.headersSent && !response.destroyed) response.writeContinue()
-    })
+    }
+    // An empty body is never read. Without a 100, boto3 can misread the next response.
+    if (request.headers['content-length'] === '0') sendContinue()
+    else request.once('resume', sendContinue)
     this.#onRequest(request, response)
   }
 

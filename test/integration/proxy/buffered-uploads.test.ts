@@ -234,6 +234,13 @@ forEachProtocol('buffered uploads', (way) => {
     expect(seen[0]?.request.headers).not.property('expect')
   })
 
+  if (!way.isHttp2)
+    it('answers Expect for an empty body too, as nginx does', async () => {
+      await start()
+      const { status, informed } = await answeredTo(begin(0, ['Expect', '100-continue']))
+      expect([informed.length, status]).deep.equal([1, 200])
+    })
+
   it('does not ask for the body of a request that a plugin refuses', async () => {
     await start()
     gateway.add('plugins', { name: 'refuses', config: {} })
