@@ -38,6 +38,11 @@ export class WriteBatch {
     this.#schedule()
   }
 
+  /** Makes the flush of `one`, which was added before, come at the end of this turn even during a hold. */
+  exempt(one: Flushable): void {
+    if (this.#burst) setImmediate(() => one.flush())
+  }
+
   /** Holds what is piped into `socket` while connections wait. At other times, it passes at once. */
   addPipesTo(socket: Writable): void {
     socket.once('pipe', (source: Readable) => {

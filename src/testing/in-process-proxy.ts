@@ -115,6 +115,7 @@ export class InProcessProxy {
   readonly pluginCounters = new PluginCounters()
   readonly inbound: HttpInbound
   readonly tlsInbound: HttpInbound | undefined
+  readonly writes: WriteBatch
   readonly outbound: HttpOutbound
   readonly gateway: Gateway
   #port = 0
@@ -130,10 +131,10 @@ export class InProcessProxy {
     const { projections } = this.routes
     this.catalog = new ScriptedCatalog(this.router, accessLog?.secrets.follow(projections) ?? projections)
     const plugins = [...options.plugins, this.#recorder()]
-    const writes = new WriteBatch(clock)
+    this.writes = new WriteBatch(clock)
     this.outbound = new HttpOutbound({
       clock,
-      writes,
+      writes: this.writes,
       counters: this.counters,
       heldBytesMax,
       freshness: undefined,
@@ -221,7 +222,7 @@ export class InProcessProxy {
       counters: this.counters,
       limits: options.limits ?? {},
       connectionLimit: this.connectionLimit,
-      writes,
+      writes: this.writes,
       graceMs: options.graceMs ?? 1000,
       fastLane: options.fastLane ?? true,
       http2: options.http2 ?? true,

@@ -54,10 +54,13 @@ export class SessionSocket implements Flushable {
     this.#socket.destroy()
   }
 
-  /** Flushes at the end of this turn of the event loop, and then calls `onProgress`. */
+  /** Flushes with the batch of writes, and then calls `onProgress`. */
   flushSoon(): void {
-    if (!this.#isFlushDue) this.#options.writes.add(this)
+    if (this.#isFlushDue) return
     this.#isFlushDue = true
+    this.#options.writes.add(this)
+    // A request must not be held after its target was checked, since that target could be removed meanwhile.
+    if (this.#options.role === 'client') this.#options.writes.exempt(this)
   }
 
   #write(): void {

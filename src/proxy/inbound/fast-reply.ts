@@ -102,7 +102,7 @@ export class FastReply extends SocketReply implements Reply {
     if (this.#isLast && !this.isRequestComplete) {
       this.#writePending()
       this.#halfClose()
-    } else this.scheduleEnd()
+    } else this.scheduleEnd(this.#pending === '')
   }
 
   protected get isBatched(): boolean {

@@ -134,7 +134,7 @@ export class HttpReply extends SocketReply implements Reply {
     if (trailers.length > 0) this.#response.addTrailers(pairsOf(trailers))
     this.#isEnded = true
     if (this.#needsHalfClose()) this.#halfClose(trailers)
-    else this.scheduleEnd()
+    else this.scheduleEnd(this.#hasBodyBegun && !this.#firstChunk && !this.#response.chunkedEncoding)
   }
 
   /** A small body is written in one text with the head: separate writes cost half as much again. */

@@ -79,9 +79,11 @@ export abstract class SocketReply implements Flushable {
   }
 
   /** As `scheduleFlush`, when the response is complete. */
-  protected scheduleEnd(): void {
+  protected scheduleEnd(isAllWritten: boolean): void {
     if (this.isBatched) {
       this.scheduleFlush()
+      // The client can send its next request now, which must not find this one open.
+      if (isAllWritten) this.context.writes.exempt(this)
       return
     }
     this.isFlushScheduled = false

@@ -1,14 +1,18 @@
 // A busy worker accepts the connections that wait before it serves its open ones again.
 import { once } from 'node:events'
+import { createServer as createHttp2Server } from 'node:http2'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import tls from 'node:tls'
 import { expect } from 'chai'
+import { nextTurn } from '../../../src/base/event-loop.ts'
+import type { WriteBatch } from '../../../src/base/write-batch.ts'
 import { StreamInbound } from '../../../src/proxy/inbound/stream-inbound.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { collect, TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
+import { until } from '../../support/wait.ts'
 
 const host = '127.0.0.1'
 const keptCount = 10
@@ -59,6 +63,62 @@ describe('new connections to a busy worker', () => {
         await served.promise
         expect(overtaking).at.most(2 * keptCount)
       })
+})
+
+describe('a worker that holds its writes', () => {
+  /** Reports a connection in each turn. On a manual clock, the hold then lasts until it is disposed. */
+  function hold(writes: WriteBatch): Disposable {
+    let next = setImmediate(function accept() {
+      writes.onAccept()
+      next = setImmediate(accept)
+    })
+    return { [Symbol.dispose]: () => clearImmediate(next) }
+  }
+
+  async function start(
+    service: net.Server,
+    protocol: string,
+    lane: 'fast' | 'ordinary',
+    releases: AsyncDisposableStack,
+  ) {
+    await once(releases.use(service).listen(0, host), 'listening')
+    const gateway = await new TestGateway({ clock: new ManualClock(), lane }).start()
+    releases.defer(() => gateway.stop())
+    const { id } = gateway.add('services', { protocol, host, port: (service.address() as AddressInfo).port })
+    gateway.add('routes', { hosts: ['test'], service: id as string })
+    const client = releases.adopt(net.connect(gateway.port, host), (socket) => void socket.destroy())
+    return { gateway, client: client.resume() }
+  }
+
+  for (const lane of ['fast', 'ordinary'] as const)
+    it(`ends a request whose client has the whole response, in the ${lane} lane`, async () => {
+      await using releases = new AsyncDisposableStack()
+      const service = net.createServer()
+      const { gateway, client } = await start(service, 'http', lane, releases)
+      client.write(request)
+      const [socket] = await once(service, 'connection')
+      await once(socket, 'data')
+      socket.write('HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n')
+      await once(client, 'data')
+      releases.use(hold(gateway.writes))
+      for (const byte of 'abc') {
+        socket.write(byte)
+        await once(client, 'data')
+      }
+      await nextTurn()
+      expect(new ProxyCounters(gateway.counters).get('open')).equal(0)
+    })
+
+  it('sends a gRPC call whose target it has checked, since that target could be removed', async () => {
+    await using releases = new AsyncDisposableStack()
+    const service = createHttp2Server((_request, response) => response.end())
+    const { gateway, client } = await start(service, 'grpc', 'fast', releases)
+    releases.use(hold(gateway.writes))
+    const paths: string[] = []
+    service.on('request', ({ url }) => paths.push(url))
+    client.write(request)
+    await until(() => paths.length === 1)
+  })
 })
 
 async function startGateway(
