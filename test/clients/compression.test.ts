@@ -18,7 +18,7 @@ const files = { small: randomBytes(1000).toString('hex'), large: randomBytes(300
 
 const env = {
   TROOP_KONG_ENV: 'true',
-  // By default, the node would compress and store 1 GiB for the clients that do not read.
+  // By default, the node would store 1 GiB for the clients that do not read.
   TROOP_PROXY_BODY_DISK_BUDGET: String(2 ** 28),
   KONG_DATABASE: 'postgres',
   KONG_NGINX_PROXY_GZIP: 'on',

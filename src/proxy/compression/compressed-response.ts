@@ -76,17 +76,22 @@ export class CompressedResponse {
     else if (this.#state === 'undecided' && this.#batchBytes <= batchBytesMax) this.#sendWhole()
   }
 
-  /** Sends the bytes that have arrived, and then calls `abort`. It does not wait for a slow client. */
+  /** Sends the bytes that have arrived, and then calls `abort`. */
   breakOff(abort: () => void): void {
     this.#abort = abort
     this.#startStream()
-    if (this.#state === 'closed') return
-    if (this.#state !== 'compressing' || this.#compressor?.isPaused()) abort()
+    this.#abortIfSent()
   }
 
   onDrain(): void {
     if (this.#state === 'plain') this.#sink.resume()
     else this.#compressor?.resume()
+    this.#abortIfSent()
+  }
+
+  #abortIfSent(): void {
+    if (this.#state === 'closed' || this.#state === 'compressing') return
+    if (!this.#compressor?.isPaused() && !this.#compressor?.readableLength) this.#abort?.()
   }
 
   /**
@@ -122,9 +127,8 @@ export class CompressedResponse {
     compressor.on('end', () => this.#guard(() => this.#endCompressed()))
     compressor.on('data', (chunk) =>
       this.#guard(() => {
-        if (this.#sink.write(chunk)) return
-        compressor.pause()
-        this.#abort?.()
+        if (this.#sink.write(chunk)) this.#abortIfSent()
+        else compressor.pause()
       }),
     )
     this.#sendCompressedHead()
@@ -151,7 +155,7 @@ export class CompressedResponse {
     const bytes = this.#batchBytes
     this.#state = bytes > 0 ? 'compressing' : 'idle'
     if (bytes > 0) compressor.write(this.#takeBatch(), () => this.#guard(() => this.#compressBatch()))
-    else if (this.#abort) this.#abort()
+    else if (this.#abort) this.#abortIfSent()
     else if (this.#trailers) compressor.end()
     if (bytes > batchBytesMax && !this.#abort) this.#sink.resume()
   }

@@ -50,25 +50,19 @@ export class ResponseBuffer implements Intake {
     }
     this.areChunksSpare &&= isSpare
     this.#store.add(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
-    if (this.#room === 'needless') return true
     if (this.#room === 'free') this.#store.findRoom(this)
     if (this.#bytesOfTurn === 0) void nextTurn().then(() => this.#onTurn())
     this.#bytesOfTurn += chunk.length
     return this.#room === 'free' && this.#bytesOfTurn < turnBytes
   }
 
-  /** The service has ended, so the few chunks that are still on their way stay in memory. */
-  stopIntake(): void {
+  /** Calls `onEmpty` once the sink has taken all bytes. */
+  end(onEmpty: () => void): void {
     this.#room = 'needless'
     // A write to the disk may still use the chunks.
     this.areChunksSpare &&= !this.#store.hasFile
     this.#store.stopIntake()
     this.#store.count()
-  }
-
-  /** Calls `onEmpty` once the sink has taken all bytes. */
-  end(onEmpty: () => void): void {
-    this.stopIntake()
     this.#onEmpty = onEmpty
     this.#advance()
   }

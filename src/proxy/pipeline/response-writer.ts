@@ -1,6 +1,6 @@
 // Writes the response of one request to its client. The body passes up to three stages on its way:
 //
-//   write ──► the plugins' transform, buffered or piped ──► compression ──► a slow client's buffer ──► reply
+//   write ──► the plugins' transform, buffered or piped ──► a slow client's buffer ──► compression ──► reply
 import type { Duplex } from 'node:stream'
 import { BodyBudgetSpent, type BodyHold } from '../../plugins/api/body-hold.ts'
 import type { CompressionRule } from '../../plugins/api/shipped.ts'
@@ -143,8 +143,8 @@ export class ResponseWriter {
   }
 
   onDrain(): void {
-    if (this.#clientBuffer) this.#clientBuffer.onDrain()
-    else this.#resumeStages()
+    if (this.#compressed) this.#compressed.onDrain()
+    else this.#resumeBuffer()
   }
 
   /** Sends status 101, and returns the client's connection for the new protocol. */
@@ -198,15 +198,14 @@ export class ResponseWriter {
     this.abort()
   }
 
-  /** Aborts the reply after the compressor and the buffer have passed on their parts of the body. */
+  /** Aborts the reply after the buffer and the compressor have passed on their parts of the body. */
   breakOff(status: number): void {
     const abort = () => this.abort(status)
     const flush = () => (this.#reply.afterFlush ? this.#reply.afterFlush(abort) : abort())
-    const finish = () => (this.#clientBuffer ? this.#clientBuffer.end(flush) : abort())
-    this.#clientBuffer?.stopIntake()
-    if (this.#clientBuffer) this.#compressed?.onDrain()
-    if (this.#compressed) this.#compressed.breakOff(finish)
-    else finish()
+    const finish = () => (this.#compressed ? this.#compressed.breakOff(flush) : flush())
+    if (this.#clientBuffer) this.#clientBuffer.end(finish)
+    else if (this.#compressed) finish()
+    else abort()
   }
 
   /** Stops the plugins' transform. It stays attached, so that no late chunk reaches the client unchanged. */
@@ -306,33 +305,35 @@ export class ResponseWriter {
   #compress(plan: CompressionPlan, status: number, reason: string | undefined): void {
     this.#compressed = new CompressedResponse(this.#deps.compressors, plan, {
       writeHead: () => this.#reply.writeHead(status, reason, plan.headers),
-      write: (chunk) => this.#writeChunk(chunk),
-      end: (trailers) => this.#writeEnd(trailers),
+      write: (chunk) => this.#writeToReply(chunk, false),
+      end: (trailers) => this.#reply.end(trailers),
       onError: (error) => this.#owner.fail(error),
-      resume: () => this.#resumeBody(),
+      resume: () => this.#resumeBuffer(),
     })
   }
 
+  /** The buffer stands before compression, so that a client that does not read causes no work there. */
   #sendChunk(chunk: Uint8Array, isSpare = false): boolean {
-    return this.#compressed ? this.#compressed.write(chunk) : this.#writeChunk(chunk, isSpare)
-  }
-
-  #sendEnd(trailers = noTrailers): void {
-    if (this.#compressed) this.#compressed.end(trailers)
-    else this.#writeEnd(trailers)
-  }
-
-  #writeChunk(chunk: Uint8Array, isSpare = false): boolean {
     if (this.#clientBuffer) return this.#clientBuffer.write(chunk, isSpare)
-    if (this.#writeToReply(chunk, isSpare)) return true
+    if (this.#writeChunk(chunk, isSpare)) return true
     if (this.#isWhole || !this.#owner.buffersResponse) return false
     if (this.#headers?.get('x-accel-buffering')?.toLowerCase() === 'no') return false
     this.#clientBuffer = new ResponseBuffer(this.#owner, {
-      write: (chunk, isSpare) => this.#reply.isOpen && this.#writeToReply(chunk, isSpare),
-      resume: () => this.#resumeStages(),
+      write: (chunk, isSpare) => this.#reply.isOpen && this.#writeChunk(chunk, isSpare),
+      resume: () => this.#resumeBody(),
       onError: (error) => this.#owner.fail(error),
     })
     return true
+  }
+
+  #sendEnd(trailers = noTrailers): void {
+    const next = this.#compressed ?? this.#reply
+    if (this.#clientBuffer) this.#clientBuffer.end(() => next.end(trailers))
+    else next.end(trailers)
+  }
+
+  #writeChunk(chunk: Uint8Array, isSpare: boolean): boolean {
+    return this.#compressed ? this.#compressed.write(chunk) : this.#writeToReply(chunk, isSpare)
   }
 
   #writeToReply(chunk: Uint8Array, isSpare: boolean): boolean {
@@ -340,13 +341,8 @@ export class ResponseWriter {
     return this.#reply.write(chunk, isSpare)
   }
 
-  #writeEnd(trailers: readonly string[]): void {
-    if (this.#clientBuffer) this.#clientBuffer.end(() => this.#reply.end(trailers))
-    else this.#reply.end(trailers)
-  }
-
-  #resumeStages(): void {
-    if (this.#compressed) this.#compressed.onDrain()
+  #resumeBuffer(): void {
+    if (this.#clientBuffer) this.#clientBuffer.onDrain()
     else this.#resumeBody()
   }
 

@@ -2,8 +2,9 @@
 import { randomBytes } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { gunzipSync } from 'node:zlib'
+import { constants, gunzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { BlockFile } from '../../../src/base/os/block-file.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
@@ -74,12 +75,27 @@ forEachProtocol('a slow download @slow', (way) => {
       expect(trailers()).include({ 'x-sum': '1' })
     })
 
-  it('delivers all that came before a break, and then the break', async () => {
-    forward()
-    const { body } = await stored('/breaks')
+  /** Returns the bytes before the break. */
+  async function readToBreak(body: Readable): Promise<Buffer> {
     const chunks: Buffer[] = []
     await new Promise((resolve) => body.on('data', (chunk) => chunks.push(chunk)).on('error', resolve))
-    expect(Buffer.concat(chunks).length).equal(content.length)
+    return Buffer.concat(chunks)
+  }
+
+  it('delivers all that came before a break, and then the break', async () => {
+    forward()
+    expect((await readToBreak((await stored('/breaks')).body)).length).equal(content.length)
+  })
+
+  it('is compressed only as far as the client reads, and up to a break', async () => {
+    forward().addPlugin('compression', await routeModel.complete('compression', {}))
+    const zeros = Buffer.alloc(content.length)
+    content = Buffer.concat([content, zeros, content.subarray(0, 500_000)])
+    const { body } = await stored('/breaks')
+    const storedBytes = count('diskBodyBytes') + count('heldBodyBytes')
+    const received = gunzipSync(await readToBreak(body), { finishFlush: constants.Z_SYNC_FLUSH })
+    expect(content.equals(received)).equal(true)
+    expect(storedBytes).above(zeros.length + 1_000_000)
   })
 
   it('is completed by a drain', async () => {
