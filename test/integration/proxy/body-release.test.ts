@@ -1,5 +1,6 @@
 // How long the gateway holds a request's body that plugins have read, while the response is still open.
 import type { ServerResponse } from 'node:http'
+import { mock } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
@@ -10,6 +11,7 @@ import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { luaOptions } from '../../support/plugins/lua-gateway.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
+import { MemoryFile } from '../../support/proxy/memory-file.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { answeredTo } from '../../support/proxy/raw-http.ts'
@@ -124,6 +126,19 @@ forEachProtocol('the release of held bodies', (way) => {
     expect(String(await logged) === body).equal(true)
     expect(String(await readAgain()) === body).equal(true)
     expect(heldBytes()).equal(0)
+  })
+
+  it('holds a body for the cleanups of a custom plugin after it went through a file', async () => {
+    await gateway.stop()
+    const bodyFile = new MemoryFile(8)
+    const room = { bodyFile, budgetBytes: 1000 }
+    gateway = await new TestGateway({ lane: way.lane, plugins, ...room }).start()
+    const read = mock.method(bodyFile, 'read')
+    const { exchange, response } = await send('POST', 'audits')
+    response.end()
+    await answeredTo(exchange)
+    await eventually(() => expect(logged).not.equal(undefined))
+    expect([String(await logged) === body, read.mock.callCount() > 0]).deep.equal([true, true])
   })
 
   it('holds the body for a later phase of Lua', async () => {
