@@ -1,6 +1,6 @@
 // A temporary file that is divided into blocks, so that any number of users take one file descriptor. It has
 // no name, so the system frees it however the thread ends. It exists only while a block is in use.
-import { constants, type FileHandle, open, rm } from 'node:fs/promises'
+import { constants, type FileHandle, open, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 /** One read from a socket fills a block. */
@@ -93,7 +93,7 @@ async function openUnlinked(path: string): Promise<FileHandle> {
   if (unnamed) return unnamed
   const handle = await open(path, 'wx+', 0o600)
   try {
-    await rm(path, { force: true })
+    await unlink(path)
     return handle
   } catch (error) {
     await handle.close()

@@ -1,7 +1,7 @@
 // The room that a worker has for bodies, by its settings, the memory and the file system of `working_dir`.
 
 import { type StatsFs, statfsSync } from 'node:fs'
-import { readdir, rm, statfs } from 'node:fs/promises'
+import { statfs } from 'node:fs/promises'
 import { freemem } from 'node:os'
 import { join } from 'node:path'
 import { admits } from '../../base/admission.ts'
@@ -38,7 +38,6 @@ export function bodyRoomOf(
   const newFile = () => new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`))
   const rule = spaceRule(async () => freeBytesOf(await statfs(folder)), freeBytes, shareBytes * workers)
   const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
-  removeLeftovers(folder).catch(() => undefined)
   return { bytesMax, uploadBytesMax: given ?? Number.POSITIVE_INFINITY, file: newFile(), space }
 }
 
@@ -82,12 +81,6 @@ function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs): number {
   if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
   const memoryBytes = memoryLimit() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
   return Math.min(bavail * bsize, memoryBytes, freemem())
-}
-
-/** On a file system without unnamed files, a kill between open and unlink leaves an empty file. */
-async function removeLeftovers(folder: string): Promise<void> {
-  for (const name of await readdir(folder))
-    if (/^bodies\.[0-9a-f]{16}$/.test(name)) await rm(join(folder, name), { force: true })
 }
 
 /** @param tmpfsBytes  returns the memory that the node's bodies take in files */

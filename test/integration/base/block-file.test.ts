@@ -1,6 +1,6 @@
 // The temporary file for bodies, as the system shows it in /proc.
 import { existsSync, readdirSync, readlinkSync, statSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -68,11 +68,5 @@ describe('the temporary file for bodies', () => {
     } finally {
       await rm(own, { recursive: true })
     }
-  })
-
-  it('is removed at the next start if a kill has left its name', async () => {
-    for (const name of ['bodies.0123456789abcdef', 'bodies.txt']) await writeFile(join(folder, name), '')
-    roomIn(folder)
-    await eventually(() => expect(readdirSync(folder)).deep.equal(['bodies.txt']))
   })
 })
