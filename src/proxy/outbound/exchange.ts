@@ -270,6 +270,11 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   onHead(status: number, reason: string, headers: Headers): void {
     if (this.#waiting === 'none') return
+    // Some servers end an idle connection with a 408, which can come while the request waits for its batch.
+    if (this.#isHeadPending && this.#connection?.isReused) {
+      this.#fail('protocol', 'the upstream responded before it had a request', 'all')
+      return
+    }
     if (this.#body?.isBrokenOff) {
       this.abort()
       return

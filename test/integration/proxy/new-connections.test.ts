@@ -109,6 +109,25 @@ describe('a worker that holds its writes', () => {
       expect(new ProxyCounters(gateway.counters).get('open')).equal(0)
     })
 
+  it('does not take the 408 of an idle connection as the response to a request that it holds', async () => {
+    await using releases = new AsyncDisposableStack()
+    const service = net.createServer((socket) =>
+      socket.on('data', () => socket.write('HTTP/1.1 204 OK\r\n\r\n')),
+    )
+    const { gateway, client } = await start(service, 'http', 'fast', releases)
+    client.write(request)
+    const [[idle]] = await Promise.all([once(service, 'connection'), once(client, 'data')])
+    const response = once(client, 'data')
+    {
+      using _ = hold(gateway.writes)
+      await nextTurn().then(nextTurn)
+      client.write(request)
+      await until(() => new ProxyCounters(gateway.counters).get('upstreamInUse') === 1)
+      await once(idle.end('HTTP/1.1 408 Timeout\r\nConnection: close\r\n\r\n'), 'close')
+    }
+    expect(String(await response)).match(/^HTTP\/1.1 204/)
+  })
+
   it('sends a gRPC call whose target it has checked, since that target could be removed', async () => {
     await using releases = new AsyncDisposableStack()
     const service = createHttp2Server((_request, response) => response.end())
