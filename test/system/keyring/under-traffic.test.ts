@@ -40,9 +40,15 @@ const issuers: Readonly<Record<string, Issue>> = {
       (other) => other.askGateway('DELETE', `/oauth2_tokens/${token}`),
     ]
   },
-  '/session': async (node) => {
+  '/session': async (node, name) => {
     const login = expectStatus(await node.call('/session', { headers: { apikey: 'key-of-ann' } }), 200)
     const headers = { cookie: login.headers.get('set-cookie')?.split(';')[0] as string }
+    // A login does not wait for its row, which a slow activation can delay for longer than a request waits.
+    await askUntil(
+      () => node.call('/session', { headers }),
+      ({ status }) => status === 200,
+    )
+    expectStatus(await node.askGateway('POST', '/consumers', { username: `after-${name}` }), 201)
     return [headers, (other) => other.call('/session?session_logout=1', { method: 'POST', headers })]
   },
 }
