@@ -79,6 +79,12 @@ const timedOut: ReadonlySet<UpstreamFailureReason> = new Set([
  */
 const trialConnectMs = 2000
 
+/**
+ * A client that leaves later after its complete upload has given up waiting, so a service that has not yet
+ * got the request is spared it. A connection to a healthy service takes less time.
+ */
+const givesUpAfterMs = 1000
+
 export class Attempts<Receiver extends FailureReceiver> implements Exchange, AttemptOwner<Receiver> {
   readonly request: OutboundRequest
   readonly receiver: Receiver
@@ -97,6 +103,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   /** Undefined unless the first attempt has had to wait for the body. */
   #readAhead: ReadAhead | undefined
   #bufferedBytesMax = bufferedBytesMax
+  /** When a body that was read ahead became complete. */
+  #receivedAt: number | undefined
   awaitsBody = false
 
   constructor(context: AttemptsContext<Receiver>, request: OutboundRequest, receiver: Receiver) {
@@ -120,6 +128,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       onNoRoom: (error) => this.receiver.onBodyError?.(error),
       onDone: (excess) => {
         this.awaitsBody = false
+        if (body.isReceived) this.#receivedAt = readAhead.clock.monotonic()
         if (body.isReceived && this.request.bodyHolder) this.#bufferedBytesMax = Infinity
         this.receiver.onBodyHeld?.(() => this.#begin(), excess)
       },
@@ -406,7 +415,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   breakOff(): Promise<void> | undefined {
-    return this.#readAhead && this.body?.breakOff()
+    if (!this.#readAhead || !this.body) return undefined
+    const now = this.#context.readAhead.clock.monotonic()
+    const hasGivenUp = now - (this.#receivedAt ?? now) > givesUpAfterMs && !this.body.isReplaying
+    return hasGivenUp ? undefined : this.body.breakOff()
   }
 
   abort(): void {

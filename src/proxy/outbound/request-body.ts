@@ -85,6 +85,11 @@ export class RequestBody {
     return !this.#request.bodyHolder || this.#source.readableLength >= this.declaredBytes
   }
 
+  /** True while a sink gets the bytes that were read before. */
+  get isReplaying(): boolean {
+    return this.#replay !== undefined && this.#sink !== undefined
+  }
+
   get isBrokenOff(): boolean {
     return this.#delivery !== undefined
   }
@@ -251,7 +256,7 @@ export class RequestBody {
   }
 
   #freeIfUnused(): void {
-    if (this.#canBeSent || (this.#replay && this.#sink)) return
+    if (this.#canBeSent || this.isReplaying) return
     this.#store?.release()
     this.#store = undefined
     if (this.#isReceived) this.#receiver.onBodyReleased?.()

@@ -5,6 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
+import type { Exchange } from '../../../src/proxy/outbound/outbound.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -27,6 +28,7 @@ forEachProtocol('buffered uploads', (way) => {
   let clock: ManualClock
   let service: Row
   let route: Row
+  let newest: Exchange
   let begun: PendingExchange[]
   /** Returns the bytes that the gateway has read of the newest body. */
   let readBytes: () => number
@@ -48,6 +50,7 @@ forEachProtocol('buffered uploads', (way) => {
     const send = gateway.outbound.send.bind(gateway.outbound)
     gateway.outbound.send = (request, receiver) => {
       const exchange = send(request, receiver)
+      newest = exchange
       readBytes = () => exchange.bodyBytes
       return exchange
     }
@@ -87,6 +90,34 @@ forEachProtocol('buffered uploads', (way) => {
   function finish(exchange: PendingExchange) {
     exchange.body.end('end')
     return answeredTo(exchange)
+  }
+
+  /** Completes an upload while another request has the only connection, until `release`. */
+  async function queueUpload() {
+    const { answer } = upstream
+    const blocked = Promise.withResolvers<() => void>()
+    upstream.answer = (request, response) =>
+      request.resume().on('end', () => blocked.resolve(() => response.end()))
+    begin(3).body.end('end')
+    const release = await blocked.promise
+    upstream.answer = answer
+    const part = textOf(600_000)
+    const exchange = await upload(part)
+    exchange.body.end('end')
+    await until(() => newest.awaitsBody === false)
+    return { body: `${part}end`, exchange, release }
+  }
+
+  /** Resolves when the gateway has noticed that the client of the newest request has left. */
+  function leave(exchange: PendingExchange): Promise<void> {
+    const breakOff = newest.breakOff?.bind(newest)
+    return new Promise((resolve) => {
+      newest.breakOff = () => {
+        resolve()
+        return breakOff?.()
+      }
+      exchange.abandon()
+    })
   }
 
   /** The service closes the connection of its next request after the first bytes of the body. */
@@ -167,6 +198,25 @@ forEachProtocol('buffered uploads', (way) => {
     exchange.abandon()
     await until(() => socket.destroyed && count('open') === 0)
     expect([count('retries'), gateway.lines]).deep.equal([0, []])
+  })
+
+  it('gives the service a complete upload whose client leaves before it is passed on', async () => {
+    await start({ outbound: { socketsMax: 1 } })
+    const { body, exchange, release } = await queueUpload()
+    await leave(exchange)
+    release()
+    await until(() => count('open') === 0)
+    await eventually(() => expect(matches(body)).deep.equal([true]))
+  })
+
+  it('drops a complete upload whose client gives up waiting for a busy service', async () => {
+    await start({ outbound: { socketsMax: 1 } })
+    const { exchange, release } = await queueUpload()
+    clock.advance(2000)
+    await leave(exchange)
+    release()
+    await until(() => count('open') === 0)
+    expect(upstream.requests).equal(1)
   })
 
   it('does not retry an upload that broke off', async () => {
