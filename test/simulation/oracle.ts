@@ -774,8 +774,9 @@ export class Oracle {
       const read = reads.get(key)
       if (!read || read === state || !isAtOrAfter(read, state)) return []
       const text = JSON.stringify(node.agent.catalog.read(key))
-      const isNewer =
-        text === JSON.stringify(valueAt(read, key)) && text !== JSON.stringify(valueAt(state, key))
+      const isTrueAt = (one: State | undefined) => one && text === JSON.stringify(valueAt(one, key))
+      // A value that has changed and changed back may be the old entry, while the read is still on its way.
+      const isNewer = isTrueAt(read) && !isTrueAt(state) && !isTrueAt(state.before)
       return isNewer ? [{ key, text }] : []
     })
   }

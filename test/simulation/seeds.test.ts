@@ -33,6 +33,8 @@ describe('simulated cluster', () => {
     for (let seed = 6; seed <= 70; seed++) await holds(seed, true)
   })
 
+  it('does not take an old entry for a newer read that is still on its way @slow', () => holds(1475))
+
   it('replays a seed identically @slow', async () => {
     for (const seed of [3, 61]) {
       const [one, other] = [await runPlan(planOf({ seed }), 'hash'), await runPlan(planOf({ seed }), 'lines')]
