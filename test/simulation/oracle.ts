@@ -69,6 +69,8 @@ interface Record {
   readonly reads: Map<string, State>
   /** The same, of the history that was lost last, where the key was read again since. */
   readonly lostReads: Map<string, State>
+  /** The cached value of a key when it was last read. */
+  readonly heldAtRead: Map<string, unknown>
   /**
    * How often it began to load everything, and how often it had: what is answered in between is answered from
    * what it drops.
@@ -161,6 +163,7 @@ export class Oracle {
       joined: undefined,
       reads: new Map(),
       lostReads: new Map(),
+      heldAtRead: new Map(),
       loads: 0,
       isOutlived: false,
       listensSinceMs: undefined,
@@ -229,7 +232,8 @@ export class Oracle {
 
   /** A read of its was carried out. */
   readBy(node: SimulatedNode, key: string, state: State): void {
-    const { reads, lostReads } = this.#recordOf(node)
+    const { reads, lostReads, heldAtRead } = this.#recordOf(node)
+    heldAtRead.set(key, node.agent.catalog.read(key))
     const before = reads.get(key)
     if (before && !isAtOrAfter(before, state) && !isAtOrAfter(state, before)) lostReads.set(key, before)
     // A replica that is behind takes nothing back.
@@ -769,14 +773,20 @@ export class Oracle {
    * What a read has brought that is newer than a state which is about to be applied, and other than what was
    * true then.
    */
-  #heldNewer(node: SimulatedNode, { reads }: Record, state: State): { key: string; text: string }[] {
+  #heldNewer(
+    node: SimulatedNode,
+    { reads, heldAtRead }: Record,
+    state: State,
+  ): { key: string; text: string }[] {
     return [...this.#touched(state)].flatMap((key) => {
       const read = reads.get(key)
       if (!read || read === state || !isAtOrAfter(read, state)) return []
-      const text = JSON.stringify(node.agent.catalog.read(key))
-      const isTrueAt = (one: State | undefined) => one && text === JSON.stringify(valueAt(one, key))
-      // A value that has changed and changed back may be the old entry, while the read is still on its way.
-      const isNewer = isTrueAt(read) && !isTrueAt(state) && !isTrueAt(state.before)
+      const held = node.agent.catalog.read(key)
+      // The read has brought nothing yet. The old entry equals its result if the value has changed back.
+      if (held === heldAtRead.get(key)) return []
+      const text = JSON.stringify(held)
+      const isNewer =
+        text === JSON.stringify(valueAt(read, key)) && text !== JSON.stringify(valueAt(state, key))
       return isNewer ? [{ key, text }] : []
     })
   }
