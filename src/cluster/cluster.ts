@@ -322,6 +322,7 @@ export class Cluster {
     const { identify, applier } = this.#options
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
+    this.announcer.onLoaded()
     this.arrivals.record(position)
     if (!this.#peers.mesh) this.#keptUntil = Number.POSITIVE_INFINITY
     this.#peers.resume(credentials)

@@ -35,6 +35,8 @@ describe('simulated cluster', () => {
 
   it('does not take an old entry for a newer read that is still on its way @slow', () => holds(1475))
 
+  it('announces its plugins again after a failover during a full reload @slow', () => holds(7544, true))
+
   it('replays a seed identically @slow', async () => {
     for (const seed of [3, 61]) {
       const [one, other] = [await runPlan(planOf({ seed }), 'hash'), await runPlan(planOf({ seed }), 'lines')]

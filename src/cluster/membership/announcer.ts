@@ -36,6 +36,11 @@ export class Announcer {
     else if (this.#wanted) void this.#writeInTurn()
   }
 
+  /** The announcement is not in the log, so a failover can lose it and keep the registration. */
+  onLoaded(): void {
+    this.#stored = undefined
+  }
+
   #writeInTurn(): Promise<void> {
     this.#writing = this.#writing
       .then(() => this.#write())

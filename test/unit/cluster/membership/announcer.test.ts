@@ -8,7 +8,7 @@ import type { RegistrationState } from '../../../../src/cluster/membership/regis
 describe('the announcer', () => {
   const identity = { name: 'a', address: '', version: '', ttlSeconds: 60, refusesAfterMs: null }
 
-  it('writes again after a failure, a lost row or a new registration, and not otherwise', async () => {
+  it('writes again after a failure, a lost row, a full reload or a new registration, and not otherwise', async () => {
     const written: number[] = []
     let registration = { identity, life: 1 }
     let fails = true
@@ -33,6 +33,8 @@ describe('the announcer', () => {
     fails = false
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
     expect(await writesAfter('gone', 'held')).to.deep.equal([1])
+    announcer.onLoaded()
+    expect(await writesAfter('held', 'held')).to.deep.equal([1])
     registration = { identity, life: 7 }
     expect(await writesAfter('held')).to.deep.equal([7])
     expect(await writesAfter('held')).to.deep.equal([])
