@@ -322,7 +322,6 @@ export class Cluster {
     const { identify, applier } = this.#options
     const { position } = applier.applied()
     this.#tracker.skippedTo(position)
-    this.announcer.onLoaded()
     this.arrivals.record(position)
     if (!this.#peers.mesh) this.#keptUntil = Number.POSITIVE_INFINITY
     this.#peers.resume(credentials)
@@ -421,6 +420,7 @@ export class Cluster {
     this.#setLease(undefined)
     this.#keptUntil = 0
     this.#tracker.skippedTo(position)
+    this.announcer.onLoaded()
     this.#heartbeat?.writeSoon()
     const mayBeOtherHistory = reason === 'other-history' || reason === 'pruned'
     if (mayBeOtherHistory) this.arrivals.reset(position)
