@@ -347,12 +347,10 @@ export class HttpInbound implements Inbound {
    * closes the connection after the response, since the next bytes could be the body or another request.
    */
   #onExpectContinue(request: IncomingMessage, response: ServerResponse): void {
-    const sendContinue = () => {
-      if (!response.headersSent && !response.destroyed) response.writeContinue()
-    }
-    // An empty body is never read. Without a 100, boto3 can misread the next response.
-    if (request.headers['content-length'] === '0') sendContinue()
-    else request.once('resume', sendContinue)
+    if (hasBody(request))
+      request.once('resume', () => {
+        if (!response.headersSent && !response.destroyed) response.writeContinue()
+      })
     this.#onRequest(request, response)
   }
 
@@ -383,6 +381,7 @@ export class HttpInbound implements Inbound {
         request.once('close', () => this.#onReplyComplete(connection))
       } else this.#onReplyComplete(connection)
     })
+    if (expectsWithEmptyBody(request)) response.writeContinue()
     this.#serve(connection, reply, incomingOf(request, this.#clock.now()))
   }
 
@@ -582,6 +581,12 @@ function sweepMs({ headMs, idleMs, upload, download }: ClientLimits): number {
 function closeIdle(socket: Socket): void {
   if (socket.writableLength > 0) socket.destroySoon()
   else socket.destroy()
+}
+
+/** An empty body is never read, but without a 100, boto3 can misread the next response. */
+function expectsWithEmptyBody({ httpVersion, headers }: IncomingMessage): boolean {
+  const expects = httpVersion === '1.1' && headers.expect?.toLowerCase() === '100-continue'
+  return expects && headers['content-length'] === '0'
 }
 
 function incomingOf(
