@@ -38,8 +38,7 @@ export class EntityReader implements References {
     const read = (where: Filter | null) => where && this.#rows.read(this.table(place.entity), where)
     // An id wins over a name, so a row with this id saves the search for the name.
     const byId = isUuid(id) ? await read({ ...scopeOf(place), id }) : null
-    const found =
-      byId ?? ((await this.isId(place, key)) ? null : await read(await this.whereName(place, key)))
+    const found = byId ?? (await read(await this.whereKey(place, key)))
     if (!found || this.isExpired(found)) return null
     return this.show(place.entity, await this.load(place.entity, found))
   }
