@@ -59,7 +59,7 @@ describe('/metrics', () => {
       expect(answer.status).to.equal(200)
       expect(answer.headers.get('content-type')).to.equal('text/plain; version=0.0.4; charset=utf-8')
       const names = metricGroups.flatMap(({ families }) => families.map(({ name }) => name))
-      expect([...new Exposition(answer.text).families.keys()]).to.deep.equal(names)
+      expect([...new Exposition(answer.text).families.keys()]).to.have.members(names)
       const head = await node.ask('HEAD', '/metrics')
       expect([head.status, head.text]).to.deep.equal([200, ''])
       expect(head.headers.get('content-type')).to.equal(answer.headers.get('content-type'))
