@@ -57,7 +57,10 @@ export class WriteBatch {
     })
   }
 
-  /** A listener has accepted a connection. */
+  /**
+   * A listener has accepted a connection within the limit. A full worker must hold nothing: it would
+   * spend its time on connections that it has to shed.
+   */
   onAccept(): void {
     this.#hasAccepted = true
     this.#schedule()

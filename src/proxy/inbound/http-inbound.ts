@@ -179,7 +179,9 @@ export class HttpInbound implements Inbound {
     this.#proxyProtocol =
       options.proxyProtocol && new ProxyProtocol(this.#server, { ...options.proxyProtocol, ...common })
     // The listeners above learn of a connection only after its PROXY header.
-    this.#server.on('connection', () => this.#replyContext.writes.onAccept())
+    this.#server.on('connection', () => {
+      if (!this.#connectionLimit.isExceeded) this.#replyContext.writes.onAccept()
+    })
   }
 
   async start(address: Listener): Promise<Address> {

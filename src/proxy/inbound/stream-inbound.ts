@@ -97,7 +97,9 @@ export class StreamInbound implements Inbound {
         connectionLimit,
       })
     // `#onAccept` learns of a connection only after its PROXY header.
-    this.#server.on('connection', () => this.#writes.onAccept())
+    this.#server.on('connection', () => {
+      if (!connectionLimit.isExceeded) this.#writes.onAccept()
+    })
   }
 
   async start(address: Listener): Promise<Address> {

@@ -128,6 +128,18 @@ describe('a worker that holds its writes', () => {
     expect(String(await response)).match(/^HTTP\/1.1 204/)
   })
 
+  it('holds nothing for connections beyond its limit', async () => {
+    await using releases = new AsyncDisposableStack()
+    const gateway = await new TestGateway({ limits: { connectionsMax: 2 }, reserve: 10 }).start()
+    releases.defer(() => gateway.stop())
+    let reported = 0
+    gateway.writes.onAccept = () => void reported++
+    for (let count = 0; count < 6; count++)
+      releases.adopt(net.connect(gateway.port, host), (socket) => void socket.destroy())
+    await until(() => new ProxyCounters(gateway.counters).get('accepted') === 6)
+    expect(reported).equal(2)
+  })
+
   it('sends a gRPC call whose target it has checked, since that target could be removed', async () => {
     await using releases = new AsyncDisposableStack()
     const service = createHttp2Server((_request, response) => response.end())
