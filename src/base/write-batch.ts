@@ -43,7 +43,7 @@ export class WriteBatch {
     if (this.#burst) setImmediate(() => one.flush())
   }
 
-  /** Holds what is piped into `socket` while connections wait. At other times, it passes at once. */
+  /** Corks `socket` for the chunks of its pipe while connections wait to be accepted. */
   addPipesTo(socket: Writable): void {
     socket.once('pipe', (source: Readable) => {
       const flush = () => socket.uncork()

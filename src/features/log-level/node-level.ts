@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { LogLevel, LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 
-/** Maps the levels of Kong to those of Troop, as the setting does. */
+/** Maps the log levels of Kong to those of Troop, as `log_level` does. */
 const levels = {
   debug: 'debug',
   info: 'info',

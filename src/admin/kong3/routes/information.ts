@@ -1,4 +1,4 @@
-// What a node says about itself in Kong 3's words: /, /status, /timers, /endpoints and /plugins/enabled.
+// Kong 3's routes for node information: /, /status, /timers, /endpoints and /plugins/enabled.
 
 import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
