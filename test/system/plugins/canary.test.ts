@@ -322,14 +322,15 @@ describe('canary on three nodes @slow', () => {
     })
     await until(async () => (await node().askGateway('GET', '/upstreams/none')).status === 200)
     const leaving = new AbortController()
-    for (const name of ['hung', 'polls'])
-      for (let i = 0; i < 60; i++)
-        fetch(`${node(i).proxy}/${name}`, { headers: { apikey: `key${i}` }, signal: leaving.signal }).catch(
-          () => {},
-        )
     let turn = 0
+    // The watch begins after the commit and ignores older requests, so new ones come until it ends.
     await until(async () => {
-      await variantAt('out', { apikey: `key${turn++}` })
+      const caller = { apikey: `key${turn++}` }
+      const leaveOpen = (name: string, headers: Record<string, string>) =>
+        fetch(`${node(turn).proxy}/${name}`, { headers, signal: leaving.signal }).catch(() => {})
+      void leaveOpen('hung', { wish: 'always' })
+      void leaveOpen('polls', caller)
+      await variantAt('out', caller)
       await variantAt('hung', { wish: 'never' })
       return !isRunning
     })
