@@ -53,6 +53,7 @@ const countRequest = z.object({
   sizes: z.array(z.int().positive()).max(100).exactOptional(),
   slides: z.boolean().exactOptional(),
   wanted: amount,
+  failingClosed: amount.exactOptional(),
   forced: amount,
 })
 

@@ -40,6 +40,7 @@ export const rateLimiting = defineShippedPlugin({
         identifier: identifierOf(request, config),
         limits: limitsOf(config),
         ahead: config.async === true,
+        failsClosed: config.continue_on_error !== true,
       }),
       refusal: () => new Refusal(429, 'API rate limit exceeded'),
       onFailure(error, config) {

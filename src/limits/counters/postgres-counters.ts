@@ -24,9 +24,10 @@ export function postgresCounters(database: Database): CountAll {
   }
 }
 
-/** A request that has timed out before a connection was free may have been refused, so it must not count. */
+/** Leaves out the calls that were refused because they timed out before a connection was free. */
 function onlyServed(request: CountRequest): CountRequest {
-  return { ...request, wanted: 0 }
+  const { wanted, failingClosed = 0 } = request
+  return { ...request, wanted: Math.max(0, wanted - failingClosed) }
 }
 
 async function count(connection: Kysely<Tables>, requests: readonly CountRequest[]): Promise<CountResult[]> {

@@ -163,6 +163,8 @@ export interface Ask {
   readonly limits: Limits
   /** Decides by the counts cached on this node, and counts afterwards. */
   readonly ahead?: boolean
+  /** True if the request is refused when `take` fails. Its count is then not sent after a timeout. */
+  readonly failsClosed?: boolean
 }
 
 export interface Tally {

@@ -214,13 +214,13 @@ describe('cluster counters on Postgres', () => {
       const agent = agentOf(narrow)
       await agent.count([askOf({})])
       await narrow.primary.connection().execute(async () => {
-        const waiting = outcome(agent.count([askOf({ wanted: 28, forced: 3 })]))
+        const waiting = outcome(agent.count([askOf({ wanted: 28, failingClosed: 20, forced: 3 })]))
         await until(() => narrow.pools().primary?.waiting === 1)
         clock.advance(2000)
         expect(await waiting).equal('counters-away')
       })
       await until(async () => Array.isArray(await outcome(agent.count([askOf({ wanted: 0 })]))))
-      expect((await agent.count([askOf({ wanted: 0 })]))[0]?.used[5]).equal(1 + 3)
+      expect((await agent.count([askOf({ wanted: 0 })]))[0]?.used[5]).equal(1 + 8 + 3)
     } finally {
       await narrow.stop()
     }

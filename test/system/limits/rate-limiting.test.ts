@@ -206,7 +206,8 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     one = await group.start({ postgres, workers: 2 })
     two = await group.start({ postgres, workers: 1 })
     await one.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
-    const routes = { begun: {}, fresh: {}, strict: { fault_tolerant: false } }
+    const strict = { fault_tolerant: false }
+    const routes = { begun: {}, fresh: {}, unused: {}, strict, probe: strict }
     for (const [name, fields] of Object.entries(routes)) {
       await one.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
       const config = { year: 100, policy: 'cluster', ...fields }
@@ -222,17 +223,22 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     Promise.all(Array.from({ length }, () => call(node, path)))
 
   it('grants the limit once on each node, and counts together again afterwards', async () => {
-    expect(statuses(await send(30, one, '/begun'))).to.deep.equal({ 200: 30 })
+    for (const path of ['/begun', '/strict'])
+      expect(statuses(await send(30, one, path))).to.deep.equal({ 200: 30 })
     wire.isolate()
     const answers = await send(600, one, '/fresh')
     expect(statuses(answers)).to.deep.equal({ 200: 100, 429: 500 })
     expect(leftOf(answers, 'year')).to.deep.equal(countdown(100))
     expect(statuses(await send(110, one, '/begun'))).to.deep.equal({ 200: 70, 429: 40 })
     expect(statuses(await send(110, two, '/begun'))).to.deep.equal({ 200: 100, 429: 10 })
-    expect((await call(one, '/strict')).status).to.equal(500)
+    for (const node of [one, two])
+      expect(statuses(await send(30, node, '/strict'))).to.deep.equal({ 500: 30 })
 
     wire.mend()
-    for (const node of [one, two]) await until(async () => (await call(node, '/strict')).status === 200)
-    expect(leftOf([await call(one, '/begun'), await call(two, '/begun')], 'year')).to.deep.equal([69, 68])
+    for (const node of [one, two]) await until(async () => (await call(node, '/probe')).status === 200)
+    const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
+    expect(await leftAt('/strict')).to.deep.equal([69, 68])
+    // Counts of served requests may have been under way, so only an unused limit has a certain remainder.
+    expect(await leftAt('/unused')).to.deep.equal([99, 98])
   })
 })

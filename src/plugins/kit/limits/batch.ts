@@ -17,6 +17,8 @@ export interface Counter {
 export interface CountRequest extends Counter {
   /** Calls to count only while the limits allow it. */
   readonly wanted: number
+  /** Those of `wanted` that are refused if the batch fails. Default: 0. */
+  readonly failingClosed?: number
   /** Calls that have passed already. They are counted first, regardless of limits. */
   readonly forced: number
 }

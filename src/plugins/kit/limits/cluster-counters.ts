@@ -95,7 +95,7 @@ export class ClusterCounters implements Counting, WindowCounting {
         return { counted: true, used: cached.used(now) }
       }
     }
-    return this.#take(key, counter, (result, counted, after) => ({
+    return this.#take(key, counter, ask, (result, counted, after) => ({
       counted,
       used: perPeriod(result.used.map((used) => used - after)),
     }))
@@ -126,7 +126,7 @@ export class ClusterCounters implements Counting, WindowCounting {
       this.#sendLater()
       return { counted: true, counts: withAdded(counts, 1) }
     }
-    return this.#take(key, counter, (result, counted, after) => ({
+    return this.#take(key, counter, ask, (result, counted, after) => ({
       counted,
       counts: withAdded(windowCountsOf(counter.sizes, result), -after),
     }))
@@ -145,14 +145,15 @@ export class ClusterCounters implements Counting, WindowCounting {
     }
   }
 
-  #take<T>(key: string, counter: Counter, toTally: OnCounted<T>): Promise<T> {
+  #take<T>(key: string, counter: Counter, ask: Ask | WindowAsk, toTally: OnCounted<T>): Promise<T> {
+    const { failsClosed = false } = ask
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const waiter: Waiter = { resolve: (...outcome) => resolve(toTally(...outcome)), reject }
+    const waiter: Waiter = { resolve: (...outcome) => resolve(toTally(...outcome)), reject, failsClosed }
     this.#collect(key, counter).waiters.push(waiter)
     this.#waiting++
     this.#send()
     return this.#limitWait(promise).catch((error) => {
-      waiter.hasGivenUp = true
+      waiter.isRefused = failsClosed
       throw error
     })
   }
@@ -199,7 +200,7 @@ export class ClusterCounters implements Counting, WindowCounting {
       this.#pending.delete(key)
       this.#waiting -= waiters.length + readers.length
     }
-    this.#sending = this.#sendBatch(batch.map(stillAwaited)).finally(() => {
+    this.#sending = this.#sendBatch(batch.map(withoutRefused)).finally(() => {
       this.#sending = undefined
       if (this.#waiting > 0) this.#send()
       else if (this.#pending.size > 0) this.#sendLater()
@@ -257,7 +258,8 @@ type OnCounted<T> = (result: CountResult, counted: boolean, after: number) => T
 interface Waiter {
   readonly resolve: OnCounted<void>
   reject(error: unknown): void
-  hasGivenUp?: boolean
+  readonly failsClosed: boolean
+  isRefused?: boolean
 }
 
 interface PendingRequest {
@@ -271,9 +273,9 @@ interface PendingRequest {
   passed: number
 }
 
-/** A call that has timed out before its batch is sent may have been refused, so it must not count. */
-function stillAwaited(pending: PendingRequest): PendingRequest {
-  return { ...pending, waiters: pending.waiters.filter(({ hasGivenUp }) => !hasGivenUp) }
+/** A call that has timed out before its batch is sent counts only if its request was served. */
+function withoutRefused(pending: PendingRequest): PendingRequest {
+  return { ...pending, waiters: pending.waiters.filter(({ isRefused }) => !isRefused) }
 }
 
 /** Rejects the calls that wait, and returns their number. */
@@ -288,5 +290,6 @@ function counterOf({ table, api, identifier, limits }: Ask): Counter {
 }
 
 function toCountRequest({ counter, waiters, forced }: PendingRequest): CountRequest {
-  return { ...counter, wanted: waiters.length, forced }
+  const failingClosed = waiters.filter(({ failsClosed }) => failsClosed).length
+  return { ...counter, wanted: waiters.length, failingClosed, forced }
 }

@@ -2,7 +2,7 @@
 import { periods, windowEndsAt } from '../../../base/calendar.ts'
 import type { Ask, Counting } from '../../api/host.ts'
 import { andThen } from '../../api/plugin.ts'
-import type { NodeHost } from '../../api/shipped.ts'
+import type { NodeHost, WindowAsk } from '../../api/shipped.ts'
 
 /**
  * Returns the store's tally, or `own` if the store fails. The store's counters log the cause.
@@ -26,6 +26,11 @@ export function sharedOrOwn<T extends { readonly counted: boolean }>(
   })
 }
 
+/** Returns the ask for the store. If the store fails, a request above the node's own count is refused. */
+export function backedBy<T extends Ask | WindowAsk>(own: { readonly counted: boolean }, ask: T): T {
+  return own.counted ? ask : { ...ask, failsClosed: true }
+}
+
 export function withOwnCount(host: NodeHost, store: Counting): Counting & { readonly store: Counting } {
   const { local } = host.counters
   // The counts of `policy: local` stay apart.
@@ -34,7 +39,7 @@ export function withOwnCount(host: NodeHost, store: Counting): Counting & { read
     store,
     take: (ask) =>
       andThen(local.take(ownAsk(ask)), (own) =>
-        sharedOrOwn(host, store.take(ask), own, (times) => local.add(ownAsk(ask), times)),
+        sharedOrOwn(host, store.take(backedBy(own, ask)), own, (times) => local.add(ownAsk(ask), times)),
       ),
     read(ask) {
       const endsAt = windowEndsAt(periods.find((period) => ask.limits[period]) ?? 'year', host.clock.now())

@@ -2,7 +2,7 @@
 import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
-import { sharedOrOwn } from '../../kit/limits/own-count.ts'
+import { backedBy, sharedOrOwn } from '../../kit/limits/own-count.ts'
 import { RedisCounters } from '../../kit/limits/redis-counters.ts'
 import { countWindowsInRedis } from './redis-windows.ts'
 import { strategyOf, type WindowConfig } from './window-fields.ts'
@@ -25,7 +25,9 @@ export class WindowStores {
     // requests.
     const decidesAlone = store === local || (ask.ahead && !own.counted)
     const correct = (times: number) => local.addWindows(ask, times)
-    const decision = decidesAlone ? own : sharedOrOwn(this.#host, store.takeWindows(ask), own, correct)
+    const decision = decidesAlone
+      ? own
+      : sharedOrOwn(this.#host, store.takeWindows(backedBy(own, ask)), own, correct)
     if (!penalizes) return decision
     return andThen(decision, (tally) => this.#penalize(tally === own ? local : store, ask, tally))
   }

@@ -21,12 +21,17 @@ describe("a node's own count", () => {
   let stores: WindowStores
   /** Resolves to true if the store counts the requests that wait for it. */
   let answer: PromiseWithResolvers<boolean>
+  let failingClosed: boolean[]
 
   beforeEach(() => {
     clock = new ManualClock()
     answer = Promise.withResolvers()
     local = new LocalCounters({ buffer: localCountersBuffer(64), owner: 1, clock, logger: silentLogger })
-    const take = async () => ({ counted: await answer.promise, used, counts: [] })
+    failingClosed = []
+    const take = async ({ failsClosed = false } = {}) => {
+      failingClosed.push(failsClosed)
+      return { counted: await answer.promise, used, counts: [] }
+    }
     const cluster = { take, takeWindows: take, read: async () => (await take()).used, add() {} }
     const counters = { local, cluster }
     const host = { clock, counters, windowCounters: counters } as unknown as NodeHost
@@ -64,6 +69,12 @@ describe("a node's own count", () => {
           answer.reject(away)
           expect(await passedOf(3)).equal(2)
         })
+
+      it('tells the store which requests its failure refuses', async () => {
+        answer.reject(away)
+        expect(await passedOf(3)).equal(2)
+        expect(failingClosed).deep.equal([false, false, true])
+      })
 
       it('refuses no request that the store allows', async () => {
         answer.resolve(true)

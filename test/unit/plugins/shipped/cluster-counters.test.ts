@@ -89,7 +89,9 @@ describe('cluster counters', () => {
 
   it('leave no backlog behind calls that have timed out', async () => {
     counters = countersWithTimeout(100)
-    const burst = Array.from({ length: 500 }, (_, i) => take(30, { identifier: `caller-${i}` }))
+    const burst = Array.from({ length: 500 }, (_, i) =>
+      take(30, { identifier: `caller-${i}`, failsClosed: true }),
+    )
     counters.add(askFor({ minute: 30 }), 3)
     clock.advance(100)
     await Promise.allSettled(burst)
@@ -99,17 +101,17 @@ describe('cluster counters', () => {
     expect(sizes().at(-1)).deep.equal([[1, 0]])
   })
 
-  it('leave a call out of the next batch if it has timed out', async () => {
+  it('leave a call out of the next batch only if its timeout has refused it', async () => {
     counters = countersWithTimeout(100)
-    const early = Promise.allSettled([take(30), take(30), take(30)])
+    const early = Promise.allSettled([take(30), take(30, { failsClosed: true }), take(30)])
     clock.advance(50)
     const later = take(30)
     clock.advance(50)
     expect((await early).map(({ status }) => status)).deep.equal(['rejected', 'rejected', 'rejected'])
     await datastore.answer()
-    expect(sizes()).deep.equal([[[1, 0]], [[1, 0]]])
+    expect(sizes()).deep.equal([[[1, 0]], [[2, 0]]])
     await datastore.answer()
-    expect((await later).used.minute).equal(2)
+    expect((await later).used.minute).equal(3)
   })
 
   it('put different clients into one batch, up to a limit', async () => {

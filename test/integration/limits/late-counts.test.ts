@@ -1,0 +1,92 @@
+// A count can reach Postgres after its request has timed out. It must use up the limit only if the request
+// was served.
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
+import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
+import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
+import type { CountResult } from '../../../src/plugins/kit/limits/batch.ts'
+import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { patientDatabase } from '../../support/admin/gateway-admin.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
+import { openDatabase } from '../../support/event-log/log.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { api, type Model, ModelSetup, route } from '../../support/proxy/models.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
+
+describe('a request whose count times out in the wait for a connection', () => {
+  const upstream = new Upstream()
+  const clock = new ManualClock()
+  let test: TestDatabase
+  let database: Database
+  let gateway: TestGateway
+  let isAway = false
+  let statement: Promise<readonly CountResult[]>
+
+  before(async () => {
+    test = await testDatabase()
+    database = openDatabase(test, { ...patientDatabase, poolSize: 1 })
+    await upstream.start()
+  })
+  after(async () => {
+    await Promise.all([upstream.stop(), database.stop()])
+    await test.drop()
+  })
+  beforeEach(async () => {
+    const queue = new CounterQueue({
+      countAll(requests, isLate) {
+        statement = postgresCounters(database)(requests, isLate)
+        return statement
+      },
+      isAway: () => isAway,
+      clock,
+    })
+    const common = { clock, logger: silentLogger }
+    const counting = {
+      local: new LocalCounters({ ...common, buffer: localCountersBuffer(64), owner: 1 }),
+      cluster: new ClusterCounters({ ...common, count: (requests) => queue.count(requests) }),
+    }
+    gateway = await new TestGateway({ counting, pluginClock: clock }).start()
+  })
+  afterEach(() => gateway.stop())
+
+  const limit = (model: Model, config: JsonObject) =>
+    new ModelSetup(model, gateway, upstream).add('rate-limiting', { year: 2, policy: 'cluster', ...config })
+  const get = () => ask(gateway.port, '/', { headers: ['Host', 'test'] })
+
+  async function timeOut() {
+    const { status } = await database.primary.connection().execute(async () => {
+      const response = get()
+      await until(() => database.pools().primary?.waiting === 1)
+      clock.advance(2000)
+      return response
+    })
+    return { status, counted: (await statement)[0]?.granted }
+  }
+
+  for (const [field, model] of Object.entries({ fault_tolerant: route, continue_on_error: api })) {
+    it(`counts if it passes with ${field}`, async () => {
+      await limit(model, { [field]: true })
+      expect(await timeOut()).deep.equal({ status: 200, counted: 1 })
+    })
+
+    it(`does not count if it fails without ${field}`, async () => {
+      await limit(model, { [field]: false })
+      expect(await timeOut()).deep.equal({ status: 500, counted: 0 })
+    })
+  }
+
+  it("counts until the node's own count refuses it", async () => {
+    await limit(route, {})
+    isAway = true
+    await get()
+    isAway = false
+    expect(await timeOut()).deep.equal({ status: 200, counted: 1 })
+    expect(await timeOut()).deep.equal({ status: 429, counted: 0 })
+  })
+})
