@@ -207,7 +207,7 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     two = await group.start({ postgres, workers: 1 })
     await one.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
     const strict = { fault_tolerant: false }
-    const routes = { begun: {}, fresh: {}, unused: {}, strict, probe: strict }
+    const routes = { begun: {}, fresh: {}, strict, probe: strict }
     for (const [name, fields] of Object.entries(routes)) {
       await one.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
       const config = { year: 100, policy: 'cluster', ...fields }
@@ -238,7 +238,8 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     for (const node of [one, two]) await until(async () => (await call(node, '/probe')).status === 200)
     const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
     expect(await leftAt('/strict')).to.deep.equal([69, 68])
-    // Counts of served requests may have been under way, so only an unused limit has a certain remainder.
-    expect(await leftAt('/unused')).to.deep.equal([99, 98])
+    // Any number of served requests may have been counted late. The nodes' own counts stay used up.
+    await group.database.query('delete from ratelimiting_metrics')
+    expect(await leftAt('/begun')).to.deep.equal([99, 98])
   })
 })

@@ -156,6 +156,12 @@ async function link(parts: Record<string, unknown> = {}) {
 }
 
 describe('a carrier', () => {
+  it('passes on which calls of a count fail closed, and accepts a count that does not say', async () => {
+    const { calls } = await link({ countAll: async (requests: unknown) => requests })
+    const requests = [{ ...counter, failingClosed: 1 }, counter]
+    expect(await calls.call('count', [requests])).to.deep.equal(requests)
+  })
+
   it('refuses calls that are not listed, other tables and columns, and rows of the mesh', async () => {
     const { calls, written } = await link()
     const member = 'hub_10.0.0.1:7946_1'
