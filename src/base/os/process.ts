@@ -6,7 +6,8 @@ import { codeOf } from '../errors.ts'
 
 /** True for processes of all users, false for zombies. */
 export async function isRunning(pid: number): Promise<boolean> {
-  return exists(pid) && !/^[ZX]/.test((await statusOf(pid))?.state ?? '')
+  // The signal comes last, because a zombie that has just been reaped has no state.
+  return !/^[ZX]/.test((await statusOf(pid))?.state ?? '') && exists(pid)
 }
 
 /** For example `postgres`; cut at 15 bytes. */

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
+import { isRunning } from '../../../src/base/os/process.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { EmbeddedServer } from '../../../src/datastore/postgres/embedded/embedded-server.ts'
 import { nextEvent, until } from '../wait.ts'
@@ -159,12 +160,12 @@ export async function removeServers(): Promise<void> {
 
 /**
  * Kills the postmaster under `dir`. The port can accept connections until its last child process has ended,
- * so this waits until it refuses them.
+ * and refuse them just before the postmaster has, so this waits for both.
  */
 export async function killPostmaster(dir: string): Promise<void> {
   const [pid, , , port] = (await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8')).split('\n')
   process.kill(Number(pid), 'SIGKILL')
-  await until(async () => !(await accepts(Number(port))))
+  await until(async () => !(await isRunning(Number(pid))) && !(await accepts(Number(port))))
 }
 
 async function accepts(port: number): Promise<boolean> {

@@ -18,8 +18,9 @@ export interface Postmaster {
  */
 export async function readPostmaster(data: string): Promise<Postmaster | undefined> {
   const postmaster = parsePostmaster(await read(pidFileIn(data)))
-  if (!postmaster || !(await isRunning(postmaster.pid))) return undefined
-  return (await isForeign(postmaster.pid, data)) ? undefined : postmaster
+  if (!postmaster || (await isForeign(postmaster.pid, data))) return undefined
+  // This check comes last, because a process that has just ended does not look foreign.
+  return (await isRunning(postmaster.pid)) ? postmaster : undefined
 }
 
 export function pidFileIn(data: string): string {
