@@ -38,7 +38,7 @@ export interface TestServer {
   /** Stops the server and closes its connections. `start` starts it again. */
   stop(): Promise<void>
   start(): Promise<void>
-  /** Kills the postmaster, and waits until the port refuses connections. */
+  /** Kills the postmaster, and waits until it has ended and the port refuses connections. */
   kill(): Promise<void>
   /** Stops the server and removes its directory. */
   remove(): Promise<void>
@@ -165,7 +165,8 @@ export async function removeServers(): Promise<void> {
 export async function killPostmaster(dir: string): Promise<void> {
   const [pid, , , port] = (await readFile(join(dir, 'data', 'postmaster.pid'), 'utf8')).split('\n')
   process.kill(Number(pid), 'SIGKILL')
-  await until(async () => !(await isRunning(Number(pid))) && !(await accepts(Number(port))))
+  await until(async () => !(await accepts(Number(port))))
+  await until(async () => !(await isRunning(Number(pid))))
 }
 
 async function accepts(port: number): Promise<boolean> {

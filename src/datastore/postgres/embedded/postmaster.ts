@@ -65,7 +65,8 @@ export function parsePostmaster(text: string): Postmaster | undefined {
 async function isForeign(pid: number, data: string): Promise<boolean> {
   const program = await processName(pid)
   if (program !== undefined && !program.includes('postgres')) return true
-  const directory = await stat(data, { bigint: true })
+  const directory = await ifExists(stat(data, { bigint: true }))
+  if (!directory) return true
   const worksThere = await hasWorkingDir(pid, directory)
   return worksThere === undefined ? isOfOtherUser(pid, Number(directory.uid)) : !worksThere
 }
