@@ -16,6 +16,7 @@ export const releases = {
   '0.3.0': 'db37ed76',
   '0.4.0': '7fb5500b',
   '0.5.0': 'd894d1b7',
+  '0.6.0': '987e8f4c',
 }
 
 const [version, commit] = Object.entries(releases).at(-1) as [string, string]
