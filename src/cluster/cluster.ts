@@ -382,7 +382,8 @@ export class Cluster {
     this.recent.add(events)
     this.freshness.applied(events.at(-1) as LogEvent)
     this.propagation.record(events, path)
-    this.arrivals.record((events.at(-1) as LogEvent).position)
+    const { position, digest } = events.at(-1) as LogEvent
+    this.arrivals.record(position)
     const changes = nodeChanges(events)
     const registration = this.#heartbeat?.registration
     if (registration && this.#tracker.record(changes, registration)) {
@@ -393,7 +394,7 @@ export class Cluster {
     // A data plane calls no other node, so it need not remember them, or flush its receipt for each join.
     if (mesh) {
       this.roster.onApplied(changes)
-      mesh.onApplied(changes)
+      mesh.onApplied(changes, { position, digest })
       if (changes.length > 0) this.#options.receipts?.update()
     }
     const joined = changes
@@ -428,6 +429,7 @@ export class Cluster {
     const mayBeOtherHistory = reason === 'other-history' || reason === 'pruned'
     if (mayBeOtherHistory) this.arrivals.reset(position)
     else this.arrivals.record(position)
+    if (mayBeOtherHistory) this.#peers.mesh?.onOtherHistory()
     if (mayBeOtherHistory || (this.#heartbeat?.registration.life ?? 0) > position)
       this.#heartbeat?.forceRenewal('other-history')
   }
@@ -439,12 +441,13 @@ export class Cluster {
 
   /**
    * Pushes a committed change to the other nodes; see `ChangePusher.deliver`. Nodes that are gone are
-   * skipped.
+   * skipped, and those whose rows a failover has lost are added.
    */
   deliver(stamp: Stamp, nodes: readonly RegistrationRef[], limitMs: number): Promise<DeliveryReport> {
     const recipients = nodes.filter((node) => this.roster.counts(node))
+    const lost = this.#peers.mesh?.known.missingFrom(recipients, stamp.position) ?? []
     this.arrivals.onWritten(stamp.position)
-    return this.#pusher.deliver(stamp, recipients, this.sharedPushes.pushOf(stamp), limitMs)
+    return this.#pusher.deliver(stamp, [...recipients, ...lost], this.sharedPushes.pushOf(stamp), limitMs)
   }
 
   /** Returns all members, including this node. */
@@ -521,9 +524,14 @@ export class Cluster {
    */
   async forceLeave(name: string, prune = false): Promise<boolean> {
     const mesh = this.#mesh
-    const registered = await this.#registry.forceLeave(name)
-    const known = await mesh.forceLeave(name, prune)
-    return registered || known
+    const registered = await mesh.known.forceLeave(name)
+    const isMember = await mesh.forceLeave(name, prune)
+    return registered || isMember
+  }
+
+  /** See `KnownRegistrations.takeWrittenBack`. */
+  takeWrittenBack(): string[] {
+    return this.#peers.mesh?.known.takeWrittenBack() ?? []
   }
 
   /** See `Roster.readFailed`. */
@@ -661,7 +669,7 @@ export class Cluster {
         onResult: (result, since) => {
           this.propagation.setDatabaseTime(result.now, since)
           this.#peers.onHeartbeat(result)
-          this.announcer.onHeartbeat(result.state)
+          this.announcer.onHeartbeat(result)
         },
       },
       registration,

@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Address } from '../base/net/address.ts'
 import type { Random } from '../base/random.ts'
+import type { Stamp } from '../base/stamp.ts'
 import type { EventLog } from '../event-log/event-log.ts'
 import type { Answers } from './cluster-query.ts'
 import { announceMethod } from './delivery/announced-pushes.ts'
@@ -13,6 +14,7 @@ import { KeyRotation } from './key-rotation.ts'
 import { separateCopy } from './membership/copied-datastore.ts'
 import type { Departure } from './membership/departure.ts'
 import type { NodeChange } from './membership/joins.ts'
+import { KnownRegistrations } from './membership/known-registrations.ts'
 import {
   isDataPlane,
   isInMesh,
@@ -64,6 +66,7 @@ export class Mesh implements Attachment, MeshDuties {
   readonly relay: Relay
   readonly keys: KeyRotation
   readonly registrySync: RegistrySync
+  readonly known: KnownRegistrations
   readonly #options: MeshOptions
   readonly #host: PeerHost
   readonly #pruned = new PrunedDataPlanes(() => this.relay.list())
@@ -87,6 +90,7 @@ export class Mesh implements Attachment, MeshDuties {
       logger,
     })
     this.keys = this.#makeKeyRotation()
+    this.known = this.#makeKnownRegistrations()
     this.registrySync = this.#makeRegistrySync()
     const self = () => host.self()?.name ?? ''
     const place = () => memberRankOf(self(), this.membership.list())
@@ -169,9 +173,15 @@ export class Mesh implements Attachment, MeshDuties {
     this.keys.onHeartbeat(result)
   }
 
-  onApplied(changes: readonly NodeChange[]): void {
+  onApplied(changes: readonly NodeChange[], stamp: Stamp): void {
     this.#returns.onApplied(changes)
+    this.known.onApplied(changes, stamp)
     if (changes.length > 0) this.relay.update()
+  }
+
+  onOtherHistory(): void {
+    this.known.doubt()
+    void this.registrySync.syncOnce()
   }
 
   /**
@@ -246,15 +256,25 @@ export class Mesh implements Attachment, MeshDuties {
     })
   }
 
-  #makeRegistrySync(): RegistrySync {
-    const { registry, log, autoJoin, clock, logger } = this.#options
-    return new RegistrySync({
-      registry: {
-        rows: () => this.#host.roster.read(),
-        leave: (name, life, status) => registry.leave(name, life, status),
-        removeExpired: (names) => registry.removeExpired(names),
-      },
+  #makeKnownRegistrations(): KnownRegistrations {
+    const { registry, log, clock, logger } = this.#options
+    return new KnownRegistrations({
+      registry,
       log,
+      roster: this.#host.roster,
+      self: () => this.#host.self()?.name ?? '',
+      clusterId: () => this.credentials?.id ?? '',
+      hasEnded: (name, life) => this.membership.hasEnded(name, life),
+      clock,
+      logger,
+    })
+  }
+
+  #makeRegistrySync(): RegistrySync {
+    const { registry, autoJoin, clock, logger } = this.#options
+    return new RegistrySync({
+      registry,
+      read: () => this.known.read(),
       self: this.#host.self,
       statusOf: (name) => this.statusOf(name),
       findDeparted: (name) => this.membership.findDeparted(name),

@@ -4,11 +4,13 @@ import type { CleanupStack } from '../base/cleanup-stack.ts'
 import type { ClockReading } from '../base/clock.ts'
 import type { Histogram } from '../base/histogram.ts'
 import type { Address } from '../base/net/address.ts'
+import type { Stamp } from '../base/stamp.ts'
 import type { Answers, ClusterQuery } from './cluster-query.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import type { Departure } from './membership/departure.ts'
 import type { NodeChange } from './membership/joins.ts'
+import type { KnownRegistrations } from './membership/known-registrations.ts'
 import type { Member, MemberStatus, PeerAddress } from './membership/member.ts'
 import type { Membership } from './membership/membership.ts'
 import type { MembershipCounters } from './membership/membership-state.ts'
@@ -62,11 +64,15 @@ export interface MeshDuties {
   readonly relay: Pick<Relay, 'update'>
   readonly keys: Pick<KeyRotation, 'rotate'>
   readonly registrySync: Pick<RegistrySync, 'isGone'>
+  readonly known: Pick<KnownRegistrations, 'missingFrom' | 'forceLeave' | 'takeWrittenBack'>
   /** Looks for other nodes until `signal` is aborted, beginning with those that the last run has saved. */
   discover(saved: readonly PeerAddress[], signal: AbortSignal): void
   /** Returns the members that the next run should dial. */
   saved(): readonly PeerAddress[]
-  onApplied(changes: readonly NodeChange[]): void
+  /** @param stamp  the end of the transaction */
+  onApplied(changes: readonly NodeChange[], stamp: Stamp): void
+  /** Called after a full reload that may be of another history. */
+  onOtherHistory(): void
   /** Tells the connected nodes that this one is about to commit a change and push it. */
   announcePush(): void
   /** Connects to the node at `address`, which then introduces the others. */

@@ -211,8 +211,10 @@ function answersOf(deps: CarrierCallsDeps) {
       (await shared.read('nodes', () => read(() => registry.rows()))).filter((row) => row.name === name),
     'node.require-writable': () => shared.read('writable', () => read(() => registry.requireWritable())),
     async 'node.heartbeat'(name, life, applied) {
-      const { head, state, now, credentials } = await read(() => registry.heartbeat(name, life, applied))
-      return { head, state, now, cluster: credentials?.id ?? null }
+      const { head, state, now, instance, credentials } = await read(() =>
+        registry.heartbeat(name, life, applied),
+      )
+      return { head, state, now, instance, cluster: credentials?.id ?? null }
     },
     'node.announce': (...args) => read(() => registry.announce(...args)),
     'node.register': (node, replaced) => write(() => registry.register(node, replaced ?? undefined)),

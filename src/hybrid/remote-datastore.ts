@@ -103,8 +103,13 @@ export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): Ow
     register: (node, replaced) => calls.call('node.register', [node, replaced ?? null]),
     restore: (node, life) => calls.call('node.restore', [node, life]),
     async heartbeat(name, life, applied) {
-      const { cluster: id, ...result } = await calls.call('node.heartbeat', [name, life, applied])
-      return { ...result, credentials: id === null ? null : { id, secret: '' }, instance: '' }
+      // Control planes of 0.6.0 send no `instance`.
+      const {
+        cluster: id,
+        instance = '',
+        ...result
+      } = await calls.call('node.heartbeat', [name, life, applied])
+      return { ...result, credentials: id === null ? null : { id, secret: '' }, instance }
     },
     announce: (...args) => calls.call('node.announce', args),
     leave: (name, life, status) => calls.call('node.leave', [name, life, status]),

@@ -1,6 +1,6 @@
 // Faults of machines that come and go: they start from an image of another one, or lack a key of the keyring.
 import { codeOf } from '../../src/base/errors.ts'
-import { askForEverything, Ends, isolate, servingBut } from './ambush-steps.ts'
+import { askForEverything, cutFromDatastore, Ends, isolate, servingBut, when } from './ambush-steps.ts'
 import { restart } from './copy-faults.ts'
 import type { FaultSpec } from './faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
@@ -25,6 +25,25 @@ export const fleetFaults = {
         if (how < 0.5 && clone?.serves()) void clone.stop()
         world.scheduler.after(retryMs, () => world.retire(host))
       })
+      return ends.call
+    },
+  },
+  /**
+   * A node restarts or is new, and is cut off. Then a failover loses its registration, so that its row is
+   * missing, or that of its last run. Now and then a person removes it.
+   */
+  'registration lost': {
+    forMs: [4000, 9000],
+    losesWrites: true,
+    begin(world, [who, how, then]) {
+      const former = servingBut(world, who)
+      if (!former || world.plan.settings.onStale === 'refuse') return undefined
+      const ends = new Ends()
+      if (how < 0.6) restart(world, former, how / 0.6)
+      const find = () => world.nodes.find((one) => one.host === former.host && (how >= 0.6 || one !== former))
+      const isKnown = (node = find()) =>
+        node?.serves() === true && world.nodes.every((one) => one.applied.position >= node.life)
+      when(world, ends, isKnown, () => loseRegistration(world, find() as SimulatedNode, then, ends))
       return ends.call
     },
   },
@@ -124,4 +143,23 @@ async function activateBy(world: World, node: SimulatedNode, { keyId, absent, on
 function withAdminApi(world: World, draw: number, but?: SimulatedNode): SimulatedNode | undefined {
   const nodes = world.nodes.filter((node) => node !== but && node.serves() && !node.dataPlane)
   return nodes[Math.floor(draw * nodes.length)]
+}
+
+function loseRegistration(world: World, node: SimulatedNode, then: number, ends: Ends): void {
+  const { datastore, server, scheduler } = world
+  const { host, name, life } = node
+  ends.add(world.disturb([host]))
+  if (then < 0.7 || node.dataPlane) isolate(world, host, ends)
+  else cutFromDatastore(world, host, ends)
+  world.disturb()()
+  server.breakAll()
+  datastore.loseTail(life - 1)
+  world.oracle.forgetWrites()
+  const act = (afterMs: number, deed: (other: SimulatedNode) => void) =>
+    scheduler.after(afterMs, () => {
+      const other = withAdminApi(world, then, node)
+      if (other && !ends.areOver) deed(other)
+    })
+  for (const afterMs of [50, 1000, 3000]) act(afterMs, (other) => void world.workload.changeBy(other))
+  if (then < 0.3) act(5000 * then, ({ agent }) => void agent.cluster.forceLeave(name).catch(() => undefined))
 }

@@ -13,6 +13,7 @@ import type {
   RegisteredNode,
   RegistrationState,
   Registry,
+  SeenRegistration,
 } from '../../src/cluster/membership/registry.ts'
 import { DatastoreUnusable } from '../../src/datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../src/datastore/postgres/gate.ts'
@@ -418,6 +419,20 @@ export class SimulatedRegistry implements Registry {
     }, 'commit')
   }
 
+  writeBack({ node, cluster, stamp, ageMs }: SeenRegistration): Promise<boolean> {
+    return this.#session.ask((datastore) => {
+      const { changed } = datastore.commitNodes((rows) => {
+        if (datastore.head.cluster !== cluster || datastore.has(stamp)) return []
+        const old = rows.get(node.name)
+        const writtenAt = old && Math.max(old.last_seen, old.forced_at ?? 0)
+        const isNewer = (writtenAt ?? 0) >= Math.min(node.lastSeenAt, datastore.now() - ageMs)
+        if (old?.life === node.life || isNewer) return []
+        return [[node.name, { ...rowOf(datastore, node), status: node.status, life: node.life }]]
+      })
+      return changed > 0
+    }, 'commit')
+  }
+
   async heartbeat(name: string, life: number, applied: number): Promise<HeartbeatResult> {
     let standing: number | undefined
     const beat = await this.#session.ask<HeartbeatResult>((datastore) => {
@@ -515,6 +530,7 @@ export class SimulatedRegistry implements Registry {
 /** Also by hand, with psql. False when there is no such node. */
 export function forceLeave(datastore: Datastore, name: string): boolean {
   const isThere = datastore.nodes.has(name)
+  if (datastore.nodes.get(name)?.status === 'left') datastore.touchNode(name, { last_seen: datastore.now() })
   datastore.commitNodes((rows) => {
     const row = rows.get(name)
     return row && row.status !== 'left'
@@ -550,6 +566,9 @@ function registered(datastore: Datastore, row: NodeRow): RegisteredNode {
     forced: row.forced_at !== null,
     life: row.life as number,
     applied: row.applied,
+    version: row.version,
+    ttlSeconds: row.ttl_on_failure,
+    lastSeenAt: row.last_seen,
     silentMs: datastore.now() - row.last_seen,
     expired: datastore.isExpired(row),
     refusesAfterMs: row.refuses_after_ms,

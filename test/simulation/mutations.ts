@@ -586,6 +586,18 @@ export const mutations: readonly Mutation[] = [
     'name',
   ),
   ...inFleets(
+    'a lost registration is not written back',
+    'src/cluster/membership/known-registrations.ts',
+    'for (const known of first.lost) await this.#writeBack(known)',
+    '',
+  ),
+  ...inFleets(
+    'writes do not name a node until its lost registration is back',
+    cluster,
+    '[...recipients, ...lost]',
+    'recipients',
+  ),
+  ...inFleets(
     'a node skips a plugin that it lacks',
     'src/proxy/pipeline/plugin-chains.ts',
     "return new RowUnusable('plugin', row, notInstalled)",

@@ -15,6 +15,7 @@ import type { State } from './datastore.ts'
 import { copyOf, keysOf } from './forms.ts'
 import { ticket } from './hybrid.ts'
 import type { SimulatedNode } from './node.ts'
+import { RegistrationOracle } from './registration-oracle.ts'
 import type { Question } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
@@ -45,6 +46,7 @@ export type Claim =
   | 'start'
   | 'once'
   | 'counted'
+  | 'remembered'
   | 'closed'
   | 'spread'
   | 'health'
@@ -76,6 +78,8 @@ interface Record {
    * what it drops.
    */
   loads: number
+  /** Why it began its last full reload. */
+  loadReason?: unknown
   lastJump?: { readonly from: State | undefined; readonly atMs: number }
   /** Whether it has found that a history was lost, and has not registered since: then its life is over. */
   isOutlived: boolean
@@ -116,6 +120,7 @@ export class Oracle {
   readonly restarts: RestartOracle
   readonly restores: RestoreOracle
   readonly #counts: CountOracle
+  readonly #remembered: RegistrationOracle
   readonly #world: World
   readonly #records = new Map<SimulatedNode, Record>()
   /** The newest write that was answered complete, when all nodes refuse, and when. */
@@ -134,6 +139,7 @@ export class Oracle {
     this.restarts = new RestartOracle(world)
     this.restores = new RestoreOracle(world)
     this.#counts = new CountOracle(world)
+    this.#remembered = new RegistrationOracle(world)
     world.datastore.watchers.add((state) => this.#committed(state))
   }
 
@@ -147,6 +153,7 @@ export class Oracle {
   /** The datastore has lost writes: nobody is bound by what was promised of them. */
   forgetWrites(): void {
     this.#historiesLost++
+    this.#remembered.onLoss()
     this.#complete = undefined
   }
 
@@ -157,6 +164,7 @@ export class Oracle {
   watch(node: SimulatedNode): void {
     this.restores.onStart(node)
     this.#counts.watch(node)
+    this.#remembered.watch(node)
     const record: Record = {
       states: [],
       lives: [],
@@ -224,6 +232,7 @@ export class Oracle {
   forgets(node: SimulatedNode, reason: unknown): void {
     const record = this.#recordOf(node)
     record.loads++
+    record.loadReason = reason
     // It may find out late, where it had heard of what was lost and had not got there.
     if (reason === 'other-history' && this.#historiesLost > 0) record.isOutlived = true
     // In another history, a later registration can have a lower position.
@@ -413,7 +422,7 @@ export class Oracle {
   /** An Admin API's answer to a write. */
   answered(
     node: SimulatedNode,
-    { stamp, nodes }: WriteResult,
+    { stamp, nodes: found }: WriteResult,
     delivered: DeliveryReport,
     waitMs: number,
   ): undefined {
@@ -429,6 +438,13 @@ export class Oracle {
       marks.note('write: not even applied here')
       return
     }
+    const nodes = [...found, ...this.#doubted(node, state, found, delivered)]
+    this.#remembered.checkWrite(
+      node,
+      state,
+      nodes.map(({ name }) => name),
+      what,
+    )
     const leftOut = [...state.registered].find(
       ([name, life]) =>
         this.#isThere({ name, life }) && !nodes.some((due) => due.name === name && due.life === life),
@@ -473,6 +489,28 @@ export class Oracle {
     if (applied === of) this.#completed(state)
     else if (waitMs > 1000 && this.isCalm() && !this.#isLost(state) && this.#world.nodes.some(isMissing))
       this.fail('C9', `${what}; and nothing was wrong`)
+  }
+
+  /** Returns the nodes that an answer counts without a row, since a failover may have lost their rows. */
+  #doubted(
+    node: SimulatedNode,
+    state: State,
+    found: WriteResult['nodes'],
+    { of, lagging }: DeliveryReport,
+  ): RegistrationRef[] {
+    const isDoubted = (name: string) =>
+      this.#remembered.mayDoubt(node, name) && !found.some((due) => due.name === name)
+    const named = lagging.filter(isDoubted).map((name) => ({ name, life: -1 }))
+    const acknowledged = [...this.#records.values()]
+      .flatMap(({ lives }) => lives)
+      .filter(({ name, life }) => isDoubted(name) && !lagging.includes(name) && this.#has(name, life, state))
+      .slice(0, Math.max(0, of - found.length - named.length))
+    return [...named, ...acknowledged].map(({ name, life }) => ({
+      name,
+      life,
+      lapsesMs: null,
+      expired: false,
+    }))
   }
 
   /** A data plane answers that it has issued a ticket. */
@@ -615,6 +653,7 @@ export class Oracle {
     if (state.before !== before || first.position !== state.first)
       return this.fail('C1', `${what}: out of order`)
     record.states.push(state)
+    this.#remembered.onApplied(node, state)
     this.#world.trace.say(node.label, `has applied ${state.position}`)
     if (changes.some((change) => this.#asksForProof(node, change))) this.#noteJoin(node, record, state)
     for (const key of this.#touched(state)) this.#checkEntry(node, state, key, 'C3')
@@ -627,6 +666,8 @@ export class Oracle {
       return this.fail('C1', `${node.label} jumped to ${position}, which the log never had`)
     }
     this.restores.checkLoad(node, record.states.at(-1), state)
+    if (record.loadReason === 'other-history' || record.loadReason === 'pruned')
+      this.#remembered.onOtherHistory(node, state)
     record.lastJump = { from: record.states.at(-1), atMs: this.#world.scheduler.now }
     record.states.push(state)
     record.loads++

@@ -282,6 +282,15 @@ export class World {
     return this.keyFiles.wasFrozenSince(host, this.scheduler.now - aftermathMs) || this.#isHit(host, but)
   }
 
+  /** Like `isDisturbed`, but a fault counts only if it had not ended at `sinceMs`, a few seconds ago. */
+  wasDisturbedSince(host: string, sinceMs: number): boolean {
+    const hits = [...this.#disturbances.values()].filter(({ hosts }) => hosts.includes(host))
+    return (
+      this.keyFiles.wasFrozenSince(host, sinceMs) ||
+      hits.some(({ untilMs }) => untilMs - aftermathMs > sinceMs)
+    )
+  }
+
   /** Like `isDisturbed`, but a missing key does not count. */
   isCutOff(host: string): boolean {
     const { lasting, endedMs } = this.#linkFaults

@@ -154,6 +154,8 @@ export class Heartbeat {
     const result = await registry.heartbeat(identity.name, life, Math.max(applied(), 0))
     const { head, state } = result
     onResult(result, sentAt)
+    // Another node has written the row back, and its generation is a position that the log has lost.
+    if (state === 'held' && life > head.position) this.#dueRenewal ??= 'other-history'
     if (state === 'held') this.#heldAt = head.position
     if (state === 'held' && !this.#dueRenewal) this.#extendLease(sentAt)
     else setLease(undefined)

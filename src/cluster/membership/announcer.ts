@@ -1,7 +1,7 @@
 // Keeps this node's announcement in its row, so that writers know its plugins even while it is cut off.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { ActiveRegistration, Announcement, OwnRegistry, RegistrationState } from './registry.ts'
+import type { ActiveRegistration, Announcement, HeartbeatResult, OwnRegistry } from './registry.ts'
 
 export interface AnnouncerDeps {
   readonly registry: Pick<OwnRegistry, 'announce'>
@@ -11,13 +11,21 @@ export interface AnnouncerDeps {
   readonly logger: Logger
 }
 
+interface Written {
+  readonly announcement: Announcement
+  readonly registration: ActiveRegistration
+  readonly instance: string | undefined
+}
+
 /** A start or a reload waits no longer than this for a slow datastore. */
 const waitMs = 2000
 
 export class Announcer {
   readonly #deps: AnnouncerDeps
   #wanted: Announcement | undefined
-  #stored: { readonly announcement: Announcement; readonly registration: ActiveRegistration } | undefined
+  /** The server of the last heartbeat. A failover can lose the announcement without losing an event. */
+  #instance: string | undefined
+  #stored: Written | undefined
   /** Writes take turns, so that an older announcement never replaces a newer one. */
   #writing = Promise.resolve()
 
@@ -31,12 +39,13 @@ export class Announcer {
     if (!this.#deps.isAway()) await waitAtMost(this.#deps.clock, waitMs, this.#writeInTurn())
   }
 
-  onHeartbeat(state: RegistrationState): void {
+  onHeartbeat({ state, instance }: Pick<HeartbeatResult, 'state' | 'instance'>): void {
+    this.#instance = instance
     if (state !== 'held') this.#stored = undefined
     else if (this.#wanted) void this.#writeInTurn()
   }
 
-  /** The announcement is not in the log, so a failover can lose it and keep the registration. */
+  /** The announcement is not in the log, so a restore can lose it and keep the registration. */
   onLoaded(): void {
     this.#stored = undefined
   }
@@ -52,8 +61,14 @@ export class Announcer {
     const announcement = this.#wanted
     const registration = this.#deps.registration()
     if (!announcement || !registration) return
-    if (announcement === this.#stored?.announcement && registration === this.#stored.registration) return
+    const [instance, stored] = [this.#instance, this.#stored]
+    if (
+      announcement === stored?.announcement &&
+      registration === stored.registration &&
+      instance === stored.instance
+    )
+      return
     await this.#deps.registry.announce(registration.identity.name, registration.life, announcement)
-    this.#stored = { announcement, registration }
+    this.#stored = { announcement, registration, instance }
   }
 }

@@ -153,6 +153,12 @@ export class MembershipState {
     return entry?.state === 'left' && entry.by === name ? memberOf(entry) : undefined
   }
 
+  /** Returns true if this generation has announced that it has left, or was removed by force. */
+  hasEnded(name: string, life: Position): boolean {
+    const entry = this.#table.get(name)
+    return entry?.life === life && (isFinal(entry.state) || this.findDeparted(name) !== undefined)
+  }
+
   /**
    * Multiplies the timeouts of probes and dials. It is 1 for a healthy node, and more for one that is slow
    * itself.

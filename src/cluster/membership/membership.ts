@@ -114,6 +114,11 @@ export class Membership {
     return this.#state?.findDeparted(name)
   }
 
+  /** See `MembershipState.hasEnded`. */
+  hasEnded(name: string, life: Position): boolean {
+    return this.#state?.hasEnded(name, life) ?? false
+  }
+
   /** Adds registered nodes, and dials the unknown ones. */
   reconcile(rows: readonly MemberRow[], asOf: Position): void {
     this.#act((members, now) => members.reconcile(rows, asOf, now))

@@ -53,6 +53,8 @@ export class NodeRegistrar {
   #newName: string | undefined
   /** True from a start's registration whose answer was lost until the next one that succeeds. */
   #isUnanswered = false
+  /** After a failover, one of these may be higher than the present generation. */
+  readonly #formerLives = new Set<Position>()
 
   constructor(deps: NodeRegistrarDeps) {
     this.#deps = deps
@@ -86,12 +88,15 @@ export class NodeRegistrar {
   /** Registers a new generation. The name stays the same unless another node has taken it. */
   async renew(lost: ActiveRegistration, reported: RenewalReason): Promise<Renewal> {
     const { registry, rename } = this.#deps
+    this.#formerLives.add(lost.life)
     const rows = await registry.rows()
     const why = this.#reasonOf(lost, reported, rows)
     if (why === 'taken') this.#newName ??= await rename()
     const renewed = { ...lost.identity, name: this.#newName ?? lost.identity.name }
     const row = rows.find(({ name }) => name === renewed.name)
-    const life = await registry.register(renewed, row?.life)
+    let life = await registry.register(renewed, row?.life)
+    // After a failover, another node may have written the lost row back since the read.
+    if (renewed.name === lost.identity.name) life ??= await registry.register(renewed, lost.life)
     if (life === undefined) throw new NameTaken(renewed.name, renewed.address)
     this.#newName = undefined
     this.#isUnanswered = false
@@ -109,6 +114,8 @@ export class NodeRegistrar {
     const row = rows.find((one) => one.name === name && one.address === address)
     // A restore or a failover brings back the row of an earlier run.
     if (row && row.life < lost.life) return 'other-history'
+    // Another node has written back a lost row of this run.
+    if (row && this.#formerLives.has(row.life) && reported === 'taken') return 'other-history'
     return row && this.#isUnanswered && reported === 'taken' ? 'resumed' : reported
   }
 

@@ -14,6 +14,7 @@ import type {
   ProxyingNode,
   RegisteredNode,
   Registry,
+  SeenRegistration,
 } from './registry.ts'
 
 /** Actor of registration events. */
@@ -36,16 +37,29 @@ export class PostgresRegistry implements Registry {
   register(node: NodeIdentity, replaced: Position | undefined): Promise<Position | undefined> {
     return this.#write(sql`
       ${insertNode(node, null)}
-      on conflict (name) do update set
-        cluster_listening_address = excluded.cluster_listening_address, status = 'alive', life = null,
-        applied = null, last_seen = clock_timestamp(), ttl_on_failure = excluded.ttl_on_failure,
-        version = excluded.version, refuses_after_ms = excluded.refuses_after_ms, forced_at = null,
-        rejoined_at = null
+      on conflict (name) do update set ${replacingColumns}
       where nodes.life is not distinct from ${replaced ?? null}`)
   }
 
   async restore(node: NodeIdentity, life: Position): Promise<boolean> {
     return (await this.#write(sql`${insertNode(node, life)} on conflict (name) do nothing`)) !== undefined
+  }
+
+  /**
+   * Two servers have two clocks, so a row counts as older only by both its time and its age. A row that the
+   * new server has written is then safe even if that server's clock is behind.
+   */
+  async writeBack({ node, cluster, stamp, ageMs }: SeenRegistration): Promise<boolean> {
+    const { name, address, status, life, ttlSeconds, version, refusesAfterMs, lastSeenAt } = node
+    const position = await this.#write(sql`
+      insert into nodes (name, cluster_listening_address, status, life, ttl_on_failure, version, refuses_after_ms)
+      select ${name}, ${address}, ${status}, ${life}, ${ttlSeconds}, ${version}, ${refusesAfterMs}
+      where exists (select from cluster where id = ${cluster}) and not exists (
+        select from events where position = ${stamp.position} and digest = decode(${stamp.digest}, 'hex'))
+      on conflict (name) do update set ${replacingColumns}, announcement = null
+      where nodes.life is distinct from excluded.life and greatest(nodes.last_seen, nodes.forced_at) <
+        least(to_timestamp(${lastSeenAt / 1000}), clock_timestamp() - ${ageMs} * interval '1 ms')`)
+    return position !== undefined
   }
 
   async rejoin(name: string, life: Position, intervalMs: number): Promise<void> {
@@ -103,6 +117,10 @@ export class PostgresRegistry implements Registry {
     const { value } = await this.#database.transaction(
       async (trx) => {
         const { rows } = await sql`select from nodes where name = ${name} for update`.execute(trx)
+        // The name may have a later registration that was lost. The new time keeps `writeBack` from the row.
+        await sql`update nodes set last_seen = clock_timestamp() where name = ${name} and status = 'left'`.execute(
+          trx,
+        )
         await sql`
           update nodes set status = 'left', forced_at = clock_timestamp()
           where name = ${name} and status <> 'left'`.execute(trx)
@@ -186,6 +204,7 @@ export class PostgresRegistry implements Registry {
     const query = sql<RegisteredNode>`
       select name, cluster_listening_address as address, status, forced_at is not null as forced, life, applied,
         (extract(epoch from clock_timestamp() - last_seen) * 1000)::bigint as "silentMs",
+        (extract(epoch from last_seen) * 1000)::float8 as "lastSeenAt", version, ttl_on_failure as "ttlSeconds",
         ${expired} as expired, refuses_after_ms as "refusesAfterMs"
       from nodes order by life desc nulls last, name`
     return (await query.execute(this.#database.primary)).rows
@@ -257,5 +276,11 @@ function insertNode(node: NodeIdentity, life: Position | null): RawBuilder<unkno
     insert into nodes (name, cluster_listening_address, status, life, ttl_on_failure, version, refuses_after_ms)
     values (${name}, ${address}, 'alive', ${life}, ${ttlSeconds}, ${version}, ${refusesAfterMs})`
 }
+
+/** Replaces an existing row by the one that was to be inserted. */
+const replacingColumns = sql`
+  cluster_listening_address = excluded.cluster_listening_address, status = excluded.status, life = excluded.life,
+  applied = null, last_seen = clock_timestamp(), ttl_on_failure = excluded.ttl_on_failure,
+  version = excluded.version, refuses_after_ms = excluded.refuses_after_ms, forced_at = null, rejoined_at = null`
 
 const expired = sql<boolean>`last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure)`

@@ -2,15 +2,16 @@
 // could not, removes expired rows, and detects that other nodes cannot reach this one.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { Position, Stamp } from '../../base/stamp.ts'
+import type { Position } from '../../base/stamp.ts'
 import { LoopbackAdvertised } from '../errors.ts'
+import type { RegistryRead } from './known-registrations.ts'
 import type { Member, MemberStatus } from './member.ts'
 import { findUnreachable } from './node-registrar.ts'
 import type { NodeIdentity, RegisteredNode, Registry } from './registry.ts'
 
 export interface RegistrySyncDeps {
-  readonly registry: Pick<Registry, 'rows' | 'leave' | 'removeExpired'>
-  readonly log: { head(): Promise<Stamp> }
+  readonly registry: Pick<Registry, 'leave' | 'removeExpired'>
+  readonly read: () => Promise<RegistryRead>
   readonly self: () => NodeIdentity | undefined
   readonly statusOf: (name: string) => MemberStatus | undefined
   /** Returns the member if it announced itself that it has left. */
@@ -62,16 +63,14 @@ export class RegistrySync {
 
   /** Never throws. */
   async syncOnce(): Promise<void> {
-    const { log, registry, reconcile, logger, clock } = this.#deps
+    const { read, reconcile, logger, clock } = this.#deps
     try {
-      const { position } = await log.head()
-      const askedAtMs = clock.monotonic()
-      const rows = await registry.rows()
+      const { rows, asOf, askedAtMs } = await read()
       const nowMs = clock.monotonic()
       this.#contactSinceMs ??= nowMs
       const expired = rows.filter((row) => row.expired).map(keyOf)
       this.#expiredSinceMs = new Map(expired.map((key) => [key, this.#expiredSinceMs.get(key) ?? nowMs]))
-      reconcile(rows, position)
+      reconcile(rows, asOf)
       this.#checkAddress(rows)
       await this.#recordLeaves(rows, askedAtMs)
       await this.#removeExpired(rows)

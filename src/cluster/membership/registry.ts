@@ -18,21 +18,30 @@ export interface ActiveRegistration {
   readonly life: Position
 }
 
-export interface RegisteredNode {
-  readonly name: string
-  readonly address: string
+export interface RegisteredNode extends NodeIdentity {
   readonly status: 'alive' | 'leaving' | 'left'
   /** The node was removed by force and may still run. */
   readonly forced: boolean
   readonly life: Position
   /** Applied position at the last heartbeat; null before the first. */
   readonly applied: Position | null
+  /** Time of the last heartbeat by the database's clock, in ms since 1970. */
+  readonly lastSeenAt: number
   /** Time since the last heartbeat, by the database's clock. */
   readonly silentMs: number
   /** `silentMs` exceeds the row's time to live. */
   readonly expired: boolean
-  /** See `NodeIdentity`. */
-  readonly refusesAfterMs: number | null
+}
+
+/** The row of another node, as this one has last seen it. */
+export interface SeenRegistration {
+  readonly node: RegisteredNode
+  /** The id of the cluster that had the row. */
+  readonly cluster: string
+  /** A head of the history that had the row. */
+  readonly stamp: Stamp
+  /** Time since the row was seen. */
+  readonly ageMs: number
 }
 
 /** Tells writers which rows a node can run. Stored and sent: members may only be added. */
@@ -108,6 +117,12 @@ export interface Registry {
    * taken.
    */
   restore(node: NodeIdentity, life: Position): Promise<boolean>
+  /**
+   * Writes the row of another node again, in its old generation and without a join. Returns false and changes
+   * nothing if the datastore is another cluster's, if its log still has the stamp, or if the name has a row
+   * of the same generation or one that was written later.
+   */
+  writeBack(seen: SeenRegistration): Promise<boolean>
   /** Updates the row, and reads the head of the log in the same statement. */
   heartbeat(name: string, life: Position, applied: Position): Promise<HeartbeatResult>
   /** Appends no event. Does nothing if the generation has ended. */

@@ -120,6 +120,7 @@ export class Agent {
         eventPages,
         keyring,
         hasCopy: this.copy !== undefined,
+        takeWrittenBack: () => this.cluster.takeWrittenBack(),
         save: options.saveLoss,
         clock,
         logger,

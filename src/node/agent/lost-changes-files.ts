@@ -78,9 +78,13 @@ export class LostChangesFiles {
 
 /** Yields the report as JSON, with one line for each difference. */
 async function* reportText(loss: Loss, redaction: Redaction): AsyncGenerator<string> {
-  const { isComplete: complete, unknownUntil, differences } = loss
+  const { isComplete: complete, unknownUntil, nodes, differences } = loss
   const changes = loss.changes.map((change) => redaction.show(change))
-  const text = JSON.stringify({ complete, unknown_until: unknownUntil, changes, differences: null }, null, 2)
+  const text = JSON.stringify(
+    { complete, unknown_until: unknownUntil, nodes, changes, differences: null },
+    null,
+    2,
+  )
   if (!differences) return yield `${text}\n`
   let part = `${text.slice(0, text.lastIndexOf('null'))}[`
   let separator = ''

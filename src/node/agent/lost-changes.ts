@@ -27,6 +27,8 @@ interface LostEvents {
   readonly changes: readonly LoggedChange[]
   /** Changes up to this position may be lost too, but this node no longer had them. Null if it had all. */
   readonly unknownUntil: Position | null
+  /** The names of the nodes whose registrations are lost. Alone they cause no report: nodes mend them. */
+  readonly nodes: readonly string[]
 }
 
 export interface Loss extends LostEvents {
@@ -41,6 +43,8 @@ export interface LostChangesDeps {
   readonly hasCopy: boolean
   readonly keyring: Keyring
   readonly eventPages: Pick<EventPages, 'read'>
+  /** Returns lost registrations, which may be older than the recent transactions. */
+  readonly takeWrittenBack: () => readonly string[]
   /** Stores the report without secrets, and returns the path of its file. */
   readonly save: (loss: Loss) => Promise<string>
   readonly clock: Clock
@@ -106,7 +110,7 @@ export class LostChanges {
     // Events that were pruned may explain the differences.
     if (!comparison || comparison.history === 'unknown') return held && this.#report(held)
     const { history, position, isEmpty, count } = comparison
-    const events = held ?? { changes: [], unknownUntil: history === 'other' ? position : null }
+    const events = held ?? { changes: [], nodes: [], unknownUntil: history === 'other' ? position : null }
     // An empty copy is not compared, so it cannot show that the changes are still there.
     const isCompared = (change: LoggedChange) => !isEmpty && covers(comparison, change.position)
     const isHarmless = count === 0 && isComplete(events, comparison) && events.changes.every(isCompared)
@@ -146,11 +150,10 @@ export class LostChanges {
       else low = at + 1
     }
     const events = transactions.slice(Math.max(0, firstLost - 1)).flat()
+    const all = events.map((event) => toLoggedChange(event, keyring))
     return {
-      // Nodes register again by themselves.
-      changes: events
-        .map((event) => toLoggedChange(event, keyring))
-        .filter(({ entity }) => entity !== 'nodes'),
+      changes: all.filter(({ entity }) => entity !== 'nodes'),
+      nodes: registeredBy(all),
       unknownUntil: firstLost === 0 ? base.position : null,
     }
   }
@@ -171,7 +174,7 @@ export class LostChanges {
   }
 
   async #report(events: LostEvents, comparison?: Comparison): Promise<void> {
-    const { save, logger } = this.#deps
+    const { save, takeWrittenBack, logger } = this.#deps
     const { changes, unknownUntil } = events
     const count = Math.max(changes.length, comparison?.count ?? 0)
     const complete = isComplete(events, comparison)
@@ -179,6 +182,7 @@ export class LostChanges {
     this.#counted.set(events, Math.max(1, count))
     const saved = await save({
       ...events,
+      nodes: [...new Set([...events.nodes, ...takeWrittenBack()])].sort(),
       differences: comparison?.differences(),
       isComplete: complete,
     }).then(
@@ -193,6 +197,17 @@ export class LostChanges {
       changes: changes.slice(0, listedMax).map(summarize),
     })
   }
+}
+
+/** Returns the nodes that have registered in these changes, and have not left in them. */
+function registeredBy(changes: readonly LoggedChange[]): string[] {
+  const names = new Set<string>()
+  for (const { entity, old, new: row } of changes) {
+    if (entity !== 'nodes') continue
+    if (!row || row.status === 'left') names.delete(String((row ?? old)?.name))
+    else if (row.life !== old?.life) names.add(String(row.name))
+  }
+  return [...names]
 }
 
 function isComplete({ unknownUntil }: LostEvents, comparison: Comparison | undefined): boolean {

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { Stamp } from '../../../src/base/stamp.ts'
-import type { NodeIdentity } from '../../../src/cluster/membership/registry.ts'
+import type { NodeIdentity, SeenRegistration } from '../../../src/cluster/membership/registry.ts'
 import { extendsChain } from '../../../src/event-log/digest.ts'
 import { type LogEvent, transactionsOf } from '../../../src/event-log/event.ts'
 import { keyauthCredential as credential } from '../../../src/kong08/plugins/key-auth-credential.ts'
@@ -317,6 +317,60 @@ export function datastoreSuite(form: string, makeWorld: () => Promise<DatastoreW
       expect(await done(one.registry.restore(identity('a'), life))).to.equal(true)
       expect(await beat(life)).to.equal('held')
       expect(await done(other.registry.restore(identity('a'), life))).to.equal(false)
+    })
+
+    describe('writing back a lost row', () => {
+      const rowOf = async (name: string) => (await done(one.registry.rows())).find((row) => row.name === name)
+      /** Returns a registration in generation 900 of a lost history, seen `ageMs` ago. */
+      const lostRow = async (name: string, ageMs: number): Promise<SeenRegistration> => {
+        const { id: cluster } = await done(one.registry.credentials('secret'))
+        const { now } = await done(one.registry.heartbeat(name, 900, 0))
+        const times = { lastSeenAt: now - ageMs, silentMs: 0, expired: false }
+        const state = { status: 'alive', forced: false, life: 900, applied: 900 } as const
+        const node = { ...identity(name, { refusesAfterMs: 5000 }), ...state, ...times }
+        return { node, cluster, stamp: { position: 901, digest: 'ab'.repeat(32) }, ageMs }
+      }
+      const writeBack = (seen: SeenRegistration) => done(other.registry.writeBack(seen))
+
+      it('inserts it once, and only into another history of its own cluster', async () => {
+        const seen = await lostRow('a', 5000)
+        expect(await writeBack({ ...seen, cluster: 'another' })).to.equal(false)
+        expect(await writeBack({ ...seen, stamp: start })).to.equal(false)
+        expect([await writeBack(seen), await writeBack(seen)]).to.deep.equal([true, false])
+        expect(await rowOf('a')).to.include({
+          ...identity('a', { refusesAfterMs: 5000 }),
+          life: 900,
+          status: 'alive',
+          expired: false,
+        })
+      })
+
+      it('replaces an earlier generation, but no newer one, even if one of the clocks is wrong', async () => {
+        const seen = await lostRow('a', 5000)
+        const life = (await done(one.registry.register(identity('a'), undefined))) as number
+        const ahead = { ...seen.node, lastSeenAt: seen.node.lastSeenAt + 60_000 }
+        for (const late of [seen, { ...seen, node: ahead }, { ...seen, ageMs: 0 }])
+          expect(await writeBack(late)).to.equal(false)
+        await done(one.registry.leave('a', life, 'left'))
+        await world.age('a', 50_000)
+        expect(await writeBack(seen)).to.equal(true)
+        expect(await rowOf('a')).to.include({ life: 900, status: 'alive' })
+      })
+
+      it('undoes no removal, whichever generation the row had then', async () => {
+        for (const name of ['written-back', 'alive', 'left']) {
+          const seen = await lostRow(name, 5000)
+          if (name === 'written-back') await writeBack(seen)
+          else {
+            const life = (await done(one.registry.register(identity(name), undefined))) as number
+            if (name === 'left') await done(one.registry.leave(name, life, 'left'))
+          }
+          await world.age(name, 50_000)
+          await done(one.registry.forceLeave(name))
+          expect(await writeBack(seen), name).to.equal(false)
+          expect(await rowOf(name), name).to.include({ status: 'left' })
+        }
+      })
     })
 
     it('returns with a commit the nodes that must acknowledge it: registered ones, and forced out ones that may still serve', async () => {

@@ -27,6 +27,9 @@ const row = (name: string, given: Partial<RegisteredNode> = {}): RegisteredNode 
   expired: false,
   refusesAfterMs: null,
   forced: false,
+  version: '0.7.0',
+  ttlSeconds: 60,
+  lastSeenAt: 0,
   ...given,
 })
 

@@ -8,10 +8,11 @@ import type { RegistrationState } from '../../../../src/cluster/membership/regis
 describe('the announcer', () => {
   const identity = { name: 'a', address: '', version: '', ttlSeconds: 60, refusesAfterMs: null }
 
-  it('writes again after a failure, a lost row, a full reload or a new registration, and not otherwise', async () => {
+  it('writes again after a failure, a lost row, a full reload, a failover or a new registration, and not otherwise', async () => {
     const written: number[] = []
     let registration = { identity, life: 1 }
     let fails = true
+    let instance = 'primary'
     const announcer = new Announcer({
       registry: {
         async announce(_name, life) {
@@ -25,7 +26,7 @@ describe('the announcer', () => {
       logger: silentLogger,
     })
     const writesAfter = async (...states: RegistrationState[]) => {
-      for (const state of states) announcer.onHeartbeat(state)
+      for (const state of states) announcer.onHeartbeat({ state, instance })
       await settled()
       return written.splice(0)
     }
@@ -34,6 +35,8 @@ describe('the announcer', () => {
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
     expect(await writesAfter('gone', 'held')).to.deep.equal([1])
     announcer.onLoaded()
+    expect(await writesAfter('held', 'held')).to.deep.equal([1])
+    instance = 'former standby'
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
     registration = { identity, life: 7 }
     expect(await writesAfter('held')).to.deep.equal([7])

@@ -17,6 +17,9 @@ const dumped: RegisteredNode[] = ['a', 'b'].map((name) => ({
   expired: false,
   refusesAfterMs: null,
   forced: false,
+  version: '0.7.0',
+  ttlSeconds: 60,
+  lastSeenAt: 0,
 }))
 
 describe('a datastore on another server', () => {

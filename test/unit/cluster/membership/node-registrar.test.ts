@@ -27,6 +27,9 @@ const row: RegisteredNode = {
   expired: false,
   refusesAfterMs: null,
   forced: false,
+  version: '0.7.0',
+  ttlSeconds: 60,
+  lastSeenAt: 0,
 } as const
 
 describe('the node registrar', () => {
@@ -170,11 +173,13 @@ describe('the node registrar', () => {
     expect((await registration.renew(renewed, 'taken')).registration.identity.name).to.equal('another-2')
   })
 
-  it('keeps its name only if the row is an earlier one with its own address', async () => {
+  it('keeps its name only if the row is no later one and has its own address', async () => {
     const renew = (found: RegisteredNode) =>
       make([found]).registration.renew({ identity: node, life: 9 }, 'taken')
     const own = { ...row, address: node.address }
     expect(await renew(own)).to.nested.include({ why: 'other-history', 'registration.identity.name': name })
+    // Another node has written the lost row back.
+    expect(await renew({ ...own, life: 9 })).to.nested.include({ 'registration.identity.name': name })
     for (const other of [row, { ...own, life: 10 }])
       expect(await renew(other)).to.nested.include({
         why: 'taken',

@@ -22,6 +22,9 @@ const row = (host: string, expired: boolean): RegisteredNode => ({
   expired,
   refusesAfterMs: null,
   forced: false,
+  version: '0.7.0',
+  ttlSeconds: 60,
+  lastSeenAt: 0,
 })
 
 describe('the registry sync', () => {
@@ -37,17 +40,14 @@ describe('the registry sync', () => {
     }
     const rounds = new RegistrySync({
       registry: {
-        rows: async () => rows,
         leave: async (name) => void seen.left.push(name),
         async removeExpired(names) {
           seen.removed.push(...names)
         },
       },
-      log: {
-        async head() {
-          if (seen.isAway) throw new Error('away')
-          return { position: 9, digest: 'd' }
-        },
+      async read() {
+        if (seen.isAway) throw new Error('away')
+        return { rows, asOf: 9, askedAtMs: clock.monotonic() }
       },
       self: () => self,
       statusOf: (name) => statuses[name],

@@ -48,6 +48,7 @@ describe('the report of lost changes', () => {
           return { events: [], until: after, head: stampAt(20), firstKept, digest }
         },
       },
+      takeWrittenBack: () => ['older'],
       async save(loss) {
         if (seen.isFull) throw new Error('disk full')
         seen.saved.push(loss)
@@ -72,6 +73,24 @@ describe('the report of lost changes', () => {
     }
     expect(seen.errors).to.deep.equal([{ count: 1, complete: true, file: 'lost.json', changes: [change] }])
     expect(lostChanges.count).to.equal(1)
+  })
+
+  it('lists the nodes that have registered in the lost time, unless they have left in it', async () => {
+    const { seen, lostChanges } = make(11)
+    const changes = [
+      { new: { name: 'new', status: 'alive', life: null } },
+      { new: { name: 'brief', status: 'alive', life: null } },
+      { old: { name: 'brief', life: 14 }, new: { name: 'brief', status: 'left', life: 14 } },
+      { old: { name: 'returned', life: 3 }, new: { name: 'returned', status: 'alive', life: 3 } },
+    ].map((change, i) => [
+      {
+        ...stampAt(13 + i),
+        first: 13 + i,
+        body: JSON.stringify({ entity: 'nodes', operation: 'update', ...change }),
+      },
+    ])
+    await lostChanges.check({ ...tail, transactions: [...tail.transactions.slice(0, 2), ...changes] })
+    expect(seen.saved.map(({ nodes }) => nodes)).to.deep.equal([['new', 'older']])
   })
 
   it('admits a gap only if the loss goes back further than the transactions in memory', async () => {
@@ -150,6 +169,7 @@ describe('the files of lost changes', () => {
     const file = await new LostChangesFiles(dir, () => []).save({
       changes: [],
       unknownUntil: 7,
+      nodes: [],
       differences: undefined,
       isComplete: false,
     })
