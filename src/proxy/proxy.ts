@@ -256,6 +256,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   const streamDeps: ActiveStreamDeps = {
     ...deps,
     sendsProxyHeader: options.sendsProxyHeader ?? false,
+    hasUpstream: host.hasUpstream,
     match(stream) {
       readConsistency.requireFresh()
       // Opening the view brings the routing up to the newest change, so it comes before the match.

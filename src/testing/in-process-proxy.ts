@@ -166,6 +166,7 @@ export class InProcessProxy {
       kong08: (chains, product) => new ApiRouting(this.router, chains, product),
       kong08Plugins: plugins,
       host: {
+        hasUpstream: (name) => options.outbound?.balancing?.find(name) !== undefined,
         logger,
         clock: pluginClock,
         random: systemRandom,

@@ -77,6 +77,7 @@ export class SimulatedOutbound implements Outbound {
       counters: http.counters,
       balancing: {
         find: ({ host }) => balancing.find(host),
+        findUpstream: (name) => balancing.find(name),
         lookUpRecords: () => undefined,
         upstreams: new TargetUpstreams(),
         clock,

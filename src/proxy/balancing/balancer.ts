@@ -3,9 +3,11 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { AddressGroup } from './address-group.ts'
+import { AddressMemory } from './address-memory.ts'
 import { isServed, type Outcome, outcomeOf, statusFailure, success } from './health.ts'
 import { TargetAddress } from './target-address.ts'
 import {
+  type AddressState,
   type BalancerSettings,
   byTier,
   failoverTier,
@@ -49,6 +51,9 @@ export class Balancer {
   #served = 0
   /** The promise of `nextChange`. It exists only while a request waits for addresses. */
   #change: PromiseWithResolvers<void> | undefined
+  #isRemoved = false
+  /** The result of `withLastTargets` after the removal. */
+  #remnant: Balancer | undefined
 
   constructor(state: UpstreamState, options: BalancerOptions) {
     this.#options = options
@@ -95,6 +100,23 @@ export class Balancer {
   wake(): void {
     this.#change?.resolve()
     this.#change = undefined
+  }
+
+  markRemoved(): void {
+    this.#isRemoved = true
+  }
+
+  /**
+   * Returns this balancer or, once its upstream is removed, a copy with the last addresses and their health.
+   * The copy has memory of its own, since these addresses are gone for all other requests.
+   */
+  withLastTargets(): Balancer {
+    if (!this.#isRemoved) return this
+    this.#remnant ??= new Balancer(
+      { ...this.#state, addresses: this.#state.addresses.map(withOwnMemory), isResolving: false },
+      { ...this.#options, worker: 1, onNews: () => undefined },
+    )
+    return this.#remnant
   }
 
   update(state: UpstreamState): void {
@@ -276,4 +298,10 @@ export class Balancer {
     this.#onTrial = needed.flatMap(({ onTrial }) => onTrial)
     this.#epochSeen = epoch
   }
+}
+
+function withOwnMemory(address: AddressState): AddressState {
+  const memory = new AddressMemory(AddressMemory.bufferFor(1))
+  memory.setVerdict(!new AddressMemory(address.memory).isDown)
+  return { ...address, memory: memory.buffer }
 }

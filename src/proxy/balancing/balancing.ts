@@ -53,7 +53,10 @@ export class Balancing {
   /** One message has all changes of a transaction. */
   #receive({ set, removed }: ToWorker): void {
     this.#received = (this.#received + 1) | 0
-    for (const id of removed) this.#remove(id)
+    for (const id of removed) {
+      this.#byId.get(id)?.markRemoved()
+      this.#remove(id)
+    }
     for (const upstream of set) this.#set(upstream)
   }
 

@@ -1,7 +1,7 @@
 // One request and its response, on a client or a server (RFC 9113, 5.1 and 8.1).
 import type { HeaderField } from '../http/header-field.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
-import { StreamError } from './errors.ts'
+import { PeerReset, StreamError } from './errors.ts'
 import type { FrameWriter } from './frame-writer.ts'
 import { errorCodes, payloadBytesMax, windowBytesMax } from './frames.ts'
 import type { HeaderSection } from './header-section.ts'
@@ -317,6 +317,12 @@ export class Stream implements WaitingStream {
   /** True if the peer has said that it did not process the request (RFC 9113, 8.7). */
   get isRefused(): boolean {
     return this.error?.errorCode === errorCodes.refusedStream
+  }
+
+  /** True if the stream was reset because the peer's frames form no valid message (RFC 9113, 8.1.1). */
+  get isMalformed(): boolean {
+    const code = this.error instanceof PeerReset ? undefined : this.error?.errorCode
+    return code === errorCodes.protocol || code === errorCodes.streamClosed
   }
 
   #onResponse(section: HeaderSection, isLast: boolean): StreamError | undefined {

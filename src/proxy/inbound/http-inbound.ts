@@ -97,6 +97,9 @@ const queuedMax = 2000
 /** Largest read, as in node:net. */
 const readBytes = 64 * 1024
 
+const slowUploadRemedy =
+  'a client that waits for the response in the middle of its body needs request_buffering: false on its route'
+
 export class HttpInbound implements Inbound {
   readonly #options: HttpInboundOptions
   readonly #clock: Clock
@@ -524,7 +527,8 @@ export class HttpInbound implements Inbound {
 
   #logRefusal(reason: RefusalReason, peer: string | undefined, error?: Error): void {
     this.#counters.countRefusal(reason)
-    const fields = { reason, cause: error && describeError(error), peer }
+    const remedy = reason === 'slow-upload' ? { remedy: slowUploadRemedy } : undefined
+    const fields = { reason, cause: error && describeError(error), peer, ...remedy }
     this.#logThrottle.log(`refused ${reason}`, (keptBack) =>
       this.#logger.warn('a client was refused', { ...fields, keptBack }),
     )

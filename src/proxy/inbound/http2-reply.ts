@@ -90,6 +90,11 @@ export class Http2Reply implements Reply, StreamObserver {
     return this.#state === 'open' || this.#state === 'headed'
   }
 
+  get requestFault(): Reply['requestFault'] {
+    if (this.#stream.isMalformed) return 'malformed'
+    return this.#stream.isReceived ? undefined : 'unfinished'
+  }
+
   /** Counts headers before their compression. */
   get bytesSent(): number {
     return this.#bytesSent

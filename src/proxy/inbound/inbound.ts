@@ -17,6 +17,11 @@ export interface Reply {
   readonly isOpen: boolean
   /** True if the client speaks gRPC, and gets each error as a status of gRPC. */
   readonly isGrpc?: boolean
+  /**
+   * Over HTTP/2, a request can have all its declared bytes and still lack its end, or turn out malformed.
+   * Over HTTP/1.1, the last declared byte completes it.
+   */
+  readonly requestFault?: 'unfinished' | 'malformed' | undefined
   /** Bytes of head and body sent so far. */
   readonly bytesSent: number
   /**

@@ -7,9 +7,11 @@ import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
+import { heldBalancing } from './held-balancing.ts'
 import type { Exchange, FailureReceiver, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import { ReadAhead, type ReadAheadLimits } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
+import { isResumableUpload } from './resumable-upload.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { addressGoneCode } from './stalled-connections.ts'
 import type { Timeouts } from './timeouts.ts'
@@ -24,7 +26,7 @@ import {
 export interface AttemptsContext<Receiver = ResponseReceiver> {
   /** For upstreams without time-outs of their own. */
   readonly timeouts: Timeouts
-  /** For buffered bodies with a length. */
+  /** For buffered bodies. Its time applies only to resumable uploads with a length. */
   readonly readAhead: ReadAheadLimits
   readonly balancing: BalancingContext
   /** See `HttpOutboundOptions`. */
@@ -85,12 +87,19 @@ const trialConnectMs = 2000
  */
 const givesUpAfterMs = 1000
 
+/**
+ * A client that has been silent for longer in the middle of its body may have repeated its request, so the
+ * part is not sent again (resumable-upload.ts). An idle connection that its server has closed fails sooner.
+ */
+const silentMsMax = 1000
+
 export class Attempts<Receiver extends FailureReceiver> implements Exchange, AttemptOwner<Receiver> {
   readonly request: OutboundRequest
   readonly receiver: Receiver
   readonly body: RequestBody | undefined
   failed: AttemptRecord[] | undefined = undefined
   readonly #context: AttemptsContext<Receiver>
+  #balancing: BalancingContext
   #attempt: UpstreamAttempt | undefined
   #hasFailed = false
   #freeRetries = 0
@@ -109,9 +118,12 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   constructor(context: AttemptsContext<Receiver>, request: OutboundRequest, receiver: Receiver) {
     this.#context = context
+    this.#balancing = context.balancing
     this.request = request
     this.receiver = receiver
-    this.body = request.body ? new RequestBody(request.body, request, receiver) : undefined
+    this.body = request.body
+      ? new RequestBody(request.body, request, receiver, context.readAhead.clock)
+      : undefined
   }
 
   /** @throws {TypeError} for the first attempt, as `Outbound.send` */
@@ -122,7 +134,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   #holdBody(body: RequestBody): void {
     const { readAhead } = this.#context
-    const limits = body.declaredBytes === undefined ? { ...readAhead, ms: Infinity } : readAhead
+    const goesOnInPart = body.declaredBytes !== undefined && isResumableUpload(this.request)
+    const limits = goesOnInPart ? readAhead : { ...readAhead, ms: Infinity }
+    this.#balancing = heldBalancing(this.#balancing, this.request)
     this.awaitsBody = true
     this.#readAhead = new ReadAhead(body, limits, {
       onNoRoom: (error) => this.receiver.onBodyError?.(error),
@@ -153,7 +167,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   #balance(): BalancedRequest | undefined {
-    const { balancing } = this.#context
+    const balancing = this.#balancing
     const { upstream } = this.request
     // APIs never have several targets.
     const balancer = upstream.service && balancing.find(upstream)
@@ -218,7 +232,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     }
     if (!isHarmless) this.#balanced?.onFailure(error)
     this.failed ??= []
-    this.failed.push({ ...this.#current, failure: { error, at: this.#context.balancing.clock.monotonic() } })
+    this.failed.push({ ...this.#current, failure: { error, at: this.#balancing.clock.monotonic() } })
     const records = this.#lookUpRecords(failure)
     const addresses = this.#waitForAddresses(failure)
     if (records) {
@@ -286,7 +300,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     const { upstream } = this.request
     if (this.#balanced || !upstream.service || isIP(upstream.host) !== 0) return undefined
     if (repeatable !== 'all' || !unreached.has(reason) || this.body?.canBeSent === false) return undefined
-    return this.#context.balancing.lookUpRecords(upstream, reason !== 'unresolved')
+    return this.#balancing.lookUpRecords(upstream, reason !== 'unresolved')
   }
 
   /** Returns undefined unless a retry may find that the name of an unreachable target has other addresses. */
@@ -320,9 +334,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   rejects(status: number): boolean {
     const balanced = this.#balanced
     if (!balanced?.failsTrial(status)) return false
-    const { method, upstream } = this.request
     const isRepeatable =
-      isIdempotent(method) && this.body?.canBeSent !== false && upstream.service?.retries !== 0
+      this.#mayArriveTwice && this.body?.canBeSent !== false && this.request.upstream.service?.retries !== 0
     return isRepeatable && balanced.hasOtherTarget
   }
 
@@ -347,7 +360,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   /** Returns true if the request may be sent again, and counts that retry unless it is free. */
   #takeRetry({ error, repeatable, isHarmless }: AttemptFailure): boolean {
-    const { method, upstream } = this.request
+    const { upstream } = this.request
     // A trial has found no free connection, so nothing was sent. The requests that made the target unhealthy
     // can still hold all its connections.
     if (error.reason === 'busy' && this.#balanced?.isTrial) return this.body?.canBeSent !== false
@@ -355,8 +368,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (!repeatable || this.body?.canBeSent === false) return false
     // Another attempt would lack the address or the socket, too.
     if (localFailures.has(error.reason)) return false
-    // The upstream may have acted on the request, and a POST must not take effect twice.
-    if (repeatable === 'idempotent' && !isIdempotent(method)) return false
+    // The upstream may have acted on the request.
+    if (repeatable === 'idempotent' && !this.#mayArriveTwice) return false
     // The retry is free if the upstream need not be at fault, or if the gateway gave up the connection before
     // its time-out.
     const isAbandoned = codeOf(error.cause) === addressGoneCode
@@ -369,6 +382,12 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (this.#balanced?.isTrial) return repeatable === 'all' || retries > 0
     // Any other failure uses up one of the service's `retries`.
     return this.#retries++ < retries
+  }
+
+  /** A POST must not take effect twice, and a part of a body must not arrive late. */
+  get #mayArriveTwice(): boolean {
+    if (!isIdempotent(this.request.method)) return false
+    return (this.body?.silentMs ?? 0) <= silentMsMax || isResumableUpload(this.request)
   }
 
   get knowsTargets(): boolean {
@@ -414,8 +433,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.#attempt?.resume()
   }
 
-  breakOff(): Promise<void> | undefined {
+  breakOff(isUnfinished: boolean): Promise<void> | undefined {
     if (!this.#readAhead || !this.body) return undefined
+    const isComplete = !isUnfinished && this.body.hasDeclaredBytes
+    if (!isComplete && !isResumableUpload(this.request)) return undefined
     const now = this.#context.readAhead.clock.monotonic()
     const hasGivenUp = now - (this.#receivedAt ?? now) > givesUpAfterMs && !this.body.isReplaying
     return hasGivenUp ? undefined : this.body.breakOff()

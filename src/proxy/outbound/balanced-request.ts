@@ -20,6 +20,8 @@ import { isIdempotent } from './upstream-attempt.ts'
 export interface BalancingContext {
   /** Returns undefined for a service whose host is a plain one. */
   readonly find: (service: Upstream) => Balancer | undefined
+  /** As `find`, but ignores the SRV records of services. */
+  readonly findUpstream: (name: string) => Balancer | undefined
   /** See `SrvHosts.lookUp`. */
   readonly lookUpRecords: (service: Upstream, hasAddress: boolean) => Promise<void> | undefined
   readonly upstreams: TargetUpstreams

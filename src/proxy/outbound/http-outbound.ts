@@ -163,6 +163,7 @@ export class HttpOutbound implements Outbound {
       http2: { open: new Set() },
       balancing: {
         find: (service) => options.balancing?.find(service.host) ?? this.#srvHosts.find(service),
+        findUpstream: (name) => options.balancing?.find(name),
         lookUpRecords: (service, hasAddress) => this.#srvHosts.lookUp(service, hasAddress),
         upstreams: new TargetUpstreams(),
         clock,

@@ -15,6 +15,8 @@ export interface OutboundRequest {
    * service's upstream with the chosen target's.
    */
   upstream: Upstream
+  /** True if the service was removed, or has left the host of `upstream`, while the body was held. */
+  hasLostService?: boolean
   readonly method: string
   /** Path and query, byte for byte. */
   readonly target: string
@@ -101,11 +103,12 @@ export interface Exchange {
   onOutcome?(outcome: number, error?: UpstreamFailed): void
   resume(): void
   /**
-   * The client has left before the response. The upstream still gets the received part of a buffered body, so
-   * that the upload can be resumed. The receiver gets no response and no failure.
-   * @returns  a promise for the end of the exchange; undefined if there is no such part, and `abort` is due
+   * The client has left before the response. The upstream still gets a buffered body if it is complete, or
+   * the received part of a resumable upload. The receiver gets no response and no failure.
+   * @param isUnfinished  true if the request lacks its end, even if it has all declared bytes
+   * @returns  a promise for the end of the exchange; undefined if nothing goes on, and `abort` is due
    */
-  breakOff?(): Promise<void> | undefined
+  breakOff?(isUnfinished: boolean): Promise<void> | undefined
   /** The receiver is not called any more. */
   abort(): void
 }

@@ -2,6 +2,7 @@
 // again.
 
 import assert from 'node:assert/strict'
+import type { Clock } from '../../base/clock.ts'
 import { BodyBudgetSpent, smallBodyBytes } from '../../plugins/api/body-hold.ts'
 import { uncountedHolder } from '../http/body-account.ts'
 import { BodyStore } from '../http/body-store.ts'
@@ -35,12 +36,15 @@ export class RequestBody {
   readonly #source: RequestStream
   readonly #request: OutboundRequest
   readonly #receiver: FailureReceiver
+  readonly #clock: Clock
   /** The whole body, if it is short and came at once. */
   readonly #text: string | undefined
   #store: BodyStore | undefined
   #canBeSent = true
   #keptBytesMax = Number.POSITIVE_INFINITY
   #bytes = 0
+  /** When the newest chunk came, or else the request. */
+  #heardAt = 0
   #isReceived = false
   #isPaused = true
   #isReadAhead = false
@@ -51,7 +55,8 @@ export class RequestBody {
   /** Set when the body breaks off, and resolved when it is discarded. */
   #delivery: PromiseWithResolvers<void> | undefined
 
-  constructor(source: RequestStream, request: OutboundRequest, receiver: FailureReceiver) {
+  constructor(source: RequestStream, request: OutboundRequest, receiver: FailureReceiver, clock: Clock) {
+    this.#clock = clock
     this.#source = source
     this.#request = request
     this.#receiver = receiver
@@ -64,6 +69,7 @@ export class RequestBody {
     }
     const length = request.headers.get('content-length')
     this.declaredBytes = length === undefined ? undefined : Number(length)
+    this.#heardAt = clock.monotonic()
     source.pause()
     source.on('data', (chunk: Buffer) => this.isBrokenOff || this.#onData(chunk))
     source.on('end', () => this.isBrokenOff || this.#onEnd())
@@ -82,7 +88,18 @@ export class RequestBody {
   /** True if the whole body is in memory already, since it came with its head or a plugin holds it. */
   get isAtHand(): boolean {
     if (this.declaredBytes === undefined) return this.#isReceived
-    return !this.#request.bodyHolder || this.#source.readableLength >= this.declaredBytes
+    return !this.#request.bodyHolder || this.hasDeclaredBytes
+  }
+
+  /** True once as many bytes have arrived as Content-Length says, whether they were read or not. */
+  get hasDeclaredBytes(): boolean {
+    return this.#bytes + this.#source.readableLength >= (this.declaredBytes ?? Infinity)
+  }
+
+  /** The time for which the client has owed the next byte. */
+  get silentMs(): number {
+    const isAwaited = !this.#isReceived && !this.hasDeclaredBytes && this.#source.readableLength === 0
+    return isAwaited ? this.#clock.monotonic() - this.#heardAt : 0
   }
 
   /** True while a sink gets the bytes that were read before. */
@@ -223,6 +240,7 @@ export class RequestBody {
 
   #onData(chunk: Buffer): void {
     this.#bytes += chunk.length
+    this.#heardAt = this.#clock.monotonic()
     // A plugin that begins to read later may keep the chunks. It listens beside this object, or it stops the
     // flow and pulls them.
     const isOnlyReader = this.#source.readableFlowing === true && this.#source.listenerCount('data') === 1

@@ -42,6 +42,8 @@ export interface ActiveStreamDeps
     'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'fairShare' | 'outbound'
   > {
   readonly sendsProxyHeader: boolean
+  /** See `AttemptDeps`. */
+  readonly hasUpstream?: ((name: string) => boolean) | undefined
   /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't look up the configuration */
   readonly match: (stream: IncomingStream) => StreamMatch
 }
@@ -100,6 +102,7 @@ export class ActiveStream implements OpenRequest {
     if (chain.unusable) throw chain.unusable
     if (!this.#claim.admit(service ? 'service' : 'route', service ?? route))
       return this.#refuse(503, 'connections closed: their service is beyond its share of the worker')
+    const wasBalanced = this.#isBalanced(upstream)
     const refusal = await this.#runPrereadPhase(match)
     if (refusal !== undefined) return refusal
     if (!upstream) return this.#refuse(503, 'connections closed: their route has no service that takes them')
@@ -110,7 +113,14 @@ export class ActiveStream implements OpenRequest {
       this.#client = decrypted
       this.#tls = tlsOf(decrypted)
     }
+    // The client decides how long its handshake takes, and DNS must not see the name of a removed upstream.
+    if (wasBalanced && !this.#isBalanced(upstream))
+      return this.#refuse(503, 'connections closed: their upstream was removed while they were accepted')
     return this.#forward(route, upstream)
+  }
+
+  #isBalanced(upstream: Upstream | undefined): boolean {
+    return upstream !== undefined && this.#deps.hasUpstream?.(upstream.host) === true
   }
 
   #refuse(status: number, sentence: string): number {

@@ -9,6 +9,7 @@ import type { Catalog, View } from '../../catalog/catalog.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import type { Attempt } from '../../plugins/api/shipped.ts'
 import type { Match, RoutedRequest, Routing } from './match.ts'
+import type { ProxyRequest } from './proxy-request.ts'
 import type { ReadConsistency } from './read-consistency.ts'
 
 export interface AttemptDeps {
@@ -81,11 +82,12 @@ export class MatchAttempt implements Attempt {
    * Returns true if the result of the plugins may be used. Call it when they have ended.
    * @throws {PathAmbiguous}
    */
-  accept(goesUpstream: boolean, goesToCanary = false): boolean {
-    // An undo may have removed the canary and its upstream while a plugin waited.
-    if (goesUpstream && goesToCanary) this.#check()
+  accept(goesUpstream: boolean, request: ProxyRequest | null): boolean {
+    // While one plugin waited, a write may have removed another one and the upstream that it has chosen.
+    const isDiverted = request?.variantKey !== undefined || request?.serviceChanges?.host !== undefined
+    if (goesUpstream && isDiverted) this.#check()
     if (this.#isOutdated || !this.#deps.readConsistency.isFresh()) return false
-    if (goesUpstream && this.#hasLostUpstream()) return false
+    if (goesUpstream && this.#hasLostUpstream(request?.chosenUpstream)) return false
     if (this.#listeners) for (const listener of this.#listeners) listener(this)
     return true
   }
@@ -121,8 +123,10 @@ export class MatchAttempt implements Attempt {
    * Returns true if the request was matched to a load-balanced upstream, and would now go elsewhere. A
    * removed upstream serves for only 100 ms more (proxy/balancing/health-monitor.ts), and a worker cannot see
    * whether that grace period has begun.
+   * @param chosen  the name of an upstream that a plugin has chosen
    */
-  #hasLostUpstream(): boolean {
+  #hasLostUpstream(chosen: string | undefined): boolean {
+    if (chosen !== undefined && this.#deps.hasUpstream?.(chosen) === false) return true
     if (!this.#matched?.isBalanced) return false
     const { routing, catalog } = this.#deps
     const { request, match, revision } = this.#matched

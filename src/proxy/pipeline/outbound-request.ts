@@ -46,10 +46,11 @@ export function outboundRequest(match: Match, request: ProxyRequest, upstream: U
 /** A deployment can move a service during an upload, and stop the old servers, which know of no request. */
 export function followService(outgoing: OutboundRequest, match: Match, request: ProxyRequest): void {
   const { headers, preservesHost, upstream } = outgoing
-  const changed = match.changedUpstreamOf?.(request)
-  if (!changed) return
-  if (!preservesHost && headers.get('Host') === upstream.authority) headers.set('Host', changed.authority)
-  outgoing.upstream = changed
+  const present = match.presentUpstreamOf?.(request, upstream)
+  outgoing.hasLostService = !present
+  if (!present || present === upstream) return
+  if (!preservesHost && headers.get('Host') === upstream.authority) headers.set('Host', present.authority)
+  outgoing.upstream = present
 }
 
 /**

@@ -124,8 +124,7 @@ export class RequestResolver {
       ? this.#rewriteAndRoute(input, match, attempt)
       : this.#runAccessPhase(input, match, this.#open(input, match), attempt)
     return andThen(resolution, (resolution) => {
-      const goesToCanary = resolution.request?.variantKey !== undefined
-      if (attempt.accept(resolution.response === undefined, goesToCanary)) return resolution
+      if (attempt.accept(resolution.response === undefined, resolution.request)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
       if (count === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
       return this.#attempt(input, count + 1, attempt)

@@ -90,8 +90,15 @@ export class MatchedRoute implements Match {
     return targetPort === undefined ? changed : { ...changed, targetPort }
   }
 
-  changedUpstreamOf({ service, serviceChanges }: ProxyRequest): Upstream | undefined {
-    return service && !serviceChanges ? this.#plans.changedUpstreamOf(service) : undefined
+  presentUpstreamOf({ service, serviceChanges = {} }: ProxyRequest, old: Upstream): Upstream | undefined {
+    const present = service && this.#plans.serviceById(service.id)
+    if (!present) return undefined
+    if (present === service || serviceChanges.host !== undefined) return old
+    // The request's path is made for the old servers, and so is a port that a plugin has chosen.
+    const fits = present.protocol === service.protocol && present.path === service.path
+    if (fits && serviceChanges.port === undefined)
+      return this.#plans.upstreamOf(changedService(present, serviceChanges))
+    return present.host === service.host ? old : undefined
   }
 
   isSame(other: Match | null): boolean {

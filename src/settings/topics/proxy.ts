@@ -100,7 +100,7 @@ export const proxySettings = {
     default: '10s',
     minimum: '100ms',
     reload: true,
-    help: 'Time a client may pause before its [buffered upload](proxying.md#are-bodies-buffered) with a length streams to the service. At `proxy.upload_grace` or above, no service waits for a stalled client, but a client that waits for the response first gets 408.',
+    help: 'Time a client may pause before its [resumable upload](proxying.md#uploads-that-pause-or-break-off) streams to the service. At `proxy.upload_grace` or above, the service gets the part only when the client leaves or gets 408. Other buffered uploads wait for their rest, whatever the value.',
   },
   'proxy.upload_rate_min': {
     type: 'number',

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
-import type { JsonObject } from '../../../src/base/json.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
 import { type Case, type Origins, type PythonWay, withServer } from './case.ts'
 import { megabytes, pause, piecesOf, summarize, summaryOf } from './payload.ts'
@@ -26,39 +25,19 @@ const patienceSeconds = 20
 const uploaded = megabytes(4)
 /** The buffers of two sockets can take 36 MB. */
 const downloaded = megabytes(60)
-const strictest = { proxy: { upload_pause: '60s' } }
 
 const bystanderWaits = /the bystander has waited/
 const direct = { error: bystanderWaits, reason: 'The only worker waits for the slow client.' }
-const troop = {
-  error: bystanderWaits,
-  reason: `After proxy.upload_pause, Troop passes an upload on as far as it has come, since its client may wait
-    for the service. Such clients work through all releases, and hang behind nginx.`,
-}
 
 export const slowClientCases: readonly Case<PythonWay>[] = [
   beside('an upload of 100 kB a second', 'HTTP/1.1', upload({ rate: '100k' })),
   beside('an upload of 100 kB a second', 'HTTP/2', upload({ rate: '100k' })),
   beside('a download of 1 MB a second', 'HTTP/1.1', download({ rate: '1m' })),
   beside('a stalled download', 'HTTP/2', download({ pauseSeconds: stallSeconds })),
-  {
-    ...beside('a stalled upload', 'HTTP/1.1', upload({ pauseSeconds: stallSeconds })),
-    fails: { direct, troop },
-  },
-  beside(
-    'a stalled upload with the strictest setting',
-    'HTTP/1.1',
-    upload({ pauseSeconds: stallSeconds }),
-    strictest,
-  ),
+  beside('a stalled upload', 'HTTP/1.1', upload({ pauseSeconds: stallSeconds })),
 ]
 
-function beside(
-  title: string,
-  protocol: keyof Origins,
-  transfer: Transfer,
-  settings?: JsonObject,
-): Case<PythonWay> {
+function beside(title: string, protocol: keyof Origins, transfer: Transfer): Case<PythonWay> {
   const traffic = ({ origins, path, stop, stack }: Gunicorn) => {
     const ended = transfer((flags, input) => {
       const curl = spawn('curl', ['--silent', '--insecure', ...flags, origins[protocol] + path])
@@ -72,11 +51,11 @@ function beside(
     title: `a bystander and ${title}, over ${protocol}`,
     isLong: true,
     fails: { direct },
-    ...withServer((way: PythonWay) => startGunicorn(way, settings), traffic),
+    ...withServer(startGunicorn, traffic),
   }
 }
 
-async function startGunicorn({ python, stack, expose }: PythonWay, settings?: JsonObject): Promise<Gunicorn> {
+async function startGunicorn({ python, stack, expose }: PythonWay): Promise<Gunicorn> {
   const server = await ServerProcess.start(python, (port) => [
     '-Bm',
     'gunicorn',
@@ -87,7 +66,7 @@ async function startGunicorn({ python, stack, expose }: PythonWay, settings?: Js
   const stop = () => server.stop('SIGINT')
   stack.defer(stop)
   const path = `/wsgi/${server.port}/`
-  return { origins: await expose(path, server.port, settings), path, stop, stack }
+  return { origins: await expose(path, server.port), path, stop, stack }
 }
 
 /** Sends a small request each second until the transfer has ended. */

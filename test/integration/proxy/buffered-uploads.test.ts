@@ -18,6 +18,22 @@ const pauseMs = 10_000
 const heldBytesMax = 150_000
 const sizes = { 'a small body': 1000, 'a body in memory': 140_000, 'a body on disk': 600_000 }
 
+const resumable = ['Upload-Offset', '0']
+/** The method and the headers of each kind of request. */
+const goingOnInPart = [
+  ['PUT', resumable],
+  ['POST', ['Upload-Length', '7']],
+  ['POST', ['Upload-Complete', '?1']],
+] as const
+const waitingForTheRest = [
+  ['PUT', []],
+  ['POST', []],
+  ['PATCH', []],
+  ['PUT', ['Content-Range', 'bytes 0-6/7']],
+  ['PUT', ['Upload-Length', '7']],
+  ['PATCH', ['Upload-Complete', '?1']],
+] as const
+
 const textOf = (bytes: number) => randomBytes(bytes / 2).toString('hex')
 
 const refuses = definePlugin({ name: 'refuses', phases: { access: () => ({ status: 403, body: {} }) } })
@@ -72,7 +88,7 @@ forEachProtocol('buffered uploads', (way) => {
   const count = (counter: Counter) => new ProxyCounters(gateway.counters).get(counter)
   const matches = (body: string) => seen.map((entry) => entry.body === body)
 
-  function begin(length: number, more: string[] = [], method = 'PUT'): PendingExchange {
+  function begin(length: number, more: readonly string[] = [], method = 'PUT'): PendingExchange {
     const headers = ['Host', 'test', 'Content-Length', String(length), ...more]
     const exchange = way.begin(gateway, '/', { method, headers, isOpen: true })
     begun.push(exchange)
@@ -80,11 +96,21 @@ forEachProtocol('buffered uploads', (way) => {
   }
 
   /** Leaves an upload open that lacks three bytes after `part`. */
-  async function upload(part: string, method?: string): Promise<PendingExchange> {
-    const exchange = begin(part.length + 3, [], method)
+  async function upload(
+    part: string,
+    method?: string,
+    more: readonly string[] = [],
+  ): Promise<PendingExchange> {
+    const exchange = begin(part.length + 3, more, method)
     exchange.body.write(part)
     await until(() => readBytes() === part.length)
     return exchange
+  }
+
+  /** Over HTTP/2, `abandon` first ends the stream, which makes a short body malformed. */
+  function cut(exchange: PendingExchange): void {
+    if (way.isHttp2) exchange.body.destroy()
+    else exchange.abandon()
   }
 
   function finish(exchange: PendingExchange) {
@@ -112,9 +138,9 @@ forEachProtocol('buffered uploads', (way) => {
   function leave(exchange: PendingExchange): Promise<void> {
     const breakOff = newest.breakOff?.bind(newest)
     return new Promise((resolve) => {
-      newest.breakOff = () => {
+      newest.breakOff = (isUnfinished) => {
         resolve()
-        return breakOff?.()
+        return breakOff?.(isUnfinished)
       }
       exchange.abandon()
     })
@@ -131,7 +157,7 @@ forEachProtocol('buffered uploads', (way) => {
 
   it('keeps a steady slow client from the service, and counts its time as that of the proxy', async () => {
     await start()
-    const exchange = begin(7)
+    const exchange = begin(7, resumable)
     for (let bytes = 1; bytes <= 4; bytes++) {
       exchange.body.write('x')
       await until(() => readBytes() === bytes)
@@ -144,10 +170,10 @@ forEachProtocol('buffered uploads', (way) => {
   })
 
   for (const [title, bytes] of Object.entries(sizes)) {
-    it(`streams ${title} on when its client pauses`, async () => {
+    it(`streams ${title} on when the client of a resumable upload pauses`, async () => {
       await start({ outbound: { uploadPauseMs: 1 } })
       const part = textOf(bytes)
-      const exchange = await upload(part)
+      const exchange = await upload(part, 'PATCH', resumable)
       expect(upstream.connections).equal(0)
       await until(() => clock.hasTimerIn(1))
       clock.advance(1)
@@ -156,23 +182,93 @@ forEachProtocol('buffered uploads', (way) => {
       expect(matches(`${part}end`)).deep.equal([true])
     })
 
-    it(`gives the service all received bytes of ${title} that breaks off`, async () => {
+    it(`gives the service all received bytes of ${title} whose resumable upload breaks off`, async () => {
       await start()
       const part = textOf(bytes)
-      const exchange = await upload(part, 'PATCH')
+      const exchange = await upload(part, 'PATCH', resumable)
       expect(upstream.connections).equal(0)
-      exchange.abandon()
+      cut(exchange)
       await until(() => seen[0]?.request.destroyed === true && count('open') === 0)
       expect([matches(part), seen[0]?.request.complete]).deep.equal([[true], false])
       expect(gateway.lines.filter(({ sentence }) => sentence !== 'a client was refused')).deep.equal([])
     })
+
+    it(`gives the service nothing of ${title} whose ordinary upload breaks off`, async () => {
+      await start()
+      cut(await upload(textOf(bytes)))
+      await until(() => count('open') === 0)
+      expect(upstream.connections).equal(0)
+    })
   }
+
+  for (const [method, headers] of goingOnInPart)
+    it(`passes on a paused ${method} with ${headers[0]}`, async () => {
+      await start()
+      await upload('part', method, headers)
+      clock.advance(pauseMs)
+      await until(() => seen[0]?.body === 'part')
+    })
+
+  for (const [method, headers] of waitingForTheRest)
+    it(`holds a paused ${method} with ${headers[0] ?? 'a length'} until its end, and drops one that breaks off`, async () => {
+      await start()
+      const paused = await upload('part', method, headers)
+      clock.advance(2 * pauseMs)
+      expect(newest.awaitsBody).equal(true)
+      cut(await upload('lost', method, headers))
+      await until(() => count('open') === 1)
+      expect(await finish(paused)).include({ status: 200 })
+      expect([matches('partend'), upstream.connections]).deep.equal([[true], 1])
+    })
+
+  it('gives the service nothing of a resumable upload without a length that pauses and breaks off', async () => {
+    await start()
+    const headers = ['Host', 'test', 'Transfer-Encoding', 'chunked', ...resumable]
+    const exchange = way.begin(gateway, '/', { method: 'PATCH', headers, isOpen: true })
+    begun.push(exchange)
+    exchange.body.write('part')
+    await until(() => readBytes() === 4)
+    clock.advance(2 * pauseMs)
+    cut(exchange)
+    await until(() => count('open') === 0)
+    expect(upstream.connections).equal(0)
+  })
+
+  it('gives a stalled upload 408, keeps it from the service, and logs how a route streams it', async () => {
+    await start({ limits: { upload: { graceMs: 2 * pauseMs, bytesPerSecond: 0 } } })
+    const exchange = await upload('part', 'POST')
+    while (gateway.lines.length === 0 && clock.now() < 3 * pauseMs) clock.advance(100)
+    expect(await answeredTo(exchange)).include({ status: 408 })
+    exchange.abandon()
+    await until(() => count('open') === 0)
+    expect(upstream.connections).equal(0)
+    expect(gateway.lines[0]?.fields.remedy).include('request_buffering: false')
+  })
+
+  for (const [silentMs, more, requests] of [
+    [500, [], 2],
+    [2000, [], 1],
+    [2000, resumable, 2],
+  ] as const)
+    it(`makes ${requests} attempts at a streamed PUT with ${more[0] ?? 'a length'} after ${silentMs} ms of silence`, async () => {
+      await start()
+      gateway.catalog.put('gateway_routes', { ...route, request_buffering: false })
+      const exchange = await upload('pa', 'PUT', more)
+      clock.advance(5000)
+      exchange.body.write('r')
+      await until(() => seen[0]?.body === 'par')
+      clock.advance(silentMs)
+      seen[0]?.request.socket.destroy()
+      if (requests === 1) expect(await answeredTo(exchange)).include({ status: 502 })
+      else await until(() => seen[1]?.body === 'par')
+      expect(upstream.requests).equal(requests)
+    })
 
   if (!way.isHttp2)
     it('gives the service the bytes that arrive just before the end of the connection', async () => {
       await start()
       const part = textOf(400_000)
-      const exchange = begin(500_000)
+      const exchange = begin(500_000, resumable)
       exchange.body.write(part, () => exchange.abandon())
       await until(() => seen[0]?.request.destroyed === true)
       expect(matches(part)).deep.equal([true])
@@ -222,17 +318,17 @@ forEachProtocol('buffered uploads', (way) => {
   it('does not retry an upload that broke off', async () => {
     await start()
     failOnce()
-    const exchange = await upload(textOf(400_000))
-    exchange.abandon()
+    const exchange = await upload(textOf(400_000), 'PUT', resumable)
+    cut(exchange)
     await until(() => count('open') === 0 && upstream.requests > 0)
     expect([upstream.requests, count('retries')]).deep.equal([1, 0])
   })
 
   it('ends an upload that broke off if its service is down', async () => {
     await start()
-    const exchange = await upload('part')
+    const exchange = await upload('part', 'PUT', resumable)
     await upstream.stop()
-    exchange.abandon()
+    cut(exchange)
     await until(() => count('open') === 0)
     expect(count('retries')).equal(0)
   })
@@ -241,7 +337,7 @@ forEachProtocol('buffered uploads', (way) => {
     // No write ends while the clock jumps, so the other timeouts of the connection must be longer.
     const limits = { upload: { graceMs: 2 * pauseMs, bytesPerSecond: 0 } }
     await start({ limits, outbound: { uploadPauseMs: Infinity } })
-    const exchange = await upload('part')
+    const exchange = await upload('part', 'PATCH', resumable)
     const isSent = () => gateway.gateway.countOpen(0).length > 0
     while (!isSent() && clock.now() < 3 * pauseMs) clock.advance(100)
     expect(clock.now()).at.least(2 * pauseMs)

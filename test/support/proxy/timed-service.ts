@@ -99,6 +99,7 @@ export class TimedService {
         retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
         balancing: {
           find: ({ host }) => balancing.find(host),
+          findUpstream: (name) => balancing.find(name),
           lookUpRecords: () => undefined,
           upstreams: new TargetUpstreams(),
           clock,

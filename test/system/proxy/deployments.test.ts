@@ -5,7 +5,8 @@ import { Upstream } from '../../../src/testing/upstream.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
-import { ask } from '../../support/proxy/raw-http.ts'
+import { answeredTo, ask, begin } from '../../support/proxy/raw-http.ts'
+import { nextEvent } from '../../support/wait.ts'
 
 describe('a deployment', () => {
   let group: NodeGroup
@@ -26,11 +27,11 @@ describe('a deployment', () => {
   }
 
   /** Moves the service to the other servers, which every third turn gives by name. */
-  async function deploy(turn: number, upstream: string): Promise<void> {
+  async function deploy(turn: number, upstream: string, name = 'shop'): Promise<void> {
     const ports = servers.filter((_, i) => i % 2 === turn % 2).map(({ port }) => port)
     const host = turn % 3 === 0 ? 'localhost' : '127.0.0.1'
     // Without its upstream, the service would reach the server that fails.
-    const service = { name: 'shop', host: upstream, port: group.upstream.port, retries: 0 }
+    const service = { name, host: upstream, port: group.upstream.port, retries: 0 }
     const text = JSON.stringify({
       _format_version: '3.0',
       services: [{ ...service, routes: [{ name: 'shop', paths: ['/shop'] }] }],
@@ -78,5 +79,20 @@ describe('a deployment', () => {
       for (let turn = 1; turn <= 6; turn++) await deploy(turn, `shop-${turn}.localhost`)
     })
     expect(failures).to.deep.equal([])
+  })
+
+  it('gives held uploads to the old servers when a file replaces their service and its upstream', async () => {
+    await deploy(0, 'v1.localhost', 'v1')
+    const headers = ['Host', 'test', 'Content-Length', '5', 'Expect', '100-continue']
+    const uploads = group.nodes.map((node) =>
+      begin(Number(new URL(node.proxy).port), '/shop', { method: 'POST', headers, isOpen: true }),
+    )
+    // A node asks for the body once the request has passed its plugins.
+    await Promise.all(uploads.map(({ body }) => nextEvent(body, 'continue')))
+    await deploy(1, 'v2.localhost', 'v2')
+    for (const upload of uploads) {
+      upload.body.end('order')
+      expect((await answeredTo(upload)).body).to.be.oneOf([`${servers[0]?.port}`, `${servers[2]?.port}`])
+    }
   })
 })

@@ -37,6 +37,7 @@ export const kongService: LuaLibrary<PdkContext> = {
       if (!context.host.hasUpstream?.(host))
         return results(undefined, `could not find an Upstream named '${host}'`)
       changeService(state.request, { host })
+      state.request.chosenUpstream = host
       return true
     },
     set_target: during(beforeUpstream, (state, name, port) => {

@@ -64,12 +64,17 @@ export class RoutePlans {
     return place.plan
   }
 
-  /** Returns undefined unless the service has a newer row with the same protocol and path. */
-  changedUpstreamOf(old: ServiceRow): Upstream | undefined {
+  serviceById(id: string): ServiceRow | null {
+    return this.#tables.service(id)
+  }
+
+  upstreamOf(service: ServiceRow): Upstream {
     const tables = this.#tables
-    const row = tables.service(old.id)
-    if (!row || row === old || row.protocol !== old.protocol || row.path !== old.path) return undefined
-    return serviceUpstream(row, tables.certificate(row.client_certificate), tables.authoritiesOf(row))
+    return serviceUpstream(
+      service,
+      tables.certificate(service.client_certificate),
+      tables.authoritiesOf(service),
+    )
   }
 
   /** Adds the plugins of the consumer and its groups to the plan's chain. Rejects if a lookup fails. */

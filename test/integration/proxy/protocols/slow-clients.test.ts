@@ -27,6 +27,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
   })
 
   const refusals = () => new ProxyCounters(gateway.counters).refusals
+  const openRequests = () => new ProxyCounters(gateway.counters).get('open')
 
   /** Sends `piece` each 15 ms until the other side closes; resolves with all that came back. */
   async function trickle(socket: Socket, piece: string): Promise<string> {
@@ -85,7 +86,10 @@ inEachLaneAndModel('slow clients', (lane, model) => {
       expect(await trickle(socket, 'x'))
         .match(/^HTTP\/1\.1 408 /)
         .include(model.isApi ? '"The body came too slowly"' : timeoutPage)
-      await gone.promise
+      // An API streams the body, while a route holds it back.
+      if (model.isApi) await gone.promise
+      await eventually(() => expect(openRequests()).equal(0))
+      expect(upstream.connections).equal(model.isApi ? 1 : 0)
       expect(refusals()['slow-upload']).equal(1)
     })
   }
@@ -144,7 +148,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     await start({ limits: { connectionsMax: 1 } })
     const kept = await connect(gateway.port)
     kept.write(`${get}Connection: close\r\nContent-Length: 2\r\n\r\na`)
-    await eventually(() => expect(upstream.requests).equal(1))
+    await eventually(() => expect(openRequests()).equal(1))
     expect(await exchange(gateway.port, `${get}\r\n`)).equal('')
     expect(refusals().connections).equal(1)
     kept.write('b')

@@ -399,6 +399,17 @@ describe('a stream route', () => {
     const sayAs = (client: string) => say(textHeader(client))
     const named = (name: string) => serve((socket) => socket.resume().end(name))
 
+    it('closes a connection whose upstream is removed while it waits, and does not resolve the name', async () => {
+      let balancer = new SharedUpstream([100]).balancers[0]
+      const preread = (): undefined => {
+        balancer = undefined
+      }
+      const plugins = [definePlugin({ name: 'removing', streams: 'guards', phases: { preread } })]
+      await start({ plugins, outbound: { balancing: { find: () => balancer } } })
+      addPlugin('removing', { route: addRoute({ host: 'localhost', port: await serve() }).id as string })
+      expect([await say('x'), await statusOf(1), accepted]).to.deep.equal(['', 503, []])
+    })
+
     it('tries the next target, and takes the failing one out', async () => {
       const memories = await balance([await freePort(), await named('a')], {
         healthchecks: { passive: passiveChecks(1) },

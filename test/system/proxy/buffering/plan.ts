@@ -28,6 +28,8 @@ export interface Plan {
   readonly request: BodyPlan
   readonly response: BodyPlan
   readonly mishap: (typeof mishaps)[number] | 'none'
+  /** The request has `Upload-Offset`, so it streams on after a pause. */
+  readonly isResumable: boolean
 }
 
 const protocols = ['HTTP/1.1', 'HTTPS/1.1', 'HTTP/2'] as const
@@ -58,6 +60,7 @@ export function planOf(seed: number, id: string): Plan {
     request,
     response,
     mishap: hasMishap ? pick(random, mishaps) : 'none',
+    isResumable: random.fraction() < 0.5,
   }
 }
 

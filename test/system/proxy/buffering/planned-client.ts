@@ -53,7 +53,8 @@ export class PlannedClient {
   open(plan: Plan, signal: AbortSignal): OpenRequest {
     const { method, protocol } = plan
     const path = `/${plan.route}`
-    const headers = { ...headersOf(plan.request), 'x-plan': JSON.stringify(plan) }
+    const offset = plan.isResumable ? { 'upload-offset': '0' } : {}
+    const headers = { ...headersOf(plan.request), ...offset, 'x-plan': JSON.stringify(plan) }
     if (protocol === 'HTTP/2') {
       const upload = this.#session.request({ ':method': method, ':path': path, ...headers }, { signal })
       // Node reports a premature close to a reader that begins after the last frame.

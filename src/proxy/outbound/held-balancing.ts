@@ -1,0 +1,21 @@
+// Finds the targets of a request whose body is held. An upload can outlast a deployment, which can remove or
+// rename its upstream, or give that name to the upstream of another service. The request has passed the
+// plugins of its own service, so it then keeps the upstream that it knew, and DNS never sees the name.
+import type { Balancer } from '../balancing/balancer.ts'
+import type { Upstream } from '../http/upstream.ts'
+import type { BalancingContext } from './balanced-request.ts'
+import type { OutboundRequest } from './outbound.ts'
+
+/** Returns the context for one request. Call it when the wait for the body begins. */
+export function heldBalancing(context: BalancingContext, request: OutboundRequest): BalancingContext {
+  let { host } = request.upstream
+  let known = context.findUpstream(host)
+  const find = (service: Upstream): Balancer | undefined => {
+    const named = context.findUpstream(service.host)
+    const hasMoved = service.host !== host
+    if (hasMoved || !known || (named && !request.hasLostService)) known = named
+    host = service.host
+    return known?.withLastTargets() ?? context.find(service)
+  }
+  return { ...context, find }
+}
