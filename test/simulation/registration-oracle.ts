@@ -6,7 +6,7 @@ import { isAtOrAfter } from './truth.ts'
 import type { World } from './world.ts'
 
 /** A read of the rows and a few writes. */
-const writeBackMs = 3000
+const writeBackMs = 1200
 /** Below the time to live of a row, after which a node forgets a registration. */
 const rememberedMs = 50_000
 
