@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
+import { SilentAddresses } from '../../base/net/silent-addresses.ts'
 import { NothingListens, PeerUnreachable, PeerUntrusted } from '../errors.ts'
 import { HandshakePort } from './handshake-port.ts'
 import { type ClusterKey, type ClusterKeys, parseKeys } from './keys.ts'
@@ -40,6 +41,7 @@ class TlsStreamLayer implements StreamLayer {
   readonly #options: TlsStreamLayerOptions
   readonly #pending: PendingHandshakes
   readonly #port: HandshakePort
+  readonly #silent: SilentAddresses
   readonly #dialContext = createDialContext()
   /** The id of the key with which each stream was opened. */
   readonly #keyIds = new WeakMap<Duplex, string>()
@@ -49,6 +51,7 @@ class TlsStreamLayer implements StreamLayer {
 
   constructor(options: TlsStreamLayerOptions) {
     this.#options = options
+    this.#silent = new SilentAddresses(options.clock)
     this.#pending = new PendingHandshakes(options.clock, (reason, from) =>
       this.#handlers?.onRefused(reason, from),
     )
@@ -96,14 +99,20 @@ class TlsStreamLayer implements StreamLayer {
   ): { abort(): void } {
     const where = formatAddress(address)
     const key = this.#keys[0] as ClusterKey
-    const socket = connectPsk(address, key, this.#dialContext)
+    const { lookup, onSilent } = this.#silent.dial()
+    const socket = connectPsk({ ...address, lookup }, key, this.#dialContext)
     this.#keyIds.set(socket, key.id)
     socket.once('error', (error) => onFailed(dialError(where, error)))
     socket.once('secureConnect', () => {
       if (isPsk(socket) && this.keyStateOf(socket) !== 'removed') onOpened(socket)
       else onFailed(new PeerUntrusted(where))
     })
-    return { abort: () => void socket.destroy() }
+    return {
+      abort() {
+        onSilent()
+        socket.destroy()
+      },
+    }
   }
 
   markAuthenticated(from: string): boolean {

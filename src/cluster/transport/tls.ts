@@ -1,5 +1,6 @@
 // TLS 1.3 with pre-shared keys and without certificates (RFC 8446, section 2.2; Node's docs, "Pre-shared
 // keys").
+import type { LookupFunction } from 'node:net'
 import {
   type ConnectionOptions,
   connect,
@@ -71,7 +72,7 @@ export function createDialContext(): SecureContext {
  * Dials. Check `isPsk` after the handshake, since a server could show a certificate instead of using the key.
  */
 export function connectPsk(
-  address: Address,
+  address: Address & { readonly lookup?: LookupFunction },
   key: ClusterKey,
   secureContext = createDialContext(),
 ): TLSSocket {

@@ -8,11 +8,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { type Dial, SilentAddresses } from '../../base/net/silent-addresses.ts'
 import type { ConnectionTarget } from './connection-target.ts'
 import type { Candidate } from './destination.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
 import { isUnavailable, toDatastoreError } from './failure.ts'
-import { type Link, PostgresSession } from './session.ts'
+import { isTimeout, type Link, PostgresSession } from './session.ts'
 
 export interface ServerFinderOptions {
   /** Called for each search, so that it has the newest password and certificates. */
@@ -32,6 +33,7 @@ export class ServerFinder {
   readonly #options: ServerFinderOptions
   /** To the current server. */
   readonly #sockets = new Set<Socket>()
+  readonly #silent = new SilentAddresses(systemClock)
   readonly #stopping = new AbortController()
   #route: ConnectionTarget | undefined
   #search: Promise<ConnectionTarget> | undefined
@@ -47,10 +49,11 @@ export class ServerFinder {
 
   /** Returns the route and the socket for a new connection. A search must have succeeded. */
   link(): Link {
-    const socket = new Socket()
+    const link = linkBy(this.#route as ConnectionTarget, this.#silent.dial())
+    const { socket } = link
     this.#sockets.add(socket)
     socket.once('close', () => this.#sockets.delete(socket))
-    return { route: this.#route as ConnectionTarget, socket }
+    return link
   }
 
   /**
@@ -104,7 +107,7 @@ export class ServerFinder {
     const signal = AbortSignal.any([over.signal, this.#stopping.signal])
     let turn: Promise<unknown> = Promise.resolve()
     const attempts = candidates.map((routes) => {
-      const attempt = turn.then(() => tryRoutes(routes, this.#options.timeoutMs, signal))
+      const attempt = turn.then(() => tryRoutes(routes, (route) => this.#probe(route, signal)))
       const failed = new Promise((resolve) => attempt.catch(resolve))
       turn = turn.then(() => Promise.race([failed, systemClock.sleep(headStartMs, signal)]))
       return attempt
@@ -118,6 +121,19 @@ export class ServerFinder {
     }
   }
 
+  async #probe(route: ConnectionTarget, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
+    const { timeoutMs } = this.#options
+    const session = new PostgresSession({
+      link: linkBy(route, this.#silent.dial(), signal),
+      application_name: 'troop search',
+      connectionTimeoutMillis: timeoutMs,
+      query_timeout: timeoutMs,
+    })
+    await session.connect()
+    void session.close()
+  }
+
   #adopt(route: ConnectionTarget): ConnectionTarget {
     const former = this.#route?.name ?? route.name
     this.#route = route
@@ -129,9 +145,13 @@ export class ServerFinder {
   }
 }
 
-/** pg's own errors have no code. */
-function isTimeout(error: unknown): boolean {
-  return /timeout/.test(describeError(error))
+/** pg connects a socket by port and host, or by a path, and has no option for the lookup. */
+function linkBy(route: ConnectionTarget, { lookup, onSilent }: Dial, signal?: AbortSignal): Link {
+  const socket = new Socket(signal && { signal })
+  const connect = socket.connect.bind(socket)
+  const { host, port } = route
+  if (!host.startsWith('/')) socket.connect = () => connect({ host, port, lookup })
+  return { route, socket, onSilent }
 }
 
 function rethrowAsConnecting(error: unknown): never {
@@ -141,13 +161,12 @@ function rethrowAsConnecting(error: unknown): never {
 /** Returns the first route to a server that works. */
 async function tryRoutes(
   routes: Candidate,
-  timeoutMs: number,
-  signal: AbortSignal,
+  probe: (route: ConnectionTarget) => Promise<void>,
 ): Promise<ConnectionTarget> {
   const errors: unknown[] = []
   for (const route of routes) {
     try {
-      await probe(route, timeoutMs, signal)
+      await probe(route)
       return route
     } catch (error) {
       errors.push(error)
@@ -157,18 +176,6 @@ async function tryRoutes(
   }
   // A server without TLS is no fault if the next route does without.
   throw errors.find((error) => !/does not support SSL/.test(describeError(error))) ?? errors[0]
-}
-
-async function probe(route: ConnectionTarget, timeoutMs: number, signal: AbortSignal): Promise<void> {
-  signal.throwIfAborted()
-  const session = new PostgresSession({
-    link: { route, socket: new Socket({ signal }) },
-    application_name: 'troop search',
-    connectionTimeoutMillis: timeoutMs,
-    query_timeout: timeoutMs,
-  })
-  await session.connect()
-  void session.close()
 }
 
 /** A server that refuses the login says more than the others, which are down or standbys. */

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import { systemClock, waitAtMost } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
 import { type ConnectionTarget, clientConfig, requireRole } from './connection-target.ts'
 import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
@@ -13,6 +14,8 @@ import { SessionSettings, type Settings } from './session-settings.ts'
 export interface Link {
   readonly route: ConnectionTarget
   readonly socket: Socket
+  /** Called if the server lets the login time out. */
+  readonly onSilent?: () => void
 }
 
 export interface SessionConfig extends pg.ClientConfig {
@@ -35,13 +38,13 @@ const closeLimitMs = 500
  */
 export class PostgresSession extends pg.Client {
   readonly settings: SessionSettings
-  readonly #route: ConnectionTarget | undefined
+  readonly #link: Link | undefined
 
   constructor(config: SessionConfig = {}) {
     using _hidden = hideVariables()
     const { link } = config
     super({ ...config, ...(link && clientConfig(link.route, link.socket)) })
-    this.#route = link?.route
+    this.#link = link
     if (this.password === null) Object.assign(this, { password: defaultPassword })
     this.settings = new SessionSettings(this, config.settings ?? {}, config.schema)
     // The current or next statement fails with the same error. Without a listener, it would end the process.
@@ -70,14 +73,20 @@ export class PostgresSession extends pg.Client {
     try {
       await super.connect()
       await this.settings.apply()
-      if (this.#route) await requireRole(this, this.#route)
+      if (this.#link) await requireRole(this, this.#link.route)
       return this
     } catch (error) {
+      if (isTimeout(error)) this.#link?.onSilent?.()
       // pg keeps the socket open after a failed login, and the server waits for a minute.
       this.connection.stream.destroy()
       throw error
     }
   }
+}
+
+/** pg's own errors have no code. */
+export function isTimeout(error: unknown): boolean {
+  return /timeout/.test(describeError(error))
 }
 
 /** Removes libpq's variables for the rest of the block. pg reads them when a client is created. */

@@ -1,5 +1,5 @@
 // Opens the links of a data plane: mutual TLS 1.3, perhaps through a proxy, and a cause for each failure.
-import { isIP } from 'node:net'
+import { isIP, type LookupFunction } from 'node:net'
 import type { Duplex } from 'node:stream'
 import {
   checkServerIdentity,
@@ -11,6 +11,7 @@ import {
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
+import { SilentAddresses } from '../../base/net/silent-addresses.ts'
 import type { StreamLayer } from '../../cluster/transport/mesh-transport.ts'
 import type { OutgoingProxy } from '../../plugins/kit/outgoing-proxy.ts'
 import { LinkFailed } from '../errors.ts'
@@ -39,11 +40,13 @@ const certificateHint = 'see docs/reference/hybrid.md#certificates'
 export class LinkDialer implements Pick<StreamLayer, 'connect'> {
   readonly #options: LinkDialerOptions
   readonly #open = new OpenSockets()
+  readonly #silent: SilentAddresses
   #trust: Trust
   #context: SecureContext
 
   constructor(options: LinkDialerOptions) {
     this.#options = options
+    this.#silent = new SilentAddresses(options.clock)
     this.#trust = options.trust
     this.#context = createSecureContext(options.trust.context)
   }
@@ -51,7 +54,10 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
   /** `onFailed` gets a {LinkFailed}. */
   connect(address: Address, { onOpened, onFailed }: Outcome): { abort(): void } {
     const aborting = new AbortController()
-    this.#dial(address, aborting.signal).then((socket) => {
+    const { lookup, onSilent } = this.#silent.dial()
+    // The uplink aborts each dial that fails, so the next one begins with another address.
+    aborting.signal.addEventListener('abort', onSilent)
+    this.#dial(address, lookup, aborting.signal).then((socket) => {
       onOpened(socket)
       socket.resume()
     }, onFailed)
@@ -66,13 +72,14 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
     this.#open.closeRefused(trust, this.#options.clock.now(), () => {})
   }
 
-  async #dial(address: Address, signal: AbortSignal): Promise<TLSSocket> {
+  async #dial(address: Address, lookup: LookupFunction, signal: AbortSignal): Promise<TLSSocket> {
     const where = formatAddress(address)
     // SNI has no place for a final dot, nor for an address (RFC 6066, 3).
     const name = (this.#options.serverName ?? address.host).replace(/\.$/, '')
     const tunnel = await this.#openTunnel(where, signal)
     const socket = connect({
       ...address,
+      lookup,
       ...(tunnel && { socket: tunnel }),
       ...(isIP(name) === 0 && { servername: name }),
       // Without SNI, Node would look for the dialled host.

@@ -6,6 +6,7 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http/http.ts'
+import { type Dial, SilentAddresses } from '../../base/net/silent-addresses.ts'
 import { ClientLeft } from './client-wait.ts'
 import { type OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
 import { sharedLookup } from './shared-lookup.ts'
@@ -75,13 +76,14 @@ export class HttpTransport {
    * By the kind of connection: one that was not verified must not serve a request that asks for verification.
    */
   readonly #agents = new Map<string, Agent>()
-  readonly #lookup = sharedLookup()
+  readonly #silent: SilentAddresses
   #timesClosed = 0
 
   /** @param idleMs  how long an unused connection stays open; 0 closes each connection after its request */
   constructor(clock: Clock, idleMs = defaultIdleMs) {
     this.#clock = clock
     this.#idleMs = idleMs
+    this.#silent = new SilentAddresses(clock, sharedLookup())
   }
 
   /**
@@ -92,7 +94,12 @@ export class HttpTransport {
     const { timeout, isRepeatable, signal, keepsAlive = this.#idleMs > 0 } = exchange
     if (signal?.aborted) throw new ClientLeft()
     const timesClosed = this.#timesClosed
-    let attempt = new HttpAttempt(exchange, this.#agentFor(exchange, keepsAlive), this.#clock)
+    let attempt = new HttpAttempt(
+      exchange,
+      this.#agentFor(exchange, keepsAlive),
+      this.#silent.dial(),
+      this.#clock,
+    )
     const timer =
       'totalMs' in timeout
         ? this.#clock.after(timeout.totalMs, () => attempt.fail(new ServerLate(timeout.totalMs)))
@@ -104,7 +111,7 @@ export class HttpTransport {
     } catch (error) {
       if (!isRepeatable || !attempt.hasMetClosedConnection || this.#timesClosed > timesClosed) throw error
       if (signal?.aborted) throw new ClientLeft()
-      attempt = new HttpAttempt(exchange, this.#agentFor(exchange, false), this.#clock)
+      attempt = new HttpAttempt(exchange, this.#agentFor(exchange, false), this.#silent.dial(), this.#clock)
       return await attempt.reply
     } finally {
       timer?.cancel()
@@ -122,7 +129,7 @@ export class HttpTransport {
     const key = tls ? `tls ${keepAlive} ${tls.rejectUnauthorized} ${tunnel !== undefined}` : `${keepAlive}`
     const known = this.#agents.get(key)
     if (known) return known
-    const options = { lookup: this.#lookup, ...(keepAlive && { keepAlive, timeout: this.#idleMs }) }
+    const options = keepAlive ? { keepAlive, timeout: this.#idleMs } : {}
     const agent = tls && tunnel ? new TunnelAgent(tunnel, options) : new (tls ? https : http).Agent(options)
     this.#agents.set(key, agent)
     return agent
@@ -136,6 +143,7 @@ class HttpAttempt {
   readonly #outcome = Promise.withResolvers<Reply>()
   readonly #exchange: Exchange
   readonly #clock: Clock
+  readonly #dial: Dial
   readonly #request: ClientRequest
   readonly #tunnelWait: AbortController | undefined
   readonly #chunks: Buffer[] = []
@@ -145,12 +153,13 @@ class HttpAttempt {
   #isConnected = false
   #isOver = false
 
-  constructor(exchange: Exchange, agent: Agent, clock: Clock) {
+  constructor(exchange: Exchange, agent: Agent, dial: Dial, clock: Clock) {
     const { request, tls, tunnel, body } = exchange
     this.#exchange = exchange
     this.#clock = clock
+    this.#dial = dial
     this.#tunnelWait = tunnel && new AbortController()
-    const options = { ...request, ...tls, agent, tunnelSignal: this.#tunnelWait?.signal }
+    const options = { ...request, ...tls, agent, lookup: dial.lookup, tunnelSignal: this.#tunnelWait?.signal }
     this.#request = (tls ? https : http).request(options as https.RequestOptions)
     this.#request
       .on('socket', (socket) => {
@@ -173,6 +182,7 @@ class HttpAttempt {
   fail(error: unknown): void {
     if (this.#isOver) return
     const { acceptsPartialBody, wrapUnsent } = this.#exchange
+    if (error instanceof ServerLate) this.#dial.onSilent()
     const isReset = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE'
     this.hasMetClosedConnection = isReset && this.#request.reusedSocket && !this.#head
     if (this.#head && acceptsPartialBody) this.#succeed(this.#head)

@@ -4,10 +4,12 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import { unescape as percentDecoded } from 'node:querystring'
 import type { Duplex } from 'node:stream'
+import { systemClock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { http } from '../../base/http/http.ts'
 import { formatAddress, unbracketed } from '../../base/net/address.ts'
 import { AddressList, validateRange } from '../../base/net/address-list.ts'
+import { SilentAddresses } from '../../base/net/silent-addresses.ts'
 import type { OutgoingProxyOptions } from '../api/host.ts'
 
 export class OutgoingProxy {
@@ -15,6 +17,7 @@ export class OutgoingProxy {
   readonly #login: Readonly<Record<string, string>>
   readonly #exceptAddresses: AddressList
   readonly #exceptDomains: readonly string[]
+  readonly #silent = new SilentAddresses(systemClock)
 
   constructor({ url, exceptions }: OutgoingProxyOptions) {
     const isRange = (text: string) => validateRange(text) === undefined
@@ -45,9 +48,13 @@ export class OutgoingProxy {
   connect(authority: string, signal: AbortSignal, done: (result: Error | Duplex) => void): ClientRequest {
     const fail = (reason: string) => done(new Error(`the outgoing proxy at ${this.#url.host} ${reason}`))
     const options = this.#requestFor(authority, { host: authority, connection: 'keep-alive' })
+    const { lookup, onSilent } = this.#silent.dial()
     return http
-      .request({ ...options, method: 'CONNECT', agent: false, signal })
-      .on('error', (error) => fail(`has failed: ${describeError(error)}`))
+      .request({ ...options, method: 'CONNECT', agent: false, lookup, signal })
+      .on('error', (error) => {
+        if (signal.aborted) onSilent()
+        fail(`has failed: ${describeError(error)}`)
+      })
       .on('connect', ({ statusCode = 0 }, socket) => {
         if (statusCode >= 200 && statusCode < 300) return done(socket)
         socket.destroy()

@@ -23,6 +23,7 @@ import { seededRandom } from '../../simulation/chance.ts'
 import { ForwardProxy } from '../../support/network/forward-proxy.ts'
 import { freePort } from '../../support/network/free-port.ts'
 import { type Issued, Issuing, isAuthority } from '../../support/network/issuing.ts'
+import { Twins, twinName } from '../../support/network/twins.ts'
 import { sharedPair } from '../../support/node/planes.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
@@ -112,7 +113,7 @@ describe('the TLS of a link', () => {
         dialer.connect(address, { onOpened, onFailed })
       })
     const failure = (address: Address) => dial(address).then(() => 'the link has opened', describeError)
-    return Object.assign(own, { dial, failure })
+    return Object.assign(own, { dial, failure, dialer })
   }
 
   async function listening(server: Server): Promise<Address> {
@@ -124,6 +125,18 @@ describe('the TLS of a link', () => {
   const closed = (stream: Duplex) => eventually(() => expect(stream.destroyed).to.equal(true))
 
   describe('with a shared certificate', () => {
+    it('reaches the second address of a name after a dial to the first one was given up', async () => {
+      const files = shared()
+      const twins = resources.use('twins', await Twins.start((await controlPlane(files)).address.port))
+      const { dial, dialer } = await dataPlane(files)
+      const address = { host: twinName, port: twins.port }
+      const first = dialer.connect(address, { onOpened() {}, onFailed() {} })
+      await twins.hung
+      first.abort()
+      const stream = await Promise.race([dial(address), twins.hungAgain])
+      expect(stream).to.have.property('remoteAddress', host)
+    })
+
     it('takes files with a BOM, CRLF, indentation and comments', async () => {
       const files = shared()
       const saved = (text: string) => `\ufeff${text.replaceAll('\n', '\r\n')}\r\n\r\n`

@@ -1,9 +1,10 @@
 // Sends records over one TCP connection, one per line, and reconnects after a failure.
 import { once } from 'node:events'
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { type Clock, type Timer, withTimeout } from '../../../base/clock.ts'
 import { type Address, formatAddress } from '../../../base/net/address.ts'
+import { type Dial, SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
 import type { ConnectionTimes } from './record-queues.ts'
@@ -27,6 +28,9 @@ export class TcpSender implements RecordSender {
   readonly charsKept: number | undefined
   readonly policy: QueueOptions | undefined
   readonly #options: TcpSenderOptions
+  readonly #silent: SilentAddresses
+  /** That of the last connection. */
+  #dial: Dial | undefined
   /** Undefined without a usable connection. */
   #socket: Socket | undefined
   #idle: Timer | undefined
@@ -37,6 +41,7 @@ export class TcpSender implements RecordSender {
     this.charsKept = options.queue?.bytesMax
     this.policy = options.queue
     this.#options = options
+    this.#silent = new SilentAddresses(options.clock)
   }
 
   async send(records: readonly string[]): Promise<void> {
@@ -59,7 +64,9 @@ export class TcpSender implements RecordSender {
   async #open(): Promise<Socket> {
     if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
     const { tls } = this.#options
-    const socket = tls ? this.#connectTls(tls) : connect(this.#address)
+    this.#dial = this.#silent.dial()
+    const { lookup } = this.#dial
+    const socket = tls ? this.#connectTls(tls, lookup) : connect({ ...this.#address, lookup })
     this.#socket = socket
     for (const event of ['end', 'error', 'close']) socket.on(event, () => this.#dropSocket(socket))
     // Incoming data must be consumed to notice that the receiver closes.
@@ -72,10 +79,10 @@ export class TcpSender implements RecordSender {
     return socket
   }
 
-  #connectTls(tls: ConnectionOptions): Socket {
+  #connectTls(tls: ConnectionOptions, lookup: LookupFunction): Socket {
     const { host } = this.#options
     const servername = tls.servername ?? (isIP(host) === 0 ? host : '')
-    return connectTls({ ...this.#address, ...tls, servername })
+    return connectTls({ ...this.#address, ...tls, servername, lookup })
   }
 
   get #address(): Address {
@@ -90,6 +97,7 @@ export class TcpSender implements RecordSender {
     try {
       await withTimeout(clock, timeoutMs, step, late)
     } catch (error) {
+      this.#dial?.onSilent()
       this.#dropSocket(socket)
       socket.destroy()
       throw error

@@ -4,6 +4,7 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type Clock, withTimeout } from '../../../base/clock.ts'
 import { extentOf } from '../../../base/net/der.ts'
+import type { Dial } from '../../../base/net/silent-addresses.ts'
 import { type Answer, bindRequest, parseAnswer, startTlsRequest, unbindRequest } from './message.ts'
 
 /** Address and encryption of an LDAP server. */
@@ -32,6 +33,7 @@ const answerBytesMax = 64 * 1024
 
 export class DirectoryConnection {
   readonly #options: ConnectionOptions
+  readonly #dial: Dial
   #socket: Socket
   #received: Buffer = Buffer.alloc(0)
   #lastId = 0
@@ -40,10 +42,11 @@ export class DirectoryConnection {
   #ended: Error | undefined
   #wasClosed = false
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: ConnectionOptions, dial: Dial) {
     const { host, port } = options
     this.#options = options
-    this.#socket = connectTcp({ host, port, noDelay: true })
+    this.#dial = dial
+    this.#socket = connectTcp({ host, port, lookup: dial.lookup, noDelay: true })
     this.#listen(this.#socket)
   }
 
@@ -84,8 +87,12 @@ export class DirectoryConnection {
   /** Closes the connection if the step fails or takes too long. */
   async #inTime<T>(result: string, step: Promise<T>): Promise<T> {
     const { clock, timeoutMs } = this.#options
+    const late = () => {
+      this.#dial.onSilent()
+      return new Error(`no ${result} within ${timeoutMs} ms`)
+    }
     try {
-      return await withTimeout(clock, timeoutMs, step, () => new Error(`no ${result} within ${timeoutMs} ms`))
+      return await withTimeout(clock, timeoutMs, step, late)
     } catch (error) {
       this.#end(error as Error)
       throw error

@@ -4,6 +4,7 @@ import type { Timer } from '../../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
 import { TroopError } from '../../../base/errors.ts'
 import { formatAddress } from '../../../base/net/address.ts'
+import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import { type ConnectionOptions, DirectoryConnection } from './directory-connection.ts'
 import type { Answer } from './message.ts'
 
@@ -40,6 +41,7 @@ const refusals: ReadonlySet<number> = new Set([
 export class Directory {
   readonly #options: DirectoryOptions
   readonly #name: string
+  readonly #silent: SilentAddresses
   readonly #limiter = new ConcurrencyLimiter(connectionsMax)
   /** The connection used last is taken first, so that the others expire. */
   #idle: Idle[] = []
@@ -51,6 +53,7 @@ export class Directory {
   constructor(options: DirectoryOptions) {
     this.#options = options
     this.#name = formatAddress(options)
+    this.#silent = new SilentAddresses(options.clock)
   }
 
   /** True without connections and requests. */
@@ -135,7 +138,7 @@ export class Directory {
       }
     }
     if (this.#stopped) throw new Error('the plugin is stopping')
-    const connection = new DirectoryConnection(this.#options)
+    const connection = new DirectoryConnection(this.#options, this.#silent.dial())
     return this.#use(connection, async () => {
       await connection.open()
       return connection.bind(dn, password)

@@ -1,0 +1,123 @@
+// A name has two addresses. The first accepts connections and never answers, as for a hanging process.
+import { type AddressInfo, createServer } from 'node:net'
+import { createSecureContext, createServer as createTlsServer } from 'node:tls'
+import { expect } from 'chai'
+import { sql } from 'kysely'
+import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
+import { silentLogger } from '../../../src/base/logs/logger.ts'
+import { Database } from '../../../src/datastore/postgres/database.ts'
+import { HttpClient } from '../../../src/plugins/kit/http-client.ts'
+import { TcpSender } from '../../../src/plugins/kit/logging/tcp-sender.ts'
+import { Directory } from '../../../src/plugins/shipped/ldap-auth/directory.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { testDatabase } from '../../support/datastore/postgres.ts'
+import { Twins, twinName } from '../../support/network/twins.ts'
+import { sharedPair } from '../../support/node/planes.ts'
+import { nextEvent, until } from '../../support/wait.ts'
+
+describe('connections to a name whose first address hangs', () => {
+  let resources: CleanupStack
+  let clock: ManualClock
+
+  beforeEach(() => {
+    resources = new CleanupStack()
+    clock = new ManualClock()
+  })
+  afterEach(() => resources.release())
+
+  const twinsOf = async (port: number) => resources.use('twins', await Twins.start(port))
+
+  /** Lets the first attempt time out, and returns the result of the second. */
+  async function secondTry<T>(twins: Twins, attempt: () => Promise<T>): Promise<T> {
+    const first = attempt().then(
+      () => 'answered',
+      () => 'failed',
+    )
+    await twins.hung
+    clock.advance(1000)
+    expect(await first).to.equal('failed')
+    return Promise.race([attempt(), twins.hungAgain])
+  }
+
+  it('reach the second one for the HTTP calls of plugins, and the first one again later', async () => {
+    const upstream = resources.use('upstream', await new Upstream().start())
+    const twins = await twinsOf(Number(new URL(upstream.url).port))
+    const client = new HttpClient({ clock, authorities: undefined })
+    resources.defer('client', () => client.close())
+    const call = () =>
+      client.send({ url: new URL(`http://${twinName}:${twins.port}`), timeoutMs: 1000, keepsAlive: false })
+    expect((await secondTry(twins, call)).status).to.equal(200)
+    clock.advance(60_000)
+    expect(await Promise.race([call(), twins.hungAgain]).catch(String)).to.include('first address again')
+  })
+
+  it('reach the second one for ldap-auth', async () => {
+    const bound = Buffer.from('300c02010161070a010004000400', 'hex')
+    const server = createServer((socket) =>
+      socket.on('error', () => {}).once('data', () => socket.end(bound)),
+    )
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+    resources.defer('server', () => server.close())
+    const twins = await twinsOf((server.address() as AddressInfo).port)
+    const endpoint = {
+      host: twinName,
+      port: twins.port,
+      encryption: 'none',
+      verify: false,
+      timeoutMs: 1000,
+    } as const
+    const directory = resources.use(
+      'directory',
+      new Directory({ ...endpoint, keepaliveMs: 0, clock, context: createSecureContext }),
+    )
+    expect(await secondTry(twins, () => directory.isRight('cn=ann', 'secret'))).to.equal(true)
+  })
+
+  it('reach the second one for tcp-log with TLS', async () => {
+    const { certificate: cert, key } = sharedPair()
+    const received = Promise.withResolvers<string>()
+    const server = createTlsServer({ cert, key }, (socket) =>
+      socket.on('error', () => {}).once('data', (bytes) => received.resolve(String(bytes))),
+    )
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+    resources.defer('server', () => server.close())
+    const twins = await twinsOf((server.address() as AddressInfo).port)
+    const times = { timeoutMs: 1000, keepaliveMs: 1000, clock }
+    const sender = new TcpSender({
+      host: twinName,
+      port: twins.port,
+      lineEnd: '\n',
+      tls: { rejectUnauthorized: false },
+      ...times,
+    })
+    resources.defer('sender', () => sender.close())
+    await secondTry(twins, () => sender.send(['record']))
+    expect(await received.promise).to.equal('record\n')
+  })
+
+  it('reach the second one for Postgres @slow', async () => {
+    const { user, password, database: name, port, drop } = await testDatabase()
+    resources.defer('rows', drop)
+    const twins = await twinsOf(port)
+    const options = {
+      host: twinName,
+      port: twins.port,
+      user,
+      password,
+      database: name,
+      connectTimeoutMs: 1000,
+    }
+    const database = resources.use(
+      'database',
+      new Database({ ...options, ssl: false, keyringKeys: [] }, { logger: silentLogger }),
+    )
+    await until(() =>
+      sql`select`.execute(database.primary).then(
+        () => true,
+        () => false,
+      ),
+    )
+    await twins.hung
+  })
+})
