@@ -295,7 +295,7 @@ export class GatewayConfiguration {
       if (codeOf(error) !== 'outcome-unknown') throw error
       const unknown = errorOf({
         code: 'outcome-unknown',
-        message: 'Postgres became unreachable during the commit',
+        message: 'Postgres has not confirmed the commit',
         hint: 'apply it again: that writes only what is missing',
       })
       return { report: { ...planned, outcome: 'unknown', position: null, errors: [unknown] } }

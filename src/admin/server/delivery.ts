@@ -1,8 +1,10 @@
 // Delivers a committed write to the other nodes before its response is sent. Headers tell which of them have
 // applied it.
 import type { RouterContext } from '@koa/router'
+import type { Actor } from '../../base/actor.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { WriteResult } from '../../datastore/rows/store.ts'
+import type { Store, WriteResult } from '../../datastore/rows/store.ts'
+import { AdminError } from './errors.ts'
 
 export interface DeliveryOptions {
   readonly logger: Logger
@@ -49,6 +51,21 @@ export async function deliver(
     nameNodes(ctx, delivery)
     return delivery
   }
+}
+
+/**
+ * Throws the error of a write. A 404 tells whoever repeats a DELETE that the row is gone, so an empty write
+ * first waits for the synchronous standbys.
+ */
+export async function confirmAbsence(
+  ctx: RouterContext,
+  error: unknown,
+  store: Pick<Store, 'write'>,
+  actor: Actor,
+): Promise<never> {
+  if (ctx.method === 'DELETE' && error instanceof AdminError && error.response.status === 404)
+    await store.write(actor, async () => {})
+  throw error
 }
 
 export function nameNodes(ctx: RouterContext, { applied, of, lagging }: WriteDelivery): void {

@@ -5,6 +5,13 @@ import type { Placement } from './placement.ts'
 import type { PostgresSession } from './session.ts'
 import { beginOf, type Statement } from './statement.ts'
 
+export interface ServerWarning {
+  readonly message: string | undefined
+  readonly detail: string | undefined
+  /** The function in the source of Postgres that has sent it. */
+  readonly routine: string | undefined
+}
+
 /**
  * A connection while it is checked out of the pool. Converts all errors to {DatastoreAway} or
  * {DatastoreError}, and is closed on release if an error left its state uncertain.
@@ -23,6 +30,7 @@ export class Connection implements PostgresPoolClient {
    * gated-pool.ts.
    */
   passGate: ((first: Statement, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
+  onWarning: ((warning: ServerWarning) => void) | undefined
   #guard: string | undefined
 
   constructor(
@@ -35,7 +43,7 @@ export class Connection implements PostgresPoolClient {
     this.lockWaitMs = lockWaitMs
     this.#onAnswer = onAnswer
     this.#giveBack = giveBack
-    client.on('error', this.#fail)
+    client.on('error', this.#fail).on('notice', this.#warn)
   }
 
   /** Undefined while the connection is usable. */
@@ -82,7 +90,7 @@ export class Connection implements PostgresPoolClient {
 
   /** Returns the connection to the pool, or closes it after a failure or with `discard`. */
   release(discard = false): void {
-    this.#client.off('error', this.#fail)
+    this.#client.off('error', this.#fail).off('notice', this.#warn)
     this.#giveBack(discard || this.#failure !== undefined)
   }
 
@@ -113,6 +121,8 @@ export class Connection implements PostgresPoolClient {
       throw toDatastoreError(error)
     }
   }
+
+  readonly #warn = (warning: ServerWarning): void => this.onWarning?.(warning)
 
   readonly #fail = (error: unknown): void => {
     this.#failure ??= error

@@ -28,12 +28,14 @@ import { TransactionScope } from './transaction-scope.ts'
 import {
   type Committed,
   type CommittedEvent,
+  NotReplicated,
   type RegistrationRef,
   type TransactionOptions,
   WriteTransaction,
 } from './write-transaction.ts'
 
 export type { Committed, CommittedEvent, DatabaseOptions, ListeningClient, RegistrationRef }
+export { NotReplicated }
 
 type Work<T> = (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>
 
@@ -53,6 +55,12 @@ const usualQueryTimeoutMs = 5000
 /** The client waits longer than the server, so that the server's timeout error can arrive. */
 const answerGraceMs = 1000
 
+/**
+ * Puts a record into the WAL, so that the commit waits for the synchronous standbys. While they are away, the
+ * lock of the row keeps further sessions from waiting without an end.
+ */
+const touch = sql`update datastore_identity set server = server`
+
 export class Database {
   /** For single statements. Errors are {DatastoreAway} or {DatastoreError}. */
   readonly primary: Kysely<Tables>
@@ -71,12 +79,14 @@ export class Database {
   /** For single statements. A transaction gets its sealing from `transaction`. */
   readonly sealing: SealingSource
   #options: DatabaseOptions
+  readonly #logger: Logger
   readonly #pool: ConnectionPool
   readonly #replicaPool: ConnectionPool
   readonly #gatedPool: ConnectionPool | GatedPool
 
   constructor(options: DatabaseOptions, { logger, needed }: DatabaseDeps) {
     this.#options = options
+    this.#logger = logger
     this.keyring = new Keyring(options.keyringKeys)
     this.gate = new Gate(this.keyring)
     const { readUrl } = options
@@ -216,24 +226,36 @@ export class Database {
 
   /**
    * Runs `work` in a transaction and returns its log position. Any error in `work` rolls back.
+   * If it changes nothing, it still waits for the synchronous standbys: it may have found the result of an
+   * earlier commit that they lack.
    *
    * @param work   its handle is invalid afterwards. It holds no lock before its first statement. It can seal
    *   only with the option `seals`, and then starts over if that statement meets a new activation.
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
    * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role: nothing changed
-   * @throws {OutcomeUnknown} the answer to the commit was lost, or only said that the session ends
+   * @throws {OutcomeUnknown} the answer to the commit was lost, or said that the session or its wait for a
+   *   standby has ended
    */
-  transaction<T>(work: Work<T>, options: TransactionOptions): Promise<Committed<T>> {
+  async transaction<T>(work: Work<T>, options: TransactionOptions): Promise<Committed<T>> {
     const attempt = (sealing: Sealing) => this.#transact(work, options, sealing)
-    return options.seals ? this.sealing.use(attempt) : attempt(noSealing)
+    const { hasSkippedStandbys, ...committed } = await (options.seals
+      ? this.sealing.use(attempt)
+      : attempt(noSealing))
+    if (hasSkippedStandbys && !options.isUpkeep)
+      await this.#transact((trx) => touch.execute(trx), { actor: null }, noSealing)
+    return committed
   }
 
-  async #transact<T>(work: Work<T>, options: TransactionOptions, sealing: Sealing): Promise<Committed<T>> {
+  async #transact<T>(
+    work: Work<T>,
+    options: TransactionOptions,
+    sealing: Sealing,
+  ): Promise<Committed<T> & Pick<WriteTransaction, 'hasSkippedStandbys'>> {
     const { timeoutMs } = options
     const connection = await this.#gatedPool.connectFor('write')
     if (timeoutMs !== undefined) connection.lockWaitMs = timeoutMs
-    const transaction = new WriteTransaction(connection, options, sealing)
+    const transaction = new WriteTransaction(connection, options, sealing, this.#logger)
     try {
       if (timeoutMs !== undefined) {
         // A silent server must show within the usual time.
@@ -242,7 +264,7 @@ export class Database {
       }
       const scope = new TransactionScope(transaction)
       const value = await scope.run(() => work(createKysely(scope), sealing))
-      return { value, ...(await transaction.commit()) }
+      return { value, ...(await transaction.commit()), hasSkippedStandbys: transaction.hasSkippedStandbys }
     } catch (error) {
       await transaction.rollback()
       throw error
@@ -279,13 +301,12 @@ export class Database {
   }
 
   /**
-   * Tries out whether a registration would succeed, without leaving an event. The update needs a commit with
-   * a record in the WAL, which waits for the synchronous standbys.
+   * Tries out whether a registration would succeed, without leaving an event.
    * @throws {DatastoreAway} {DatastoreError}
    */
   async requireWritable(): Promise<void> {
     const trial = sql`savepoint trial; select append_event('log', 'reset', null, null, 1); rollback to trial;
-      update datastore_identity set server = server`
+      ${touch}`
     await this.transaction((trx) => trial.execute(trx), { actor: null }).catch((error) => {
       if (error instanceof OutcomeUnknown)
         throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a commit does not end')
@@ -333,6 +354,8 @@ function sessionConfig(options: Destination): SessionConfig {
       tcp_keepalives_idle: 10,
       tcp_keepalives_interval: 5,
       tcp_keepalives_count: 3,
+      // A commit tells only by a warning that no standby has it.
+      client_min_messages: 'warning',
       // Same as in the triggers, whose images are compared.
       timezone: 'UTC',
       // At a stricter level, one of two concurrent counts would fail.

@@ -111,18 +111,14 @@ export function isUntranslatable(error: unknown): boolean {
   return error instanceof DatastoreError && error.sqlState === '22P05'
 }
 
-/** The connection ended after COMMIT was sent, so the write may or may not have happened. */
+/** COMMIT was sent and not confirmed, so the write may or may not have happened. */
 export class OutcomeUnknown extends TroopError {
-  constructor(cause: unknown) {
-    super(
-      'outcome-unknown',
-      'the connection was lost during the commit: the change may or may not have happened',
-      {
-        cause,
-        expose: true,
-        hint: 'read it again before repeating the request',
-      },
-    )
+  constructor(
+    cause: unknown,
+    message = 'the connection was lost during the commit: the change may or may not have happened',
+    hint = 'read it again before repeating the request',
+  ) {
+    super('outcome-unknown', message, { cause, expose: true, hint })
   }
 }
 

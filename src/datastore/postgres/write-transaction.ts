@@ -3,8 +3,9 @@
 import { hash } from 'node:crypto'
 import type pg from 'pg'
 import { type Actor, nameOfActor } from '../../base/actor.ts'
+import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
-import type { Connection } from './connection.ts'
+import type { Connection, ServerWarning } from './connection.ts'
 import { DatastoreAway, DatastoreError, DatastoreUnusable, OutcomeUnknown, UserRevoked } from './errors.ts'
 import { refusesStatement } from './failure.ts'
 import { otherFingerprint } from './gate.ts'
@@ -58,6 +59,27 @@ export interface TransactionOptions {
   readonly subject?: string | undefined
   /** True if it writes secrets. It then waits for an activation of the keyring, and delays the next one. */
   readonly seals?: boolean
+  /** True if nobody relies on its result. It then waits for no standby when it changes nothing. */
+  readonly isUpkeep?: boolean
+}
+
+/** The primary has the commit, but has given up its wait for the synchronous standbys. */
+export class NotReplicated extends OutcomeUnknown {
+  /** It is private, since the events hold secrets, and errors are logged with their members. */
+  readonly #committed: Omit<Committed<never>, 'value'>
+
+  constructor(committed: Omit<Committed<never>, 'value'>) {
+    super(
+      undefined,
+      'Postgres has given up its wait for a synchronous standby: a failover may undo the change',
+      'repeat the request when a standby is back',
+    )
+    this.#committed = committed
+  }
+
+  get committed(): Omit<Committed<never>, 'value'> {
+    return this.#committed
+  }
 }
 
 /**
@@ -77,6 +99,17 @@ const recipients = prepared(`select name, coalesce(life, -1) as life, case when 
   status <> 'left' and last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure) as expired
   from nodes where status <> 'left' or forced_at >= clock_timestamp() - refuses_after_ms * interval '1 ms'`)
 
+/**
+ * Postgres waits for its standbys only after a transaction that has written something. The setting is for
+ * `newestEvents`: a plan that was made for a short log would go on to scan it.
+ */
+const beforeEvents = prepared(`select set_config('enable_seqscan', 'off', true),
+  current_setting('synchronous_standby_names') <> '' and pg_current_xact_id_if_assigned() is null
+    and not current_setting('transaction_read_only')::boolean as "skipsStandbys"`)
+
+/** The function of Postgres that warns when it gives up. Unlike the message, its name is never translated. */
+const standbyWait = 'SyncRepWaitForLSN'
+
 /** The end of the last transaction, newest first. A body above its share of the bytes is null. */
 const newestEvents = prepared(`select event.position, event.first, encode(digest, 'hex') as digest,
     case when octet_length(body) * (head.position - head.first + 1) <= ${returnedMax.bytes} then body end as body
@@ -85,13 +118,20 @@ const newestEvents = prepared(`select event.position, event.first, encode(digest
   order by event.position desc`)
 
 export class WriteTransaction {
+  /** True after a commit that has not waited for the synchronous standbys, because it changed nothing. */
+  hasSkippedStandbys = false
   readonly #connection: Connection
   readonly #actor: Actor | null
   readonly #opening: Opening
   /** The first statement. If it fails, no transaction is open, so all later ones fail with its error. */
   #first: Promise<unknown> | undefined
+  #hasGivenUpStandbys = false
 
-  constructor(connection: Connection, options: TransactionOptions, sealing: Sealing) {
+  constructor(connection: Connection, options: TransactionOptions, sealing: Sealing, logger: Logger) {
+    connection.onWarning = ({ message, detail, routine }: ServerWarning) => {
+      this.#hasGivenUpStandbys ||= routine === standbyWait
+      logger.warn('Postgres warns during a write', { warning: message, detail })
+    }
     this.#connection = connection
     this.#actor = options.actor
     this.#opening = openingOf(options, connection.lockWaitMs, sealing)
@@ -108,6 +148,8 @@ export class WriteTransaction {
   }
 
   async rollback(): Promise<void> {
+    // After a commit, Postgres would warn that no transaction is open.
+    this.#connection.onWarning = undefined
     await this.#first?.then(() => this.#connection.rollback()).catch(() => undefined)
   }
 
@@ -126,15 +168,14 @@ export class WriteTransaction {
       'set constraints all immediate',
       ...userCheck(this.#actor),
       recipients,
-      // A plan that was made for a short log would go on to scan it.
-      'set local enable_seqscan = off',
+      beforeEvents,
       newestEvents,
       'commit',
     ]
     const results = await this.#connection.send({ text: guard, values: [], following }).catch((error) => {
       throw toCommitError(error)
     })
-    const [lives, , newest, end] = (results as pg.QueryResult[]).slice(-4)
+    const [lives, before, newest, end] = (results as pg.QueryResult[]).slice(-4)
     if (!lives || !newest || end?.command !== 'COMMIT')
       throw new DatastoreError('the database did not commit')
     const events: CommittedEvent[] = newest.rows.toReversed()
@@ -142,7 +183,10 @@ export class WriteTransaction {
     if (!head) throw new OutcomeUnknown(new DatastoreError('the log has no events'))
     const isWhole = events[0]?.position === head.first && events.every(({ body }) => body !== null)
     const stamp = { position: head.position, digest: head.digest }
-    return { stamp, nodes: lives.rows, events: isWhole ? events : undefined }
+    const committed = { stamp, nodes: lives.rows, events: isWhole ? events : undefined }
+    if (this.#hasGivenUpStandbys) throw new NotReplicated(committed)
+    this.hasSkippedStandbys = before?.rows[0].skipsStandbys
+    return committed
   }
 }
 

@@ -2,7 +2,7 @@
 import type { RouterContext } from '@koa/router'
 import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
 import { refuse } from '../../admin/kong3/refusal.ts'
-import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
+import { confirmAbsence, type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { actorOf } from '../../admin/server/request.ts'
 import type { Actor } from '../../base/actor.ts'
@@ -113,9 +113,12 @@ export class UserApi {
     work: (rows: StoreTransaction) => Promise<T>,
   ): Promise<T> {
     let result!: T
-    const written = await this.#options.store.write(actor, async (rows) => {
-      result = await work(rows)
-    })
+    const { store } = this.#options
+    const written = await store
+      .write(actor, async (rows) => {
+        result = await work(rows)
+      })
+      .catch((error) => confirmAbsence(ctx, error, store, actor))
     await deliver(ctx, written, this.#options)
     return result
   }

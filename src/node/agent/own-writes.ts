@@ -5,6 +5,7 @@ import type { Stamp } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import { WriteBatches } from '../../cluster/delivery/write-batches.ts'
+import { NotReplicated } from '../../datastore/postgres/database.ts'
 import type { Store, WriteResult, WrittenRow } from '../../datastore/rows/store.ts'
 import type { Follower } from '../../event-log/follower.ts'
 
@@ -60,7 +61,7 @@ export class OwnWrites {
       count: (...entities) => store.count(...entities),
       countUpTo: (entity, rowsMax) => store.countUpTo(entity, rowsMax),
       distinct: (entity, column) => store.distinct(entity, column),
-      write: (...write) => this.#write(...write),
+      write: (...write) => this.#write(...write).catch((error) => this.#deliverUnconfirmed(error)),
     }
   }
 
@@ -87,6 +88,13 @@ export class OwnWrites {
     // the applied position, or has another digest.
     follower.checkHead(sentAt, written.stamp, 'write')
     return written
+  }
+
+  /** A change that no standby has is in force all the same. The caller gets the error, so nobody waits. */
+  #deliverUnconfirmed(error: unknown): never {
+    // A node that cannot apply the change now reads it from the log later.
+    if (error instanceof NotReplicated) this.publish(error.committed, 0).catch(() => undefined)
+    throw error
   }
 
   /**
