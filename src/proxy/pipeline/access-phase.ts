@@ -1,6 +1,6 @@
 // Runs the phases `rewrite` and `access` of the plugins that apply to a request.
 
-import { andThen } from '../../plugins/api/plugin.ts'
+import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import type { NodeTools, ShippedPhases } from '../../plugins/api/shipped.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Match } from './match.ts'
@@ -73,7 +73,10 @@ export class AccessPhase {
   }
 
   #run(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
-    for (let step = this.#steps[this.#next]; step; step = this.#steps[this.#next]) {
+    for (;;) {
+      if (this.#request.afterAccess) return this.#runBefore(this.#request.afterAccess)
+      const step = this.#steps[this.#next]
+      if (!step) return undefined
       this.#next++
       this.#currentPlugin = step.plugin.name
       const { needsVariant, followsVariant } = step.plugin
@@ -82,7 +85,27 @@ export class AccessPhase {
       if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
       if (answer) return answer
     }
-    return undefined
+  }
+
+  /** Runs the remaining steps, and then the `afterAccess` of the present one. */
+  async #runBefore(afterAccess: () => void | Promise<void>): Promise<GatewayResponse | undefined> {
+    const owner = this.#currentPlugin
+    this.#request.afterAccess = undefined
+    const finish = async () => {
+      const last = this.#currentPlugin
+      this.#currentPlugin = owner
+      await afterAccess()
+      this.#currentPlugin = last
+    }
+    let answer: GatewayResponse | undefined
+    try {
+      answer = await this.#run()
+    } catch (error) {
+      if (error instanceof Refusal) await finish()
+      throw error
+    }
+    await finish()
+    return answer
   }
 
   /**

@@ -1,9 +1,11 @@
 // Sessions on three real nodes: one that begins at a node counts at the others at once, and so does its end.
 import { expect } from 'chai'
+import pg from 'pg'
 import type { JsonObject } from '../../../src/base/json.ts'
 import type { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { sharedGroup } from '../../support/node/shared-group.ts'
+import { eventually } from '../../support/wait.ts'
 
 describe('session on three nodes', () => {
   let group: NodeGroup
@@ -39,6 +41,30 @@ describe('session on three nodes', () => {
       expect((await call(last, { cookie }, '/app?session_logout=1', 'POST')).status).equal(200)
       expect(await everywhere()).deep.equal([401, 401, 401, 401, 401, 401])
     }
+  })
+
+  it('gets 503 on all nodes while a lock holds its row back, and then works @slow', async () => {
+    // An activation of the keyring locks the tables with secrets.
+    const activation = new pg.Client({ ...group.database })
+    await activation.connect()
+    let everywhere: () => Promise<number[]>
+    try {
+      await activation.query('begin; lock gateway_sessions, gateway_keyauth_credentials in exclusive mode')
+      const login = await call(group.nodes[0] as NodeProcess, { apikey: 'secret' })
+      const cookie = login.headers.get('set-cookie')?.split(';')[0] as string
+      everywhere = () => Promise.all(group.nodes.map(async (node) => (await call(node, { cookie })).status))
+      expect(await everywhere()).deep.equal([503, 503, 503])
+      // This write began after that of the session, so the first attempt of both has failed.
+      const { status } = await (group.nodes[0] as NodeProcess).askGateway(
+        'POST',
+        '/consumers/bob/key-auth',
+        {},
+      )
+      expect([status, await everywhere()]).deep.equal([503, [503, 503, 503]])
+    } finally {
+      await activation.end()
+    }
+    await eventually(async () => expect(await everywhere()).deep.equal([200, 200, 200]))
   })
 
   it('ends for all nodes when the deletion of its key returns', async () => {

@@ -28,7 +28,7 @@ export function dueTickets(held: Held, cookies: readonly SessionCookie[], now: n
   return cookies.flatMap((cookie) => {
     const old = currentTicket(held, cookie)
     const ticket = old ? successorOf(old, cookie, now) : restored(first.ticket, cookie, now)
-    return ticket ? [{ cookie, ticket }] : []
+    return ticket ? [{ cookie, ticket: { ...ticket, isPending: false } }] : []
   })
 }
 
@@ -57,7 +57,7 @@ export function replacementOf({ cookie, ticket }: Shown, { replaced }: Session):
 /** Returns undefined if the client can keep its ticket. */
 function successorOf(old: Ticket, cookie: SessionCookie, now: number): Ticket | undefined {
   if (cookie.isToRenew(old, now)) return { ...old, renewedAt: now, usedAt: now }
-  return cookie.isToTouch(old, now) ? { ...old, usedAt: now } : undefined
+  return old.isPending || cookie.isToTouch(old, now) ? { ...old, usedAt: now } : undefined
 }
 
 /**

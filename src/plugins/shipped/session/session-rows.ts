@@ -1,6 +1,9 @@
 // Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their
 // id. A session has one row, however often its cookies are replaced, so deleting the row ends them all.
+//
+// A missing row means that the session has ended, unless the ticket says that its row was still pending.
 
+import { waitAtMost } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { tableOf } from '../../../model/stored.ts'
@@ -10,6 +13,7 @@ import { andThen } from '../../api/plugin.ts'
 import { hasExpired } from '../../kit/auth/authenticator.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
+import { repeatedForMs, repeatWrite } from './repeated-write.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
 export interface Session {
@@ -28,19 +32,39 @@ export interface Replacement {
   readonly until: number
 }
 
+/** The row of a new session. */
+export interface Insertion {
+  state: 'pending' | 'stored' | 'failed'
+  /** Resolves when the request has waited long enough for the row. Never rejects. */
+  readonly waited: Promise<void>
+}
+
 const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
 /**
- * The response with a new cookie does not wait for its row. A request that is faster than the row waits for
- * it, up to this time in seconds after the cookie was made.
+ * A node can lag behind the one that has stored a row, and nodes before 0.7.0 send a cookie ahead of its row.
+ * A request that is faster than the row waits for it, up to this time in seconds after the cookie was made.
  */
 const rowWaitSeconds = 2
 const lookAgainMs = 20
 
+/** A login waits this long for its row, and then gets a pending ticket. */
+const loginWaitMs = 1000
+/** The row of a pending ticket can come until this many seconds after the login. */
+const pendingSeconds = repeatedForMs / 1000 + 30
+/** Bounds the writes that a thread repeats, each every few seconds. Further logins get no session. */
+const delayedMax = 1000
+/** Each attempt of a renewal that fails means that another renewal has been stored. */
+const mergesMax = 10
+
 export class SessionRows {
   readonly #host: PluginHost
   readonly #failures: FailureLog
+  /** The writes that have failed once, and have not ended. */
+  #delayed = 0
+  /** True while rows take longer than a login waits. Logins then do not wait at all. */
+  #isSlow = false
 
   constructor(host: PluginHost) {
     this.#host = host
@@ -52,13 +76,43 @@ export class SessionRows {
     return andThen(this.#find(ticket, catalog), (found) => found ?? this.#waitFor(ticket, catalog))
   }
 
-  insert(id: string, session: Session): void {
-    this.#inBackground(this.#host.writer.insert(sessions, { session_id: id, ...columnsOf(session) }))
+  /** True if the ticket's row, which `read` has not found, may still come. */
+  mayCome({ isPending = false, madeAt }: Ticket): boolean {
+    return isPending && this.#host.clock.now() < (madeAt + pendingSeconds) * 1000
   }
 
-  /** Does nothing to a session that has ended meanwhile. */
+  insert(id: string, session: Session): Insertion {
+    const { writer, clock } = this.#host
+    if (this.#delayed >= delayedMax) {
+      this.#failures.add(1)
+      return { state: 'failed', waited: Promise.resolve() }
+    }
+    const write = () => writer.insert(sessions, { session_id: id, ...columnsOf(session) })
+    const lateAt = clock.monotonic() + loginWaitMs
+    const ended = this.#store(write).then((isStored) => {
+      insertion.state = isStored ? 'stored' : 'failed'
+      if (clock.monotonic() < lateAt) this.#isSlow = false
+    })
+    const waited = this.#isSlow
+      ? Promise.resolve()
+      : waitAtMost(clock, loginWaitMs, ended).then(() => {
+          if (insertion.state === 'pending') this.#isSlow = true
+        })
+    const insertion: Insertion = { state: 'pending', waited }
+    return insertion
+  }
+
+  /** Does nothing to a session that has ended meanwhile, and undoes no later renewal. */
   update(id: string, session: Session): void {
-    this.#inBackground(this.#host.writer.update(sessions, { session_id: id }, columnsOf(session)))
+    const { writer } = this.#host
+    void this.#store(async () => {
+      for (let attempt = 0; attempt < mergesMax; attempt++) {
+        const row = await writer.read(sessions, { session_id: id })
+        if (!row) return
+        const where = { session_id: id, data: String(row.data) }
+        if (await writer.update(sessions, where, columnsOf(merged(sessionOf(row), session)))) return
+      }
+    })
   }
 
   async remove(id: string): Promise<void> {
@@ -80,9 +134,32 @@ export class SessionRows {
       .then((found) => found ?? this.#waitFor(ticket, catalog))
   }
 
-  #inBackground(write: Promise<unknown>): void {
-    write.catch((error) => this.#failures.add(1, error))
+  /** Resolves with false if the write was given up. */
+  async #store(write: () => Promise<unknown>): Promise<boolean> {
+    let isDelayed = false
+    const onDelayed = (error: unknown) => {
+      if (this.#delayed >= delayedMax) throw error
+      isDelayed = true
+      this.#delayed++
+    }
+    try {
+      await repeatWrite(this.#host, write, onDelayed)
+      return true
+    } catch (error) {
+      this.#failures.add(1, error)
+      return false
+    } finally {
+      if (isDelayed) this.#delayed--
+    }
   }
+}
+
+/** Takes the later renewal of each cookie, and the later end. */
+function merged(stored: Session, renewed: Session): Session {
+  const replaced = { ...stored.replaced }
+  for (const [name, own] of Object.entries(renewed.replaced))
+    if (own.upTo > (replaced[name]?.upTo ?? -Infinity)) replaced[name] = own
+  return { caller: stored.caller, replaced, endsAt: Math.max(stored.endsAt, renewed.endsAt) }
 }
 
 /** Nodes of 0.2.0 read `data` as the caller, so its members stand at the top. */

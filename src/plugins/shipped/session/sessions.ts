@@ -6,7 +6,7 @@ import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { PluginHost } from '../../api/host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
-import { andThen } from '../../api/plugin.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginHeaders } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
@@ -17,13 +17,22 @@ import { isLogout } from './logout.ts'
 import { dueTickets, type Held, lastEndOf, renewed, replacementOf, type Shown } from './renewal.ts'
 import { endsOf, SessionCookie } from './session-cookie.ts'
 import type { SessionAttribute, SessionConfig } from './session-fields.ts'
-import { type Session, SessionRows } from './session-rows.ts'
+import { type Insertion, type Session, SessionRows } from './session-rows.ts'
 import type { Caller, Ticket } from './ticket.ts'
+
+/** A session that a request has begun. */
+interface Begun {
+  readonly caller: Caller
+  readonly ticket: Ticket
+  /** Undefined if the cookies hold the session. */
+  readonly row: Insertion | undefined
+}
 
 export class Sessions {
   readonly #host: PluginHost
   readonly #rows: SessionRows
   readonly #held = new PerRequest<Held | 'ended'>()
+  readonly #begun = new PerRequest<Begun>()
 
   constructor(host: PluginHost) {
     this.#host = host
@@ -45,6 +54,10 @@ export class Sessions {
       cookie.read(request, now).map((ticket) => ({ cookie, ticket })),
     )
     return andThen(this.#find(shown, config, catalog), (held) => {
+      if (!held && config.storage === 'kong' && !explain) {
+        const login = once('login', (): { begun?: Begun } => ({}))
+        request.afterAccess = () => this.#afterAccess(request, config, shown, login)
+      }
       if (!held) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
         if (isLogout) return explain ? ended : this.#end(request, config, shown, logout)
@@ -70,10 +83,33 @@ export class Sessions {
     if (!caller) return
     const now = this.#now()
     const isSame = held && isSameCaller(held.session.caller, caller)
-    const issued = isSame ? this.#continue(held, config, now) : this.#begin(caller, config, now)
+    const issued = isSame
+      ? this.#continue(held, config, now)
+      : ticketsOf(this.#begin(this.#begun.get(request), caller, config), config)
+    if (!isSame && issued.length === 0) return
     for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
     const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as Held).first
     setSessionHeaders(headers, config.response_headers, config, request.consumer as Row, ticket, now)
+  }
+
+  /**
+   * Stores the session of a caller that has authenticated otherwise, before the response carries its cookie.
+   * @param login  outlasts a further run of `access`, which must not store a second session
+   * @throws {Refusal} if the request has nothing but a cookie whose row may still come
+   */
+  #afterAccess(
+    request: TypedRequest,
+    config: SessionConfig,
+    shown: readonly Shown[],
+    login: { begun?: Begun },
+  ): Promise<void> | undefined {
+    const caller = callerOf(request, config.secret as string)
+    if (!caller && !request.credential && shown.some(({ ticket }) => this.#rows.mayCome(ticket)))
+      throw notStoredYet
+    if (!caller) return undefined
+    login.begun = this.#begin(login.begun, caller, config)
+    this.#begun.set(request, login.begun)
+    return login.begun.row?.waited
   }
 
   /** Returns the session of the first ticket that counts. */
@@ -128,14 +164,19 @@ export class Sessions {
     setSessionHeaders(request.headers, config.request_headers, config, consumer, ticket, this.#now())
   }
 
-  /** Returns the tickets of a new session. */
-  #begin(caller: Caller, config: SessionConfig, now: number): readonly Shown[] {
+  /** Begins a session, unless the request has done so for this caller. */
+  #begin(begun: Begun | undefined, caller: Caller, config: SessionConfig): Begun {
+    if (begun && isSameCaller(begun.caller, caller)) return begun
+    const now = this.#now()
     const isStored = config.storage === 'kong'
     const id = this.#host.random.hex(24)
     const ticket = { id, madeAt: now, renewedAt: now, usedAt: now, caller: isStored ? null : caller }
-    const issued = cookiesOf(config).map((cookie) => ({ cookie, ticket }))
-    if (isStored) this.#rows.insert(id, { caller, replaced: {}, endsAt: lastEndOf(issued) })
-    return issued
+    const endsAt = lastEndOf(cookiesOf(config).map((cookie) => ({ cookie, ticket })))
+    return {
+      caller,
+      ticket,
+      row: isStored ? this.#rows.insert(id, { caller, replaced: {}, endsAt }) : undefined,
+    }
   }
 
   /** Returns the tickets that are due. */
@@ -152,6 +193,17 @@ export class Sessions {
 }
 
 const ended: PluginAnswer = { status: 200 }
+
+const notStoredYet = new Refusal(503, 'The session is not stored yet', { 'Retry-After': '1' })
+
+/** A session whose row was given up gets no cookie. */
+function ticketsOf({ ticket, row }: Begun, config: SessionConfig): readonly Shown[] {
+  if (row?.state === 'failed') return []
+  return cookiesOf(config).map((cookie) => ({
+    cookie,
+    ticket: { ...ticket, isPending: row?.state === 'pending' },
+  }))
+}
 
 /** Returns the session of a ticket that needs no row. */
 function sessionIn({ caller }: Ticket): Session | undefined {

@@ -15,6 +15,8 @@ export interface Ticket {
   readonly usedAt: number
   /** Null with `storage: kong`, where the session's row holds the caller. */
   readonly caller: Caller | null
+  /** True if the ticket was issued before its row was stored. Nodes before 0.7.0 ignore it. */
+  readonly isPending?: boolean
 }
 
 /** The consumer and credential of a session. */
@@ -28,7 +30,14 @@ export interface Caller {
   readonly groups: readonly string[] | null
 }
 
-type Packed = readonly [id: string, madeAt: number, renewedAt: number, usedAt: number, caller: Caller | null]
+type Packed = readonly [
+  id: string,
+  madeAt: number,
+  renewedAt: number,
+  usedAt: number,
+  caller: Caller | null,
+  isPending?: true,
+]
 
 export function keyOf(secret: string): Buffer {
   return hash('sha256', `session ${secret}`, 'buffer')
@@ -36,14 +45,14 @@ export function keyOf(secret: string): Buffer {
 
 /** @param purpose  tells apart tickets of the same secret that must not stand for each other */
 export function seal(ticket: Ticket, key: Buffer, purpose: string, random: Random): string {
-  const { id, madeAt, renewedAt, usedAt, caller } = ticket
-  return sealJson([id, madeAt, renewedAt, usedAt, caller], key, purpose, random)
+  const { id, madeAt, renewedAt, usedAt, caller, isPending } = ticket
+  return sealJson([id, madeAt, renewedAt, usedAt, caller, ...(isPending ? [true] : [])], key, purpose, random)
 }
 
 /** Returns undefined for anything that `seal` has not made. */
 export function unseal(text: string, key: Buffer, purpose: string): Ticket | undefined {
   const packed = unsealJson<Packed>(text, key, purpose)
   if (!packed) return undefined
-  const [id, madeAt, renewedAt, usedAt, caller] = packed
-  return { id, madeAt, renewedAt, usedAt, caller }
+  const [id, madeAt, renewedAt, usedAt, caller, isPending = false] = packed
+  return { id, madeAt, renewedAt, usedAt, caller, isPending }
 }

@@ -6,6 +6,7 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { describeWarning, findWarnings } from '../../../../src/model/checks/warnings.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { hashDigest, hashPassword } from '../../../../src/model/tables/password-hash.ts'
+import { WriteFailed } from '../../../../src/node/host/errors.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
 import { session } from '../../../../src/plugins/shipped/session/session.ts'
 import { heldBytesMaxDefault } from '../../../../src/proxy/http/buffered-body.ts'
@@ -407,17 +408,79 @@ describe('session', () => {
     expect((await isIn(remember)).isIn).equal(false)
   })
 
+  /** Logs in while the write of the row takes longer than the login waits. */
+  async function logInSlowly(): Promise<string> {
+    const login = get('/', 'apikey', 'bob')
+    await until(() => clock.pending > 0)
+    clock.advance(1000)
+    return jar(await login)
+  }
+  const failWrites = (error: Error) => {
+    writer.onWrite = () => Promise.reject(error)
+  }
+
   it('waits for the row of a session that has just begun', async () => {
     await configure({ storage: 'kong' })
     const { promise, resolve } = Promise.withResolvers<void>()
     writer.onWrite = () => promise
-    const login = await get('/', 'apikey', 'bob')
-    const next = isIn(jar(login))
+    const next = isIn(await logInSlowly())
     await until(() => clock.pending > 0)
     resolve()
     await until(() => writer.rows(sessions).length > 0)
     clock.advance(100)
     expect((await next).isIn).equal(true)
+  })
+
+  it('answers 503 to a cookie whose row is pending, stores the row later, and then knows its end', async () => {
+    await configure({ storage: 'kong' })
+    failWrites(new WriteFailed('away', 'datastore-away'))
+    const cookie = await logInSlowly()
+    pass(60)
+    expect((await get('/', 'Cookie', cookie)).status).equal(503)
+    expect((await get('/', 'Cookie', cookie, 'apikey', 'ann')).status).equal(200)
+    writer.onWrite = () => {}
+    await until(() => {
+      pass(5)
+      return writer.rows(sessions).length === 2
+    })
+    const used = await get('/', 'Cookie', cookie)
+    expect(used.status).equal(200)
+    gateway.catalog.remove(sessions.name, () => true)
+    expect((await get('/', 'Cookie', jar(used))).status).equal(401)
+    pass(300)
+    expect((await get('/', 'Cookie', cookie)).status).equal(401)
+  })
+
+  it('gives no cookie for a row with an unknown outcome, and does not write it again', async () => {
+    await configure({ storage: 'kong' })
+    failWrites(new WriteFailed('lost', 'outcome-unknown'))
+    const login = await get('/', 'apikey', 'bob')
+    expect([login.status, setCookies(login)]).deep.equal([200, []])
+  })
+
+  it('keeps a renewal that has overtaken an earlier one', async () => {
+    await configure({ storage: 'kong', idling_timeout: 0 })
+    let cookie = jar(await get('/', 'apikey', 'bob'))
+    const late = Promise.withResolvers<void>()
+    writer.onWrite = () => late.promise
+    pass(2800)
+    cookie = jar(await get('/', 'Cookie', cookie))
+    writer.onWrite = () => {}
+    const [row] = writer.rows(sessions)
+    // A renewal of another node, which has a later end.
+    const newer = {
+      data: JSON.stringify({
+        ...JSON.parse(String(row?.data)),
+        replaced: { remember: { upTo: 1, until: 2 } },
+      }),
+      expires_at: clock.now() + 9_000_000,
+    }
+    await writer.update(sessions, { id: String(row?.id) }, newer)
+    late.resolve()
+    await until(() => String(writer.rows(sessions)[0]?.data).includes('"session"'))
+    expect(writer.rows(sessions)[0]?.expires_at).equal(newer.expires_at)
+    expect(writer.rows(sessions)[0]?.data).to.include('"remember"')
+    expect((await get('/', 'Cookie', cookie)).status).equal(200)
   })
 
   it('lets requests pass whose session cannot be stored, and logs that', async () => {
