@@ -19,6 +19,7 @@ import {
 import { readReference, type VaultSources } from '../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
+import { isReplaceable } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Config } from '../../settings/config.ts'
@@ -56,20 +57,21 @@ export class ClusterAbilities implements NodeAbilities {
 
   async findUnmet(needs: RowNeeds): Promise<UnmetNeed[]> {
     const [nodes, unresolved] = await Promise.all([
-      customAmong(needs).length > 0 ? this.#deps.readProxying() : [],
+      mayBeCustom(needs).length > 0 ? this.#deps.readProxying() : [],
       needs.references.length > 0 ? this.#askForReferences(needs) : [],
     ])
-    return [...findLacking(needs, nodes), ...unresolved]
+    return [...findLacking(needs, nodes, customNames(this.#deps.plugins())), ...unresolved]
   }
 
   async guardWrite({ name: table }: Table) {
     const hasPlugins = table === gatewayTables.plugins.name || table === apiPlugin.name
     // A node writes only plugins that it has itself.
-    if (!hasPlugins || customNames(this.#deps.plugins()).length === 0) return {}
+    const own = hasPlugins ? customNames(this.#deps.plugins()) : []
+    if (own.length === 0) return {}
     const nodes = await this.#deps.readProxying()
     return {
       beforeCommit(rows: readonly WrittenRow[]) {
-        const unmet = findLacking(needsOf(rows, table), nodes)
+        const unmet = findLacking(needsOf(rows, table), nodes, own)
         const refused = unmet.find(({ code }) => code === 'plugin-unavailable')
         if (refused) throw new PluginUnavailable(refused.message)
       },
@@ -102,23 +104,36 @@ export function referenceAnswers(storedVaults: () => readonly Row[], sources: ()
   })
 }
 
-function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[]): UnmetNeed[] {
-  return customAmong(needs).flatMap((plugin) => {
+/** @param own  the names of this node's custom plugins */
+function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[], own: readonly string[]): UnmetNeed[] {
+  return mayBeCustom(needs).flatMap((plugin) => {
+    const isShipped = findShipped(needs, plugin) !== undefined
+    const isReplaced = own.includes(plugin) || nodes.some(({ plugins }) => plugins?.includes(plugin))
+    if (isShipped && !isReplaced) return []
     const lacking = nodes.filter(({ plugins }) => plugins && !plugins.includes(plugin))
     if (lacking.length === 0) return []
     const isAll = lacking.length === nodes.length
     const share = isAll ? 'all nodes that proxy' : `${lacking.length} of ${nodes.length} nodes that proxy`
+    const effect = isShipped
+      ? 'get 503 there, or the shipped plugin if the fields are its own,'
+      : 'get 503 there'
     return {
       code: isAll ? 'plugin-unavailable' : 'plugin-lacking',
-      message: `the plugin ${plugin} is missing on ${share}: ${listNames(lacking)}`,
-      hint: 'its requests get 503 there until you add it to custom_plugins and reload',
+      message: `the ${isShipped ? 'custom ' : ''}plugin ${plugin} is missing on ${share}: ${listNames(lacking)}`,
+      hint: `its requests ${effect} until you add it to custom_plugins and reload`,
     }
   })
 }
 
-function customAmong({ table, plugins }: RowNeeds): string[] {
-  const shipped = table === apiPlugin.name ? kong08Plugins : gatewayPlugins
-  return plugins.filter((name) => !shipped.some((plugin) => plugin.name === name))
+function mayBeCustom(needs: RowNeeds): string[] {
+  return needs.plugins.filter((name) => {
+    const shipped = findShipped(needs, name)
+    return !shipped || isReplaceable(shipped)
+  })
+}
+
+function findShipped({ table }: RowNeeds, name: string): Plugin | undefined {
+  return (table === apiPlugin.name ? kong08Plugins : gatewayPlugins).find((plugin) => plugin.name === name)
 }
 
 function customNames(plugins: readonly Plugin[]): string[] {

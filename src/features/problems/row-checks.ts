@@ -14,7 +14,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { findStreamFault } from '../../model/stream-plugins.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { referenceStart } from '../../model/tables/reference-text.ts'
-import { entitiesOf, routePlugins } from '../../node/host/plugins.ts'
+import { entitiesOf, isForNamesake, routePlugins } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import {
   completeConfig,
@@ -100,7 +100,8 @@ function pluginCheck(
       // keyring-problems.ts reports a configuration that is sealed.
       if (row.enabled === false || isSealed(row.config)) return []
       const plugin = byName.get(row.name as string)
-      if (!plugin) return [{ field: null, closes: true, reason: notInstalled }]
+      if (!plugin || isForNamesake(plugin, row.config as Row))
+        return [{ field: null, closes: true, reason: notInstalled }]
       if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
       if (table === apiPlugin) return checkConfig(plugin, row, undefined)
       return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]

@@ -1,7 +1,7 @@
 // Loads plugins for a node, decides which of them routes run, and lists their entities.
 import { dirname } from 'node:path'
 import { describeError } from '../../base/errors.ts'
-import type { Row } from '../../base/json.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Store } from '../../datastore/rows/store.ts'
@@ -129,6 +129,25 @@ export function nameFault(name: string): string | undefined {
 /** Says whether routes would run a custom plugin of this name. */
 export function isFreeForRoutes(name: string): boolean {
   return !reservedForRoutes.has(name) && !hasName(kong08Plugins, name)
+}
+
+/** True for a shipped plugin in whose place another node may run a custom one. */
+export function isReplaceable(plugin: Plugin): boolean {
+  return gatewayPlugins.includes(plugin) && isFreeForRoutes(plugin.name)
+}
+
+/**
+ * True if a stored configuration was written for a custom plugin that has the name of this shipped one. A
+ * shipped plugin stores all its fields, and only ever gains some. So another version may have written fewer
+ * fields or more, but not other ones.
+ */
+export function isForNamesake(plugin: Plugin, stored: JsonObject): boolean {
+  if (!isReplaceable(plugin)) return false
+  const fields = plugin.schema?.fields.config?.fields ?? {}
+  const lacking = Object.entries(fields).filter(([name, { isAdded }]) => !isAdded && !(name in stored))
+  if (lacking.length === 0) return false
+  const names = Object.keys(stored)
+  return names.length === 0 || names.some((name) => !(name in fields))
 }
 
 /**

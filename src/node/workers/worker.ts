@@ -74,7 +74,7 @@ import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
-import { routePlugins, shippedParts } from '../host/plugins.ts'
+import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { createAgentClient } from './agent-client.ts'
 import { bodyRoomOf, uploadRoomOf } from './body-room.ts'
@@ -382,6 +382,7 @@ class ProxyWorker implements WorkerMethods {
         caCertificate: (id) => this.#routes.authority(id),
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         traceSamplingRate: config['proxy.trace_sampling_rate'],
+        isForNamesake,
         responseCache: new SharedCache(this.#setup.responseCache),
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,
         isUpstreamDown: (name) => this.#balancing.find(name)?.hasUntried([]) === false,

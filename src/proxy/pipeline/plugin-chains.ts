@@ -56,6 +56,7 @@ export interface Chain {
 export class PluginChains {
   readonly #installed: ReadonlyMap<string, OpenedPlugin>
   readonly #shared: PluginChains | undefined
+  readonly #isForNamesake: NodeHost['isForNamesake']
   readonly #chains = new WeakMap<readonly Row[], Chain>()
 
   /**
@@ -70,6 +71,7 @@ export class PluginChains {
     shared?: PluginChains,
   ) {
     this.#shared = shared
+    this.#isForNamesake = host.isForNamesake
     const sorted = [...plugins].sort((a, b) => b.priority - a.priority)
     const tables = plugins.flatMap(({ gatewayEntities = [] }) => gatewayEntities.map(tableOf))
     const installed = new Map<string, OpenedPlugin>()
@@ -157,6 +159,7 @@ export class PluginChains {
     const vault = vaults?.findSealed(row.config)
     const damaged = findDamaged('plugin', row, 'config') ?? (vault && findDamaged('vault', vault, 'config'))
     if (damaged) return mayGuard(plugin, row.config) ? damaged : undefined
+    if (this.#isForNamesake?.(plugin, row.config)) return new RowUnusable('plugin', row, notInstalled)
     const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
     const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)
