@@ -30,6 +30,9 @@ interface Cached<T> {
   readonly atMs: number
 }
 
+/** `atMs` is when the issuer was asked, which for a list can be long before it is searched. */
+type Answer = Cached<boolean>
+
 /** An entry has some hundred bytes. */
 const statusesMax = 10_000
 /** A list has up to 1 MiB. */
@@ -78,10 +81,10 @@ export class Revocations {
    */
   async #refresh(key: string, chain: Chain, config: RevocationConfig): Promise<Status> {
     const wasRevoked = this.#statuses.get(key)?.value === 'revoked'
-    const status = await this.#ask(chain, config).finally(() => this.#calls.delete(key))
+    const { value: status, atMs } = await this.#ask(chain, config).finally(() => this.#calls.delete(key))
     // An outage of the issuer must not bring a revoked certificate back.
     const value = status === 'unknown' && wasRevoked ? 'revoked' : status
-    this.#statuses.set(key, { value, atMs: this.#host.clock.monotonic() })
+    this.#statuses.set(key, { value, atMs })
     return value
   }
 
@@ -89,25 +92,25 @@ export class Revocations {
     return this.#host.clock.monotonic() - atMs < config.cert_cache_ttl
   }
 
-  async #ask(chain: Chain, config: RevocationConfig): Promise<Status> {
+  async #ask(chain: Chain, config: RevocationConfig): Promise<Cached<Status>> {
     try {
       const responders = responderUrlsOf(chain[0]).filter(isHttp)
       const lists = listUrlsOf(chain[0]).filter(isHttp)
-      const isRevoked =
+      const answer =
         (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config))) ??
         (await this.#firstAnswer(lists, (url) => this.#searchList(url, chain, config)))
-      if (isRevoked !== undefined) return isRevoked ? 'revoked' : 'good'
+      if (answer) return { value: answer.value ? 'revoked' : 'good', atMs: answer.atMs }
     } catch (error) {
       if (error instanceof Refusal) throw error
       this.#failures.add(1, error)
     }
-    return 'unknown'
+    return { value: 'unknown', atMs: this.#host.clock.monotonic() }
   }
 
   async #firstAnswer(
     urls: readonly string[],
-    ask: (url: string) => Promise<boolean>,
-  ): Promise<boolean | undefined> {
+    ask: (url: string) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
     for (const url of urls) {
       try {
         return await ask(url)
@@ -119,13 +122,14 @@ export class Revocations {
     return undefined
   }
 
-  async #askResponder(url: string, chain: Chain, config: RevocationConfig): Promise<boolean> {
+  async #askResponder(url: string, chain: Chain, config: RevocationConfig): Promise<Answer> {
+    const atMs = this.#host.clock.monotonic()
     const headers = { 'content-type': 'application/ocsp-request' }
     const response = await this.#fetch(url, config, { method: 'POST', headers, body: ocspRequest(chain) })
-    return saysRevoked(response, chain, this.#host.clock.now())
+    return { value: saysRevoked(response, chain, this.#host.clock.now()), atMs }
   }
 
-  async #searchList(url: string, [own, issuer]: Chain, config: RevocationConfig): Promise<boolean> {
+  async #searchList(url: string, [own, issuer]: Chain, config: RevocationConfig): Promise<Answer> {
     const { clock } = this.#host
     const key = `${issuer.fingerprint256} ${url}`
     let list = this.#lists.get(key)
@@ -135,7 +139,7 @@ export class Revocations {
       this.#lists.set(key, list)
       value.catch((error) => error instanceof Refusal && this.#lists.delete(key))
     }
-    return isListed(await list.value, own, clock.now())
+    return { value: isListed(await list.value, own, clock.now()), atMs: list.atMs }
   }
 
   async #fetch(url: string, config: RevocationConfig, call: Partial<HttpCall> = {}): Promise<Buffer> {

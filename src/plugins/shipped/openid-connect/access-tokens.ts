@@ -109,16 +109,19 @@ export class AccessTokens {
     const call = new SharedCall((signal) => this.#introspect(detachText(text), settings, signal))
     results.set(key, call)
     call.result.then(
-      (result) => results.set(key, result),
+      // An abandoned call may end after the one that has replaced it.
+      (result) => results.peek(key) === call && results.set(key, result),
       () => results.peek(key) === call && results.delete(key),
     )
     return call.join(abortSignalOf(request))
   }
 
   async #introspect(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Introspected> {
+    // The issuer may have decided at once, so a slow response must not prolong `cache_ttl`.
+    const askedAt = this.#clock.monotonic()
     const verdict = await this.#judge(accessToken, settings, signal)
     const keptMs = Math.min(settings.cache_ttl * 1000, typeof verdict === 'string' ? inactiveMs : Infinity)
-    return { until: this.#clock.monotonic() + keptMs, verdict }
+    return { until: askedAt + keptMs, verdict }
   }
 
   async #judge(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Verdict> {

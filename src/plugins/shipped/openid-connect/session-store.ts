@@ -167,8 +167,12 @@ export class SessionStore {
     const earlier = await writer.read(sessions, where)
     const data = String(Math.max(issuedAt, Number(earlier?.data ?? 0)))
     const values = { ...where, data, ...expiry(clock.now() + idleMaxMs + dayMs) }
+    // The conditions on `data` keep this write from replacing that of a later logout.
+    const unchanged = earlier ? { ...where, data: String(earlier.data) } : where
     // Only `update` finds an expired row, and only the other two wait for all nodes.
-    if (await writer.update(sessions, where, values)) await writer.exchange(sessions, where, sessions, values)
+    if (await writer.update(sessions, unchanged, values))
+      await writer.exchange(sessions, { ...where, data }, sessions, values)
+    else if (earlier) await this.logOut(settings, claim, value, issuedAt)
     else await writer.insert(sessions, values)
   }
 

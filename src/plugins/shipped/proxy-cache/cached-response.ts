@@ -10,6 +10,8 @@ export interface CachedHead extends Freshness {
   /** Id of the plugin's row. */
   readonly plugin: string
   readonly storedAtMs: number
+  /** When its request went upstream, on the monotonic clock, which all threads share. */
+  readonly askedAt: number
   /** The Admin API shows the response for this time, which is `storage_ttl` or else its lifetime. */
   readonly keptSeconds: number
   readonly resource: string

@@ -160,6 +160,7 @@ export const proxyCache = defineShippedPlugin({
             purges,
             version,
             plugin: id,
+            askedAt: clock.monotonic(),
             nowMs: () => clock.now(),
             onStored() {
               outcome.status = isRefresh ? 'Refresh' : 'Miss'

@@ -8,7 +8,7 @@ import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../api/r
 import { holdBodyOf } from '../../api/shipped.ts'
 import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
 import { headerText, resourceOf } from './cache-key.ts'
-import { type CachedHead, encodeResponse } from './cached-response.ts'
+import { type CachedHead, encodeResponse, readResponse } from './cached-response.ts'
 
 export interface StorageConfig {
   readonly cache_control: boolean
@@ -29,6 +29,8 @@ export interface RecorderOptions {
   readonly version: number
   /** Id of the plugin's row. */
   readonly plugin: string
+  /** See `CachedHead`. */
+  readonly askedAt: number
   readonly nowMs: () => number
   /** Called before the client gets the response. */
   readonly onStored: () => void
@@ -81,6 +83,7 @@ export class ResponseRecorder implements ResponseObserver {
       plugin,
       version,
       storedAtMs,
+      askedAt: this.#options.askedAt,
       keptSeconds: config.storage_ttl ?? freshness.ttlSeconds,
       resource: resourceOf(request),
       ...freshness,
@@ -103,8 +106,14 @@ export class ResponseRecorder implements ResponseObserver {
 
   onEnd(): void {
     const { cache, key, purges } = this.#options
-    if (this.#head) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
+    if (this.#head && !this.#isOvertaken) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
     this.onClose()
+  }
+
+  /** True if the cache has the response to a later request, which may show a newer state of the service. */
+  get #isOvertaken(): boolean {
+    const { cache, key, askedAt } = this.#options
+    return (readResponse(cache, key)?.askedAt ?? askedAt) > askedAt
   }
 
   /** Drops the recorded body. */

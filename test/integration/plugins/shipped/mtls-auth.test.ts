@@ -534,6 +534,20 @@ describe('mtls-auth', () => {
       expect([await send(listed), issuer.requests - before]).deep.equal([failed, 3])
     })
 
+    it('keeps a verdict no longer than the list that it stems from', async () => {
+      await configure({ cert_cache_ttl: dayMs / 4 })
+      aheadMs += dayMs / 4
+      const extensions = [`crlDistributionPoints=URI:${issuer.url}/list`]
+      const second = issuing.issue('/CN=alice', { by: root, extensions })
+      reply = () => issuing.list(root, [alice])
+      await send(listed)
+      reply = () => issuing.list(root, [second])
+      aheadMs += dayMs / 8
+      expect(await send(second)).equal('alice')
+      aheadMs += dayMs / 8
+      expect(await send(second)).equal(failed)
+    })
+
     it('knows a revoked certificate in an outage, whichever form its signature has', async () => {
       await configure({ cert_cache_ttl: 0 })
       reply = () => issuing.list(root, [listed])

@@ -291,6 +291,19 @@ describe('sign-in by OpenID Connect', () => {
       expect(await statusOf(bearer('good'))).equal(401)
     })
 
+    it('counts cache_ttl from the question to the issuer, however late the answer is', async () => {
+      await configure({ cache_ttl: 60 })
+      issuer.opaque = { good: { active: true, sub: 'ann', token_type: 'Bearer' } }
+      issuer.intercept = ({ url }) => {
+        if (url?.endsWith('/introspection')) clock.advance(2000)
+        return false
+      }
+      expect(await statusOf(bearer('good'))).equal(200)
+      issuer.opaque = {}
+      clock.advance(58_000)
+      expect(await statusOf(bearer('good'))).equal(401)
+    })
+
     it('signs a browser in, returns it to its page, and keeps cookie and tokens secret', async () => {
       await configure({ redirect_uri: 'https://test/callback' })
       const response = await callBack({}, '/page?a=1')
@@ -948,6 +961,19 @@ describe('sign-in by OpenID Connect', () => {
       const later = await signIn({ iat: 1001 })
       expect(await post(issuer.sign({ events }))).equal(200)
       expect([await statusOf(two), await statusOf(later)]).deep.equal([302, 200])
+
+      // The write of an earlier logout is overtaken by that of a later one.
+      const [writing, delay] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      writer.onWrite = () => {
+        writer.onWrite = () => {}
+        writing.resolve()
+        return delay.promise
+      }
+      const slow = post(issuer.sign({ events }))
+      await writing.promise
+      expect(await post(issuer.sign({ events, iat: 1002 }))).equal(200)
+      delay.resolve()
+      expect([await slow, await statusOf(later)]).deep.equal([200, 302])
     })
 
     it("accepts Kong's other fields at their defaults, and refuses other values and contradictions", async () => {

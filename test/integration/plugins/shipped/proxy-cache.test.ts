@@ -64,6 +64,21 @@ describe('proxy-cache', () => {
     ])
   })
 
+  it('keeps a response although that of an earlier request arrives after it', async () => {
+    await configure()
+    const slow = Promise.withResolvers<ServerResponse>()
+    plugin.upstream.answer = (_, response) => slow.resolve(response)
+    const earlier = plugin.send('/')
+    const late = await slow.promise
+    clock.advance(1000)
+    answer()
+    const { body } = await plugin.send('/')
+    late.writeHead(200, { 'Content-Type': 'application/json' }).end('"outdated"')
+    expect((await earlier).body).equal('"outdated"')
+    const hit = await plugin.send('/')
+    expect([hit.headers['x-cache-status'], hit.body]).deep.equal(['Hit', body])
+  })
+
   it('repeats a public response, without the cookie of the first client', async () => {
     await configure()
     answer({ 'X-A': ['1', '2'], 'Set-Cookie': 'session=1', 'Cache-Control': 'public' })
