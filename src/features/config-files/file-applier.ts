@@ -85,7 +85,7 @@ export class FileApplier {
    */
   async start(onOutage?: (error: unknown) => Promise<void>): Promise<readonly string[]> {
     const { signal } = this.#stopping
-    const files = await this.#watch.next(signal)
+    let files = await this.#watch.next(signal)
     while (files && !signal.aborted) {
       try {
         const omitted = await this.#apply(files, true)
@@ -97,6 +97,9 @@ export class FileApplier {
         if (!outage || !onOutage || signal.aborted) throw error
         await onOutage(outage)
         await this.#options.services.clock.sleep(retryMs, signal)
+        // Other nodes may have applied newer files by the end of the outage.
+        this.#watch.repeat()
+        files = await this.#watch.next(signal)
       }
     }
     return []

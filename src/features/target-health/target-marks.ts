@@ -37,15 +37,23 @@ const silentMsMax = 20_000
 /** The oldest data planes have had every verdict. Asking all would cost a fleet that starts n² calls. */
 const dataPlanesAsked = 3
 
+/** More verdicts than a person or a script gives while a node starts. */
+const newerMax = 100
+
 export class TargetMarks {
   /** For other nodes. */
   readonly answers: Answers
   readonly #monitor: HealthMonitor
+  /** The newest verdicts that have arrived. The lists that `adopt` gets from other nodes may be older. */
+  #newer: readonly TargetMark[] = []
 
   constructor(monitor: HealthMonitor) {
     this.#monitor = monitor
     this.answers = {
-      ...setQuestion.answerWith((mark) => this.#apply(mark)),
+      ...setQuestion.answerWith((mark) => {
+        this.#newer = [...this.#newer, mark].slice(-newerMax)
+        return this.#apply(mark)
+      }),
       ...listQuestion.answerWith(() => this.#list()),
     }
   }
@@ -92,7 +100,7 @@ export class TargetMarks {
   }
 
   #applyAll(list: readonly TargetMark[]): void {
-    for (const mark of list) this.#apply(mark)
+    for (const mark of [...list, ...this.#newer]) this.#apply(mark)
   }
 
   #apply({ upstream, target, address, isHealthy }: TargetMark): Record<string, never> {

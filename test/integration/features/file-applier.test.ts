@@ -263,6 +263,15 @@ describe('files that a node applies', () => {
     expect(await names()).to.deep.equal(['a'])
   })
 
+  it('are read again after an outage that has delayed the start', async () => {
+    const failures = [new DatastoreAway(new Error('refused'))]
+    const own = new PostgresStore(database)
+    own.write = (...args) => (failures.length > 0 ? Promise.reject(failures.shift()) : store.write(...args))
+    const { applier, logger, write } = await prepare('one', fileOf('old'), own)
+    await applier.start(() => write(fileOf('new', 'newer')))
+    expect((await logger.next('files applied')).create).to.equal(2)
+  })
+
   it('delay the start until this node has them', async () => {
     let count = 0
     const { applier, logger } = await prepare('one', fileOf('a'), store, () => {

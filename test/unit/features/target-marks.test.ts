@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
 import { TargetMarks } from '../../../src/features/target-health/target-marks.ts'
 
 describe('the marks of targets', () => {
@@ -10,5 +11,18 @@ describe('the marks of targets', () => {
     ])
     const cluster = { members: () => [], ask: async () => replies }
     expect(await new TargetMarks({} as never).collect(cluster)).to.deep.equal([mark])
+  })
+
+  it('keep a verdict that has overtaken the list of another node', async () => {
+    const mark = { upstream: 'shop', target: 'shop.test:80' }
+    const verdicts: boolean[] = []
+    const setHealth = (_target: string, _address: string, isHealthy: boolean) => verdicts.push(isHealthy)
+    const marks = new TargetMarks({ settle: async () => {}, find: () => ({ setHealth }) } as never)
+    const [onVerdict] = Object.values(marks.answers) as unknown as [(params: unknown) => unknown]
+    await marks.adopt({} as never, systemClock, async () => {
+      await onVerdict({ ...mark, isHealthy: true })
+      return [{ ...mark, isHealthy: false }]
+    })
+    expect(verdicts.at(-1)).to.equal(true)
   })
 })
