@@ -42,6 +42,7 @@ import * as keyring from './gateway/0026_keyring.ts'
 import * as fileVaults from './gateway/0027_file_vaults.ts'
 import * as dataPlanes from './gateway/0028_data_planes.ts'
 import * as nodeAnnouncements from './gateway/0029_node_announcements.ts'
+import * as datedCounts from './gateway/0030_dated_counts.ts'
 import { deferringLogIndexes } from './log-indexes.ts'
 
 /** Executed in the order of their names, so a new one must sort last. */
@@ -96,4 +97,5 @@ export const gatewayMigrations: Readonly<Record<string, Migration>> = {
   '0027_file_vaults': fileVaults,
   '0028_data_planes': dataPlanes,
   '0029_node_announcements': nodeAnnouncements,
+  '0030_dated_counts': datedCounts,
 }

@@ -76,6 +76,22 @@ export function withAdded(counts: readonly WindowCount[], times: number): Window
   return counts.map((count) => ({ ...count, current: count.current + times }))
 }
 
+/** Returns the count of a sliding window with `times` more requests that came `ageMs` ago. */
+export function withEarlier(count: WindowCount, times: number, ageMs: number): WindowCount {
+  const { seconds, leftMs } = count
+  // Parts are numbered from the start of the current window, so those of the previous one are negative.
+  const arose = Math.floor((seconds * 1000 - leftMs - ageMs) / partMsOf(seconds))
+  if (arose < -windowParts) return count
+  const window = arose < 0 ? 'previous' : 'current'
+  const added = Math.max(times, -count[window])
+  const present = partOf(seconds, leftMs)
+  const marks = count.marks.map((mark, i) => {
+    const part = i < present ? i : i - windowParts
+    return part >= arose && part < 0 === arose < 0 ? Math.max(0, mark + added) : mark
+  })
+  return { ...count, [window]: count[window] + added, marks }
+}
+
 /** Returns the time until a request fits under `limit`, if no other request is counted meanwhile. */
 export function waitMsOf(count: WindowCount, limit: number, slides: boolean): number {
   if (usedOf(count) < limit) return 0

@@ -52,9 +52,9 @@ const countRequest = z.object({
   limits: z.array(z.number().nullable()).max(100),
   sizes: z.array(z.int().positive()).max(100).exactOptional(),
   slides: z.boolean().exactOptional(),
+  at: amount.exactOptional(),
   wanted: amount,
-  failingClosed: amount.exactOptional(),
-  forced: amount,
+  forced: z.number(),
 })
 
 export const calls = {

@@ -65,5 +65,5 @@ function asOutage(error: unknown, method: Method): unknown {
   // A client can make a call too long for a frame, and must not make the node count as cut off.
   if (error instanceof RpcProtocol) return new DatastoreError('the link cannot carry the call', error)
   const lost = new DatastoreAway(error, 'the link to the control plane has failed')
-  return writes.has(method) ? new OutcomeUnknown(lost) : lost
+  return writes.has(method) || method === 'count' ? new OutcomeUnknown(lost) : lost
 }

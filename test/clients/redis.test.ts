@@ -9,12 +9,13 @@ import { expect } from 'chai'
 import { Redis } from 'ioredis'
 import { describeError } from '../../src/base/errors.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
-import { RedisConnection } from '../../src/plugins/kit/limits/redis-connection.ts'
+import type { CountRequest } from '../../src/plugins/kit/limits/batch.ts'
+import type { CountInRedis, RunScript } from '../../src/plugins/kit/limits/redis-counters.ts'
+import { countPeriodsInRedis } from '../../src/plugins/kit/limits/redis-periods.ts'
 import { countWindowsInRedis } from '../../src/plugins/shipped/rate-limiting-advanced/redis-windows.ts'
-import type { WindowConfig } from '../../src/plugins/shipped/rate-limiting-advanced/window-fields.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
-import { expectWindowAgreement } from '../support/limits/window-agreement.ts'
+import { expectPeriodAgreement, expectWindowAgreement } from '../support/limits/store-agreement.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
@@ -106,12 +107,12 @@ describe('policy redis', () => {
       expect(told(await get(1))).deep.equal([429, '0'])
     })
 
-    it('keeps counters for as long as their window', async () => {
+    it('keeps counters for as long as their window, and for calls that are on their way at its end', async () => {
       await add('rate-limiting', { minute: 2, month: 5 })
       await get(0)
       const ttlOf = async (period: string) => redis.ttl((await redis.keys(`*:${period}`))[0] as string)
-      expect(await ttlOf('minute')).within(30, 60)
-      expect(await ttlOf('month')).within(31 * 86_400 - 30, 31 * 86_400)
+      expect(await ttlOf('minute')).within(32, 62)
+      expect(await ttlOf('month')).within(31 * 86_400 - 28, 31 * 86_400 + 2)
     })
 
     it('begins anew in the next window', async () => {
@@ -138,18 +139,52 @@ describe('policy redis', () => {
       clock.advance(10_000)
       expect(told(await get(1))).deep.equal([429, '0'])
     })
+
+    it('writes the counts of sync_rate into the minute of their requests', async () => {
+      await add('rate-limiting', { minute: 100, hour: 1000, sync_rate: 10 })
+      for (const waitMs of [0, 5000]) {
+        clock.advance(waitMs)
+        for (let i = 0; i < 80; i++) expect((await get(0)).status).equal(200)
+      }
+      clock.advance(10_000)
+      const countsOf = async (period: string) => redis.mget(await redis.keys(`*:${period}`))
+      await eventually(async () => expect(await countsOf('hour')).deep.equal(['160']))
+      expect(await countsOf('minute')).deep.equal(['80', '80'])
+    })
+
+    it('passes a steady client within its limit for each second, with sync_rate', async () => {
+      await add('rate-limiting', { second: 10, sync_rate: 1 })
+      for (let i = 0; i < 80; i++) {
+        expect((await get(0)).status).equal(200)
+        clock.advance(125)
+      }
+    })
+
+    it('grants no limit twice after Redis has lost its counts', async () => {
+      await add('rate-limiting', { hour: 2, fault_tolerant: true })
+      await get(0)
+      await redis.flushall()
+      expect([told(await get(0)), told(await get(0))]).deep.equal([
+        [200, '1'],
+        [429, '0'],
+      ])
+    })
   })
 
-  it('grants in a sliding window what the counters in memory would', async () => {
-    const { config } = await addTo(0, 'rate-limiting', { hour: 1 })
-    const connection = new RedisConnection((config as WindowConfig).redis, { clock })
-    const run = connection.run.bind(connection)
-    await expectWindowAgreement((nowMs, request) => {
-      connection.run = (script, ...rest) =>
-        run(script.replace("redis.call('TIME')", `{${nowMs / 1000}, 0}`), ...rest)
-      return countWindowsInRedis(connection)([request])
-    }).finally(() => connection.stop())
-  })
+  /** Counts with the clocks of the node and of Redis at `nowMs`. */
+  const countingAt = (count: CountInRedis) => (nowMs: number, requests: readonly CountRequest[]) => {
+    clock.advance(nowMs - clock.now())
+    const time = `{${Math.floor(nowMs / 1000)}, ${(nowMs % 1000) * 1000}}`
+    const run: RunScript = (script, keys, values) =>
+      redis.eval(script.replace("redis.call('TIME')", time), keys.length, ...keys, ...values) as never
+    return Promise.all(requests.map((request) => count(run, request)))
+  }
+
+  it('counts early and late calls in sliding windows as the model does', () =>
+    expectWindowAgreement(countingAt(countWindowsInRedis)))
+
+  it('counts early and late calls in periods as the model does', () =>
+    expectPeriodAgreement(countingAt(countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock))))
 
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {
     const [row] = await add('response-ratelimiting', { limits: { video: { hour: 5 } } })
@@ -276,12 +311,55 @@ describe('policy redis', () => {
       }
       await until(bothCount)
       proxy.isolate()
-      expect(told(await get(0))).deep.equal([200, `${999 - passed}`])
-      expect(told(await get(1))).deep.equal([500, undefined])
+      const timeOut = async (node: number) => {
+        const timers = setInterval(() => clock.advance(100), 5)
+        return told(await get(node).finally(() => clearInterval(timers)))
+      }
+      expect(await timeOut(0)).deep.equal([200, `${999 - passed}`])
+      expect(await timeOut(1)).deep.equal([500, undefined])
       proxy.mend()
       await until(bothCount)
       await proxy.stop()
     })
+
+    it('writes the requests of an outage afterwards, so that no node grants them again', async () => {
+      const proxy = await TcpProxy.to('127.0.0.1', server.port)
+      await addTo(0, 'rate-limiting', { hour: 20, fault_tolerant: true, redis: { port: proxy.port } })
+      await addTo(1, 'rate-limiting', { hour: 20 })
+      const passedOf = async (length: number, node: number) =>
+        (await Promise.all(Array.from({ length }, () => get(node)))).filter(({ status }) => status === 200)
+          .length
+      expect(await passedOf(5, 1)).equal(5)
+      proxy.onRequest = (_, connection) => connection.cut()
+      expect(await passedOf(15, 0)).equal(15)
+      proxy.onRequest = () => {}
+      await eventually(async () => {
+        clock.advance(100)
+        expect(await redis.mget(await redis.keys('*'))).deep.equal(['20'])
+      })
+      expect([await passedOf(15, 0), await passedOf(15, 1)]).deep.equal([0, 0])
+      await proxy.stop()
+    })
+
+    for (const [fault_tolerant, status, count] of [
+      [true, 200, '2'],
+      [false, 500, '1'],
+    ] as const)
+      it(`settles a request that got ${status} by the reply that comes after its timeout`, async () => {
+        await add('rate-limiting', { hour: 20, fault_tolerant, redis: { timeout: 1000 } })
+        await get(0)
+        const scripts = async () =>
+          Number(/cmdstat_eval:calls=(\d+)/.exec(await redis.info('commandstats'))?.[1])
+        const before = await scripts()
+        await redis.call('CLIENT', 'PAUSE', 600_000, 'WRITE')
+        const response = get(0)
+        await until(async () => /blocked_clients:1/.test(await redis.info('clients')))
+        clock.advance(1000)
+        expect((await response).status).equal(status)
+        await redis.call('CLIENT', 'UNPAUSE')
+        await until(async () => (await scripts()) === before + (fault_tolerant ? 1 : 2))
+        expect(await redis.mget(await redis.keys('*'))).deep.equal([count])
+      })
 
     it('logs why', async () => {
       await add('rate-limiting', { hour: 1, redis: { port: await freePort() } })

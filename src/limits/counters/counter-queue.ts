@@ -1,9 +1,8 @@
 // Counts the batches of all workers in the datastore. The queue runs one statement at a time and collects
 // further batches for the next one.
 import type { Clock } from '../../base/clock.ts'
-import { DatastoreError } from '../../datastore/postgres/errors.ts'
+import { DatastoreAway, DatastoreError, NoFreeConnection } from '../../datastore/postgres/errors.ts'
 import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
-import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
 /**
  * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
@@ -16,12 +15,9 @@ const requestsMax = 500
 
 /**
  * Returns the results in the order of the requests.
- * @param isLate  true once the callers have been rejected. Counts that are under way may still be stored.
+ * @throws {OutcomeUnknown} if they may have been counted, or another error of the datastore
  */
-export type CountAll = (
-  requests: readonly CountRequest[],
-  isLate?: () => boolean,
-) => Promise<readonly CountResult[]>
+export type CountAll = (requests: readonly CountRequest[]) => Promise<readonly CountResult[]>
 
 export interface CounterQueueOptions {
   readonly countAll: CountAll
@@ -42,14 +38,17 @@ export class CounterQueue {
   }
 
   /**
-   * Returns results in the same order.
-   * @throws {CountersAway}
+   * Returns and throws as `CountAll` does.
+   * @param onLate  called if the statement exceeds its time. Its outcome still follows.
    */
-  async count(requests: readonly CountRequest[]): Promise<readonly CountResult[]> {
-    if (this.#options.isAway()) throw new CountersAway('the database does not answer')
+  async count(
+    requests: readonly CountRequest[],
+    onLate?: (error: Error) => void,
+  ): Promise<readonly CountResult[]> {
+    if (this.#options.isAway()) throw new DatastoreAway(undefined, 'the database does not answer')
     if (this.#isLate) throw timeoutError()
     const { promise, resolve, reject } = Promise.withResolvers<readonly CountResult[]>()
-    this.#queue.push({ requests, resolve, reject })
+    this.#queue.push({ requests, resolve, reject, onLate })
     if (!this.#busy) void this.#work()
     return promise
   }
@@ -75,11 +74,12 @@ export class CounterQueue {
   async #countAll(batches: readonly Batch[]): Promise<void> {
     const timer = this.#options.clock.after(statementMs, () => {
       this.#isLate = true
-      rejectAll([...batches, ...this.#queue.splice(0)], timeoutError())
+      for (const { onLate } of batches) onLate?.(timeoutError())
+      rejectAll(this.#queue.splice(0), timeoutError())
     })
     try {
       const all = batches.flatMap(({ requests }) => requests)
-      const results = await this.#options.countAll(all, () => this.#isLate)
+      const results = await this.#options.countAll(all)
       let first = 0
       for (const { requests, resolve } of batches) {
         resolve(results.slice(first, first + requests.length))
@@ -87,9 +87,9 @@ export class CounterQueue {
       }
     } catch (cause) {
       // The invalid batch of one data plane must not fail those of the others.
-      if (batches.length > 1 && !this.#isLate && isInvalidInput(cause))
+      if (batches.length > 1 && isInvalidInput(cause))
         this.#queue.unshift(...batches.map((batch) => ({ ...batch, isAlone: true })))
-      else rejectAll(batches, new CountersAway('the database did not count the requests', cause))
+      else rejectAll(batches, cause)
     } finally {
       timer.cancel()
       this.#isLate = false
@@ -101,8 +101,18 @@ interface Batch {
   readonly requests: readonly CountRequest[]
   readonly resolve: (results: readonly CountResult[]) => void
   readonly reject: (error: unknown) => void
+  readonly onLate: ((error: Error) => void) | undefined
   /** True if the batch gets a statement of its own. */
   readonly isAlone?: boolean
+}
+
+/**
+ * True if `error` shows that nothing was counted, for a reason that passes. A missing table or right
+ * (SQLSTATE class 42) would fail every batch that the requests join.
+ */
+export function isRepeatable(error: unknown): boolean {
+  if (error instanceof DatastoreAway || error instanceof NoFreeConnection) return true
+  return error instanceof DatastoreError && /^(?!42)./.test(error.sqlState ?? '') && !isInvalidInput(error)
 }
 
 /** SQLSTATE classes 22, 23 and 54 mean invalid data, a violated constraint and an exceeded limit. */
@@ -110,10 +120,10 @@ function isInvalidInput(error: unknown): boolean {
   return error instanceof DatastoreError && /^(22|23|54)/.test(error.sqlState ?? '')
 }
 
-function rejectAll(batches: readonly Batch[], error: CountersAway): void {
+function rejectAll(batches: readonly Batch[], error: unknown): void {
   for (const { reject } of batches) reject(error)
 }
 
-function timeoutError(): CountersAway {
-  return new CountersAway(`the database did not count the requests within ${statementMs} ms`)
+function timeoutError(): Error {
+  return new NoFreeConnection(`the database did not count the requests within ${statementMs} ms`)
 }

@@ -14,6 +14,7 @@ import {
   windowAfter,
   windowParts,
   withAdded,
+  withEarlier,
 } from '../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
 import type { LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
@@ -118,10 +119,10 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     )
   }
 
-  add(ask: Ask, times: number): void {
+  add(ask: Ask, times: number, at?: number): void {
     const added = this.#withEntry(nameOf(ask), (entry, nowMs) => {
       this.#resetWindows(entry, nowMs)
-      this.#add(entry, times, ask.limits, nowMs)
+      this.#add(entry, times, ask.limits, nowMs, at)
       return true
     })
     if (!added) this.#logger.warn('requests could not be counted', { error: lockTimeout() })
@@ -132,27 +133,25 @@ export class LocalCounters implements Counting, LocalWindowCounting {
    * back if a later one refuses it. No limit is ever exceeded.
    */
   takeWindows(ask: WindowAsk): WindowTally {
-    const taken: { seconds: number; number: number }[] = []
+    const takenAt: number[] = []
     let counted = true
     const counts = ask.windows.map(({ seconds, limit }) =>
-      this.#withWindow(ask, seconds, (count, entry) => {
-        counted &&= usedOf(count) < limit
-        if (!counted) return
-        this.#addToWindow(entry, seconds, 1)
-        taken.push({ seconds, number: this.#at(entry + sized.number) })
+      this.#withWindow(ask, seconds, (count, nowMs) => {
+        counted &&= usedOf(ask.slides ? count : { ...count, previous: 0 }) < limit
+        if (!counted) return count
+        takenAt.push(nowMs)
+        return { ...count, current: count.current + 1 }
       }),
     )
     if (counted) return { counted, counts: withAdded(counts, 1) }
-    for (const { seconds, number } of taken)
-      this.#withWindow(ask, seconds, (_, entry) => {
-        if (this.#at(entry + sized.number) === number) this.#addToWindow(entry, seconds, -1)
-      })
+    for (const [i, at] of takenAt.entries())
+      this.addWindows({ ...ask, windows: ask.windows.slice(i, i + 1) }, -1, at)
     return { counted, counts }
   }
 
-  addWindows(ask: WindowAsk, times: number): void {
+  addWindows(ask: WindowAsk, times: number, at = Number.POSITIVE_INFINITY): void {
     for (const { seconds } of ask.windows)
-      this.#withWindow(ask, seconds, (_, entry) => this.#addToWindow(entry, seconds, times))
+      this.#withWindow(ask, seconds, (count, nowMs) => withEarlier(count, times, Math.max(0, nowMs - at)))
   }
 
   readWindows(ask: WindowAsk): readonly WindowCount[] {
@@ -160,25 +159,25 @@ export class LocalCounters implements Counting, LocalWindowCounting {
   }
 
   /**
-   * Moves the entry of one size to the current window, and returns its count before `act` ran under its lock.
+   * Moves the entry of one size to the current window, and returns its count before `change` ran under its
+   * lock.
    * @throws {CountersAway}
    */
   #withWindow(
     { key, slides }: WindowAsk,
     seconds: number,
-    act?: (count: WindowCount, entry: number) => void,
+    change?: (count: WindowCount, nowMs: number) => WindowCount,
   ): WindowCount {
-    const result = this.#withEntry(`${key}:${seconds}`, (entry, nowMs) => {
-      const moved = this.#moveWindow(entry, seconds, nowMs)
-      const count = slides ? moved : { ...moved, previous: 0 }
-      act?.(count, entry)
-      return count
+    const count = this.#withEntry(`${key}:${seconds}`, (entry, nowMs) => {
+      const moved = this.#readWindow(entry, seconds, nowMs)
+      this.#writeWindow(entry, change?.(moved, nowMs) ?? moved, nowMs)
+      return moved
     })
-    if (!result) throw lockTimeout()
-    return result
+    if (!count) throw lockTimeout()
+    return slides ? count : { ...count, previous: 0 }
   }
 
-  #moveWindow(entry: number, seconds: number, nowMs: number): WindowCount {
+  #readWindow(entry: number, seconds: number, nowMs: number): WindowCount {
     const sizeMs = seconds * 1000
     const marks: number[] = []
     for (let i = 0; i < windowParts; i++) marks.push(this.#at(entry + sized.marks + i))
@@ -190,20 +189,22 @@ export class LocalCounters implements Counting, LocalWindowCounting {
       leftMs: sizeMs - offsetMs,
       marks,
     }
-    const count = windowAfter(stored, nowMs - this.#at(entry + sized.number) * sizeMs - offsetMs)
-    this.#words[entry + sized.number] = Math.floor(nowMs / sizeMs)
-    this.#words[entry + sized.part] = partOf(seconds, count.leftMs)
-    this.#words[entry + sized.current] = count.current
-    this.#words[entry + sized.previous] = count.previous
-    this.#words.set(count.marks, entry + sized.marks)
-    return count
+    return windowAfter(stored, nowMs - this.#at(entry + sized.number) * sizeMs - offsetMs)
   }
 
-  #addToWindow(entry: number, seconds: number, times: number): void {
-    const current = Math.max(0, Math.min(this.#at(entry + sized.current) + times, countMax))
-    this.#words[entry + sized.current] = current
-    this.#words[entry + sized.sum] = Math.min(current + this.#at(entry + sized.previous), countMax)
-    this.#words[entry + word.expires] = (this.#at(entry + sized.number) + 2) * seconds
+  #writeWindow(
+    entry: number,
+    { seconds, current, previous, leftMs, marks }: WindowCount,
+    nowMs: number,
+  ): void {
+    const number = Math.floor(nowMs / (seconds * 1000))
+    this.#words[entry + sized.number] = number
+    this.#words[entry + sized.part] = partOf(seconds, leftMs)
+    this.#words[entry + sized.current] = Math.min(current, countMax)
+    this.#words[entry + sized.previous] = Math.min(previous, countMax)
+    this.#words.set(marks, entry + sized.marks)
+    this.#words[entry + sized.sum] = Math.min(current + previous, countMax)
+    this.#words[entry + word.expires] = (number + (current > 0 ? 2 : 1)) * seconds
   }
 
   /** Runs `act` on the entry of a client. Returns undefined if its lock is blocked. */
@@ -324,8 +325,10 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     return this.#windows
   }
 
-  #add(entry: number, times: number, limits: Ask['limits'], nowMs: number): void {
-    for (let i = entry + word.counts; i < entry + word.counts + periods.length; i++) {
+  /** Skips the periods whose window has ended since `at`. */
+  #add(entry: number, times: number, limits: Ask['limits'], nowMs: number, at = nowMs): void {
+    const ended = at >= nowMs ? 0 : periods.filter((period) => windowEndsAt(period, at) <= nowMs).length
+    for (let i = entry + word.counts + ended; i < entry + word.counts + periods.length; i++) {
       this.#words[i] = Math.max(0, Math.min(this.#at(i) + times, countMax))
     }
     const longest = periods.findLast((period) => limits[period] !== undefined)

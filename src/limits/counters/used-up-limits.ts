@@ -1,52 +1,68 @@
 // Remembers the limits that are used up, for all workers. They stay used up while Postgres does not count.
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
 import { usedOf, windowAfter } from '../../base/window-count.ts'
 import {
   type CountBatch,
   type Counter,
+  type CountFailure,
   type CountRequest,
   type CountResult,
   counterKey,
 } from '../../plugins/kit/limits/batch.ts'
 import { windowCountsOf } from '../../plugins/kit/limits/window-batch.ts'
+import { type CounterQueue, isRepeatable } from './counter-queue.ts'
 
 /** Callers at their limit, at about 500 bytes each. Beyond it, the least recently seen ones are dropped. */
 const countersMax = 50_000
 
-export class UsedUpLimits {
-  readonly #count: CountBatch
-  readonly #clock: Clock
-  readonly #usedUp = new QuickLRU<string, { result: CountResult; sentMs: number }>({ maxSize: countersMax })
+interface UsedUp {
+  readonly result: CountResult
+  readonly at: number
+  readonly sentMs: number
+}
 
-  constructor(count: CountBatch, clock: Clock) {
+export class UsedUpLimits {
+  readonly #count: CounterQueue['count']
+  readonly #clock: Clock
+  readonly #usedUp = new QuickLRU<string, UsedUp>({ maxSize: countersMax })
+
+  constructor(count: CounterQueue['count'], clock: Clock) {
     this.#count = count
     this.#clock = clock
   }
 
-  /** If the batch fails, the used-up counters in it still get a result. */
-  readonly count: CountBatch = async (requests) => {
+  readonly count: CountBatch = async (requests, onLate) => {
     const sentMs = this.#clock.monotonic()
     try {
-      const results = await this.#count(requests)
-      for (const [i, request] of requests.entries()) this.#record(request, results[i], sentMs)
+      const results = await this.#count(requests, (error) => onLate(this.#failuresOf(requests, error)))
+      for (const [i, request] of requests.entries()) this.#record(request, results[i] as CountResult, sentMs)
       return results
     } catch (error) {
-      const results = requests.map((request) => this.#recall(request))
-      if (results.every((result) => result === undefined)) throw error
-      return results
+      return this.#failuresOf(requests, error)
     }
   }
 
-  #record(request: CountRequest, result: CountResult | undefined, sentMs: number): void {
-    if (result && isUsedUp(request, result)) this.#usedUp.set(counterKey(request), { result, sentMs })
+  #failuresOf(requests: readonly CountRequest[], error: unknown): CountFailure[] {
+    const failure = { message: describeError(error), isRepeatable: isRepeatable(error) }
+    return requests.map((request) => ({ ...failure, usedUp: this.#recall(request) }))
+  }
+
+  #record(request: CountRequest, result: CountResult, sentMs: number): void {
+    const { at = 0, limits } = request
+    // The result of an ended window says nothing about the present one.
+    if (limits.some((limit, i) => limit !== null && result.leftMs[i] === 0)) return
+    if (isUsedUp(request, result)) this.#usedUp.set(counterKey(request), { result, at, sentMs })
     else this.#usedUp.delete(counterKey(request))
   }
 
   #recall(request: CountRequest): CountResult | undefined {
     const known = this.#usedUp.get(counterKey(request))
-    const result = known && resultAfter(request, known.result, this.#clock.monotonic() - known.sentMs)
-    return result && isUsedUp(request, result) ? result : undefined
+    // Earlier calls may belong to another window.
+    if (!known || (request.at ?? 0) < known.at) return undefined
+    const result = resultAfter(request, known.result, this.#clock.monotonic() - known.sentMs)
+    return isUsedUp(request, result) ? result : undefined
   }
 }
 

@@ -40,7 +40,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     catalog: agent.catalog,
     balancing: node.upstreams,
     permits: node.permits,
-    countBatch: new UsedUpLimits((asks) => counters.count(asks), services.clock).count,
+    countBatch: new UsedUpLimits((...args) => counters.count(...args), services.clock).count,
     stallLimitMs: config.worker_timeout,
     answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),
     apisMax: config['metrics.apis_max'],

@@ -2,18 +2,18 @@
 // logs.
 
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
-import { type CallFailure, type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import { type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { PermitOrder } from '../../limits/concurrency/permit-client.ts'
 import type { Writer } from '../../plugins/api/host.ts'
-import type { CountBatch } from '../../plugins/kit/limits/batch.ts'
-import { CountersAway } from '../../plugins/kit/limits/errors.ts'
+import type { CountBatch, CountFailure, CountOutcome, CountRequest } from '../../plugins/kit/limits/batch.ts'
 import { WriteFailed } from '../host/errors.ts'
 import { byEntity } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
 export interface AgentMethods extends RowWriter {
-  readonly count: CountBatch
+  /** @param id  names the batch in `onCountLate` */
+  count(requests: readonly CountRequest[], id: number): Promise<readonly CountOutcome[]>
   readonly writeLines: WriteLines
   orderPermits(orders: readonly PermitOrder[]): void
   log(line: WorkerLogLine): void
@@ -24,6 +24,8 @@ export interface AgentClient {
   /** Like `postLines`, and resolves once the agent has taken these lines and all earlier ones. */
   readonly sendLines: (target: LogTarget, bytes: Uint8Array) => Promise<void>
   readonly count: CountBatch
+  /** Passes on the agent's notice that a batch is late. */
+  onCountLate(id: number, failures: readonly CountFailure[]): void
   readonly writer: Writer
   readonly orderPermits: (orders: readonly PermitOrder[]) => void
   /** @throws if a field can't be cloned */
@@ -32,17 +34,24 @@ export interface AgentClient {
 
 /** @param methods  called by the agent */
 export function createAgentClient(port: ThreadPort, methods: object = {}): AgentClient {
-  const agent = new ThreadRpc<AgentMethods>(port, methods, toError)
+  const agent = new ThreadRpc<AgentMethods>(
+    port,
+    methods,
+    ({ message, code }) => new WriteFailed(message, code),
+  )
+  const lateListeners = new Map<number, Parameters<CountBatch>[1]>()
+  let lastBatch = 0
   return {
-    count: (requests) => agent.call('count', requests),
+    count(requests, onLate) {
+      const id = ++lastBatch
+      lateListeners.set(id, onLate)
+      return agent.call('count', requests, id).finally(() => lateListeners.delete(id))
+    },
+    onCountLate: (id, failures) => lateListeners.get(id)?.(failures),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     orderPermits: (orders) => agent.notify('orderPermits', orders),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),
   }
-}
-
-function toError({ method, message, code }: CallFailure): Error {
-  return method === 'count' ? new CountersAway(message) : new WriteFailed(message, code)
 }

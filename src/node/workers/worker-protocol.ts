@@ -11,6 +11,7 @@ import type { OutgoingProxyOptions } from '../../plugins/api/host.ts'
 import type { KongConfiguration } from '../../plugins/api/kong-configuration.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
+import type { CountFailure } from '../../plugins/kit/limits/batch.ts'
 import type { BalancingEnd } from '../../proxy/balancing/balancing.ts'
 import type { ExplainedRequest } from '../../proxy/forecast/request-explainer.ts'
 import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
@@ -129,6 +130,8 @@ export interface WorkerMethods extends Pick<Gateway, 'setShadow' | 'takeShadow'>
   takeRefusals(): readonly RequestRecord[]
   takeWatched(order: WatchOrder): WatchedRequests
   endWatch(id: string): void
+  /** See `CountBatch`. */
+  onCountLate(id: number, failures: readonly CountFailure[]): void
   answerPermits(replies: readonly PermitReply[]): void
   takeVaultFiles(files: VaultFiles): void
   /** Tells each client, with its next response, to use another connection. */

@@ -93,7 +93,8 @@ export class WorkerThread implements WatchedThread {
     const ownPermits = permits.connect((replies) => this.rpc.notify('answerPermits', replies))
     const methods: AgentMethods = {
       ...rowWriter,
-      count: countBatch,
+      count: (requests, id) =>
+        countBatch(requests, (failures) => this.rpc.notify('onCountLate', id, failures)),
       orderPermits: ownPermits.order,
       writeLines,
       log: ({ level, scope, sentence, fields }) =>

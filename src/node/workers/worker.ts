@@ -98,6 +98,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #pluginCounters: PluginCounters
   readonly #calls: CallBudget
   readonly #writer: Writer
+  readonly onCountLate: WorkerMethods['onCountLate']
   readonly #permits: PermitClient
   readonly #writeLines: WriteLines
   readonly #accessLog: AccessLog | undefined
@@ -170,6 +171,7 @@ class ProxyWorker implements WorkerMethods {
     // A call takes the descriptor that its request would use for the upstream.
     this.#calls = new CallBudget({ ...forPlugins, callsMax: config['proxy.connections_max'] })
     process.on('uncaughtException', unhandledErrorListener({ ...forPlugins, fail: endThread }))
+    this.onCountLate = agent.onCountLate
     this.#counting = {
       local: new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common }),
       cluster: new ClusterCounters({ count: agent.count, pluginCounters, ...common }),

@@ -145,8 +145,11 @@ export interface Counting {
   take(ask: Ask): Tally | Promise<Tally>
   /** Returns the counts of the current windows. It fails in the same way as `take`. */
   read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>>
-  /** Counts `times` requests regardless of limits, in the background. Failures lose the count. */
-  add(ask: Ask, times: number): void
+  /**
+   * Counts `times` requests regardless of limits, in the background. A negative number gives requests back.
+   * @param at  when they arose, in ms since 1970. They count in the windows of that time. Default: now.
+   */
+  add(ask: Ask, times: number, at?: number): void
 }
 
 /** Requests allowed per window; a missing period has no limit. */
@@ -163,7 +166,10 @@ export interface Ask {
   readonly limits: Limits
   /** Decides by the counts cached on this node, and counts afterwards. */
   readonly ahead?: boolean
-  /** True if the request is refused when `take` fails. Its count is then not sent after a timeout. */
+  /**
+   * True if the request is refused when `take` fails, so that it must not count. False if it passes, so that
+   * it must be counted later. Default: it counts only if its call has reached the store.
+   */
   readonly failsClosed?: boolean
 }
 

@@ -12,18 +12,19 @@ import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
-import { createAgentClient } from '../../../src/node/workers/agent-client.ts'
+import { type AgentClient, createAgentClient } from '../../../src/node/workers/agent-client.ts'
 import type { Tally } from '../../../src/plugins/api/host.ts'
-import type { CountRequest } from '../../../src/plugins/kit/limits/batch.ts'
+import type { CountFailure, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
 import { windowCounterOf } from '../../../src/plugins/kit/limits/window-batch.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
+import { batchesOf } from '../../support/limits/counters.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
 import { freezeCountingTime } from '../../support/limits/counting-time.ts'
-import { expectWindowAgreement } from '../../support/limits/window-agreement.ts'
+import { expectPeriodAgreement, expectWindowAgreement } from '../../support/limits/store-agreement.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
@@ -44,13 +45,14 @@ describe('cluster counters on Postgres', () => {
   beforeEach(async () => {
     await test.query('delete from ratelimiting_metrics')
     clock = new ManualClock()
+    clock.advance(Date.now())
     away = false
   })
 
   const agentOf = (on = database) =>
     new CounterQueue({ countAll: postgresCounters(on), isAway: () => away, clock })
   const workerOf = (agent: CounterQueue) =>
-    new ClusterCounters({ count: (asks) => agent.count(asks), clock, logger: silentLogger })
+    new ClusterCounters({ count: batchesOf(agent, clock), clock, logger: silentLogger })
 
   /** What is counted becomes that of the window before. */
   async function pass(period: Period): Promise<void> {
@@ -65,7 +67,7 @@ describe('cluster counters on Postgres', () => {
   describe('counting', () => {
     let thaw: () => Promise<unknown>
     before(async () => {
-      thaw = await freezeCountingTime(test, 'ratelimiting_metrics')
+      thaw = await freezeCountingTime(test)
     })
     after(() => thaw())
 
@@ -102,24 +104,43 @@ describe('cluster counters on Postgres', () => {
     expect([first?.used[0], second?.used[5]]).to.deep.equal([3, 2])
   })
 
-  it('grants in a sliding window what the counters in memory would @slow', async () => {
+  /** Counts by a copy of a function whose clock stands at the `now` of the first ask. */
+  async function countingAt(name: string, ...before: string[]) {
     await test.query(`do $$ begin execute replace(
-      replace(pg_get_functiondef('count_windows'::regproc), 'count_windows', 'count_windows_at'),
-      'clock_timestamp()', 'to_timestamp((asks -> 0 ->> ''now'')::float8)'); end $$`)
-    await expectWindowAgreement((nowMs, request) => {
-      const timed = { ...request, table: 'windows_at', now: nowMs / 1000 }
-      return agentOf().count([timed])
-    })
+      replace(pg_get_functiondef('${name}'::regproc), '${name}', '${name}_at'),
+      'clock_timestamp()', 'to_timestamp((asks -> 0 ->> ''now'')::numeric)'); end $$`)
+    return async (nowMs: number, requests: readonly CountRequest[]) => {
+      const asks = JSON.stringify(requests.map((request) => ({ ...request, now: nowMs / 1000 })))
+      const args = [...before, asks].map((text) => `'${text}'`)
+      const rows = await test.query(
+        `select granted, used_now as used, left_ms as "leftMs" from ${name}_at(${args}) order by place`,
+      )
+      return rows as unknown as CountResult[]
+    }
+  }
+
+  it('counts early and late calls in sliding windows as the model does @slow', async () => {
+    await expectWindowAgreement(await countingAt('tally_windows'))
   })
 
-  it('shares the count of a window with the function that nodes of 0.4.0 call', async () => {
-    const windows = [{ seconds: 315_360_000, limit: 5 }]
-    const counter = windowCounterOf({ key: 'ann', windows, slides: true, ahead: false })
-    const granted = []
-    for (const table of [counter.table, 'ratelimiting_windows', counter.table])
-      granted.push((await agentOf().count([{ ...counter, table, wanted: 2, forced: 0 }]))[0]?.granted)
-    expect(granted).deep.equal([2, 2, 1])
+  it('counts early and late calls in periods as the model does @slow', async () => {
+    await expectPeriodAgreement(await countingAt('tally_periods', 'ratelimiting_metrics'))
   })
+
+  const sized = windowCounterOf({ key: 'ann', windows: [{ seconds: 315_360_000, limit: 5 }], slides: true })
+  const releasedFunctions = {
+    count_ratelimiting_windows: sized,
+    count_windows: sized,
+    count_ratelimiting_metrics: askOf({ limits: [null, null, null, null, null, 5] }),
+  }
+  for (const [name, counter] of Object.entries(releasedFunctions))
+    it(`shares its counts with the older nodes that call ${name}`, async () => {
+      const request = { ...counter, wanted: 2, forced: 0 }
+      const [first] = await agentOf().count([request])
+      const [second] = await test.query(`select granted from ${name}('${JSON.stringify([request])}')`)
+      const [third] = await agentOf().count([request])
+      expect([first?.granted, second?.granted, third?.granted]).deep.equal([2, 2, 1])
+    })
 
   it('does not deadlock on batches with the same callers in different orders @slow', async () => {
     const other = openDatabase(test, patientDatabase)
@@ -174,56 +195,69 @@ describe('cluster counters on Postgres', () => {
     expect(await test.query('select from ratelimiting_metrics')).length(1)
   })
 
-  it('passes batches and errors between a worker and the main thread', async () => {
+  it('passes batches, failures and delays between a worker and the main thread', async () => {
     const { port1, port2 } = new MessageChannel()
-    const methods = { count: (requests: readonly CountRequest[]) => agentOf().count(requests) }
-    new ThreadRpc(port1, methods, () => new Error())
-    const { count } = createAgentClient(port2)
-    expect((await count([askOf({ wanted: 2 })]))[0]).deep.include({ granted: 2 })
+    const batches = batchesOf(agentOf(), clock)
+    const methods = {
+      count: (requests: readonly CountRequest[], id: number) =>
+        batches(requests, (failures) => rpc.notify('onCountLate', id, failures)),
+    }
+    const rpc: ThreadRpc<Pick<AgentClient, 'onCountLate'>> = new ThreadRpc(port1, methods, () => new Error())
+    const onCountLate: AgentClient['onCountLate'] = (...args) => client.onCountLate(...args)
+    const client = createAgentClient(port2, { onCountLate })
+    await client.count([askOf({})], () => {})
+
+    const release = await lockTable()
+    const late = Promise.withResolvers<readonly CountFailure[]>()
+    const outcomes = client.count([askOf({ wanted: 2 })], late.resolve)
+    await until(async () => (await blockedStatements()).length > 0)
+    clock.advance(2000)
+    expect((await late.promise)[0]?.message).match(/within 2000 ms/)
+    await release()
+    expect((await outcomes)[0]).deep.include({ granted: 2 })
+
     away = true
-    const error = await count([askOf({})]).catch((error) => error)
-    expect(error).include({ code: 'counters-away' })
-    expect(error.message).match(/the database does not answer/)
+    const [failure] = await client.count([askOf({})], () => {})
+    expect(failure).include({ message: 'the database does not answer', isRepeatable: true })
     const closed = nextEvent(port1, 'close')
     port2.close()
     await closed
   })
 
-  const outcome = (counted: Promise<unknown>) => counted.catch(({ code }) => code)
   const blockedStatements = () =>
-    test.query(`select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`)
+    test.query(
+      `select pid from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`,
+    )
+  const outcomeOf = async (agent: CounterQueue, request = askOf({})) =>
+    (await batchesOf(agent, clock)([request], () => {}))[0]
 
-  it('rejects callers of a slow statement, and new ones until it has ended', async () => {
+  it('refuses the batches behind a slow statement, and new ones until it has ended', async () => {
     const agent = agentOf()
     await agent.count([askOf({})])
     const release = await lockTable()
-    const waiting = [outcome(agent.count([askOf({})])), outcome(agent.count([askOf({})]))]
+    const [slow, behind] = [outcomeOf(agent), outcomeOf(agent)]
     await until(async () => (await blockedStatements()).length > 0)
     clock.advance(2000)
-    expect(await Promise.all(waiting)).deep.equal(['counters-away', 'counters-away'])
-    expect(await outcome(agent.count([askOf({})]))).equal('counters-away')
+    expect(await behind).include({ isRepeatable: true })
+    expect(await outcomeOf(agent)).include({ isRepeatable: true })
     await release()
-    // The statement ends, whoever waits for it.
-    await until(async () => Array.isArray(await outcome(agent.count([askOf({ wanted: 0 })]))))
-    expect((await agent.count([askOf({ wanted: 0 })]))[0]?.used[5]).equal(2)
+    expect(await slow).nested.include({ granted: 1, 'used[5]': 2 })
+    expect(await outcomeOf(agent)).nested.include({ granted: 1, 'used[5]': 3 })
   })
 
-  it('counts only served requests if the wait for a connection has timed out', async () => {
-    const narrow = openDatabase(test, { ...patientDatabase, poolSize: 1 })
-    try {
-      const agent = agentOf(narrow)
-      await agent.count([askOf({})])
-      await narrow.primary.connection().execute(async () => {
-        const waiting = outcome(agent.count([askOf({ wanted: 28, failingClosed: 20, forced: 3 })]))
-        await until(() => narrow.pools().primary?.waiting === 1)
-        clock.advance(2000)
-        expect(await waiting).equal('counters-away')
-      })
-      await until(async () => Array.isArray(await outcome(agent.count([askOf({ wanted: 0 })]))))
-      expect((await agent.count([askOf({ wanted: 0 })]))[0]?.used[5]).equal(1 + 8 + 3)
-    } finally {
-      await narrow.stop()
-    }
+  for (const [end, isRepeatable] of Object.entries({ pg_cancel_backend: true, pg_terminate_backend: false }))
+    it(`${isRepeatable ? 'may' : 'must not'} repeat a batch after ${end}`, async () => {
+      const release = await lockTable()
+      const outcome = outcomeOf(agentOf())
+      await until(async () => (await blockedStatements()).length > 0)
+      await test.query(`select ${end}(${(await blockedStatements())[0]?.pid})`)
+      expect(await outcome).include({ isRepeatable })
+      await release()
+    })
+
+  it('must not repeat a batch that would fail again', async () => {
+    for (const ask of [{ table: 'absent' }, { api: 'no id' }])
+      expect(await outcomeOf(agentOf(), askOf(ask))).include({ isRepeatable: false })
   })
 
   it('runs one statement at a time per node', async () => {

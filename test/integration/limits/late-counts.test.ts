@@ -7,13 +7,14 @@ import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
 import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
-import type { CountResult } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
+import { batchesOf } from '../../support/limits/counters.ts'
+import { askFor } from '../../support/limits/counting-suite.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { api, type Model, ModelSetup, route } from '../../support/proxy/models.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
@@ -26,9 +27,10 @@ describe('a request whose count times out in the wait for a connection', () => {
   let database: Database
   let gateway: TestGateway
   let isAway = false
-  let statement: Promise<readonly CountResult[]>
+  let cluster: ClusterCounters
 
   before(async () => {
+    clock.advance(Date.now())
     test = await testDatabase()
     database = openDatabase(test, { ...patientDatabase, poolSize: 1 })
     await upstream.start()
@@ -38,19 +40,12 @@ describe('a request whose count times out in the wait for a connection', () => {
     await test.drop()
   })
   beforeEach(async () => {
-    const queue = new CounterQueue({
-      countAll(requests, isLate) {
-        statement = postgresCounters(database)(requests, isLate)
-        return statement
-      },
-      isAway: () => isAway,
-      clock,
-    })
+    await test.query('delete from ratelimiting_metrics')
+    const queue = new CounterQueue({ countAll: postgresCounters(database), isAway: () => isAway, clock })
     const common = { clock, logger: silentLogger }
-    const counting = {
-      local: new LocalCounters({ ...common, buffer: localCountersBuffer(64), owner: 1 }),
-      cluster: new ClusterCounters({ ...common, count: (requests) => queue.count(requests) }),
-    }
+    cluster = new ClusterCounters({ ...common, count: batchesOf(queue, clock) })
+    const local = new LocalCounters({ ...common, buffer: localCountersBuffer(64), owner: 1 })
+    const counting = { local, cluster }
     gateway = await new TestGateway({ counting, pluginClock: clock }).start()
   })
   afterEach(() => gateway.stop())
@@ -66,18 +61,26 @@ describe('a request whose count times out in the wait for a connection', () => {
       clock.advance(2000)
       return response
     })
-    return { status, counted: (await statement)[0]?.granted }
+    return status
+  }
+
+  /** A call's count is settled before the result of the next call comes. */
+  async function stored() {
+    const probe = askFor({ year: 1 })
+    await until(() => Promise.resolve(cluster.read(probe)).then(Boolean, () => false))
+    await cluster.stop()
+    return (await test.query('select sum(used[6])::int as sum from ratelimiting_metrics'))[0]?.sum
   }
 
   for (const [field, model] of Object.entries({ fault_tolerant: route, continue_on_error: api })) {
     it(`counts if it passes with ${field}`, async () => {
       await limit(model, { [field]: true })
-      expect(await timeOut()).deep.equal({ status: 200, counted: 1 })
+      expect([await timeOut(), await stored()]).deep.equal([200, 1])
     })
 
-    it(`does not count if it fails without ${field}`, async () => {
+    it(`is given back if it fails without ${field}`, async () => {
       await limit(model, { [field]: false })
-      expect(await timeOut()).deep.equal({ status: 500, counted: 0 })
+      expect([await timeOut(), await stored()]).deep.equal([500, 0])
     })
   }
 
@@ -86,7 +89,7 @@ describe('a request whose count times out in the wait for a connection', () => {
     isAway = true
     await get()
     isAway = false
-    expect(await timeOut()).deep.equal({ status: 200, counted: 1 })
-    expect(await timeOut()).deep.equal({ status: 429, counted: 0 })
+    expect([await timeOut(), await stored()]).deep.equal([200, 2])
+    expect([(await get()).status, await stored()]).deep.equal([429, 2])
   })
 })

@@ -14,6 +14,11 @@ export class ManualClock implements Clock {
     return this.#timers.size
   }
 
+  /** Time until the next timer is due; infinite without one. */
+  get idleMs(): number {
+    return this.#timers.values().reduce((least, { atMs }) => Math.min(least, atMs), Infinity) - this.#nowMs
+  }
+
   hasTimerIn(delayMs: number): boolean {
     return this.#timers.values().some(({ atMs }) => atMs === this.#nowMs + delayMs)
   }

@@ -1,8 +1,15 @@
 // Request counters in this process' memory, for tests without a node.
-import { systemClock } from '../../../src/base/clock.ts'
+import { type Clock, systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
+import type { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
+import { UsedUpLimits } from '../../../src/limits/counters/used-up-limits.ts'
 import type { Counters } from '../../../src/plugins/api/host.ts'
+
+/** Returns the function by which the workers of a node count in `queue`. */
+export function batchesOf(queue: CounterQueue, clock: Clock) {
+  return new UsedUpLimits((...args) => queue.count(...args), clock).count
+}
 
 /** Makes a worker's counters. Cluster counters are local, too, unless given. */
 export function testCounters({

@@ -170,6 +170,10 @@ describe('plugins on data planes', () => {
     far.wireOf(one).mend()
     await untilCurrent(controlPlane, 4)
     expect(await statuses('/oauth', bearer((await issue(one)).body.access_token))).to.deep.equal([200, 200])
+    // The request that has passed meanwhile reaches Postgres, so the other data plane grants no second one.
+    const counted = 'select from ratelimiting_metrics where used[6] = 1'
+    await eventually(async () => expect(await query(counted)).to.have.lengthOf(1))
+    expect(await statuses('/tolerant', {}, [two])).to.deep.equal([429])
   })
 
   it('passes the mark of a target to data planes, also to one that starts later', async () => {

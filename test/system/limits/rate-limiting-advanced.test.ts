@@ -89,12 +89,18 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       const paths = await Promise.all(
         configs.map((config) => limit({ limit: [10], disable_penalty: true, ...config } as JsonObject)),
       )
-      for (const expected of [
+      const rounds = [
         [10, 10, 10],
         [1, 4, 10],
         [10, 8, 10],
-      ]) {
-        expect(await Promise.all(paths.map((path) => passedOf(12, path)))).deep.equal(expected)
+      ]
+      // Only the store's counts age, so each round needs a node whose own count is empty.
+      for (const [node, expected] of rounds.entries()) {
+        const passedAt = async (path: string) => {
+          const answers = await Promise.all(Array.from({ length: 12 }, () => nodeFor(node).call(path)))
+          return answers.filter(({ status }) => status === 200).length
+        }
+        expect(await Promise.all(paths.map(passedAt))).deep.equal(expected)
         await age()
       }
     })

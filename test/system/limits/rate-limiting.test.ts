@@ -186,9 +186,12 @@ describe('rate-limiting during a datastore outage', () => {
     }
     await server.start()
     await eventually(async () => expect((await call(node, '/strict')).status).to.equal(200))
-    // What was counted before the outage is still counted; what passed during it is not.
+    // The store has the requests that passed before the outage, and those that passed during it.
+    const stored = async () =>
+      (await database.query('select max(used[6])::int as most from ratelimiting_metrics'))[0]?.most
+    await eventually(async () => expect(await stored()).to.equal(40))
     const answer = await call(node, '/lenient')
-    expect(answer.headers.get('x-ratelimit-remaining-year')).to.equal('79')
+    expect(answer.headers.get('x-ratelimit-remaining-year')).to.equal('59')
   })
 })
 
@@ -236,10 +239,16 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
 
     wire.mend()
     for (const node of [one, two]) await until(async () => (await call(node, '/probe')).status === 200)
+    const stored = async () =>
+      (await group.database.query('select used[6]::int as used from ratelimiting_metrics')).map(
+        ({ used }) => used,
+      )
+    // The batches that the cut has swallowed are lost, since they might have arrived.
+    await eventually(async () => expect(Math.max(...((await stored()) as number[]))).to.be.within(130, 200))
     const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
     expect(await leftAt('/strict')).to.deep.equal([69, 68])
-    // Any number of served requests may have been counted late. The nodes' own counts stay used up.
+    // The nodes' own counts stay used up, also if the store loses its counts.
     await group.database.query('delete from ratelimiting_metrics')
-    expect(await leftAt('/begun')).to.deep.equal([99, 98])
+    expect(await leftAt('/begun')).to.deep.equal([])
   })
 })

@@ -15,11 +15,14 @@ export interface Counter {
 }
 
 export interface CountRequest extends Counter {
+  /**
+   * When the calls arose, in ms since 1970 by the store's clock. They are judged and counted in the windows
+   * of that time. Data planes before 0.7.0 send none, which stands for the present.
+   */
+  readonly at?: number
   /** Calls to count only while the limits allow it. */
   readonly wanted: number
-  /** Those of `wanted` that are refused if the batch fails. Default: 0. */
-  readonly failingClosed?: number
-  /** Calls that have passed already. They are counted first, regardless of limits. */
+  /** Calls to count first, regardless of limits. A negative number gives calls back. */
   readonly forced: number
 }
 
@@ -27,19 +30,36 @@ export interface CountResult {
   /** Number of `wanted` calls that were counted. */
   readonly granted: number
   /**
-   * Count in the current window of each period, including these calls. With `sizes`, the counts of the
-   * windows before follow, and then the marks of each window.
+   * Count in the window of each period, including these calls. With `sizes`, the counts of the windows before
+   * follow, and then the marks of each window.
    */
   readonly used: readonly number[]
-  /** Remaining time of each window. */
+  /** Remaining time of each window; 0 if it has ended since the calls arose. */
   readonly leftMs: readonly number[]
+  /** The store's time in ms since 1970, if its clock decides about the windows. */
+  readonly now?: number
 }
 
+/** Plain data, since it passes between threads. */
+export interface CountFailure {
+  readonly message: string
+  /** True if the store has certainly counted nothing, and may take the same request later. */
+  readonly isRepeatable: boolean
+  /** The present state of the counter, if an earlier result shows that a limit is used up. */
+  readonly usedUp?: CountResult | undefined
+}
+
+export type CountOutcome = CountResult | CountFailure
+
 /**
- * Returns results in the same order; undefined for a request that was not counted.
- * @throws {CountersAway} if the batch was not counted, or the outcome is unknown
+ * Returns the outcomes in the order of the requests.
+ * @param onLate  called once the store has exceeded its time. The outcomes still follow, since they tell what
+ *   was counted.
  */
-export type CountBatch = (requests: readonly CountRequest[]) => Promise<readonly (CountResult | undefined)[]>
+export type CountBatch = (
+  requests: readonly CountRequest[],
+  onLate: (failures: readonly CountFailure[]) => void,
+) => Promise<readonly CountOutcome[]>
 
 export function counterKey({ table, api, identifier, limits, sizes, slides }: Counter): string {
   return [table, api, identifier, ...limits, sizes, slides].join(' ')

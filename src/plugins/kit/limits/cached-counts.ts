@@ -6,7 +6,7 @@ import type { CountRequest, CountResult } from './batch.ts'
 import { windowCountsOf } from './window-batch.ts'
 
 export class CachedCounts {
-  readonly #requestedAtMs: number
+  readonly requestedAtMs: number
   readonly #leftMs: readonly number[]
   readonly #used: readonly number[]
   #passedSince: number
@@ -17,14 +17,14 @@ export class CachedCounts {
    * @param since      calls that have passed and are not part of the result
    */
   constructor({ used, leftMs }: CountResult, requestedAtMs: number, since: number) {
-    this.#requestedAtMs = requestedAtMs
+    this.requestedAtMs = requestedAtMs
     this.#leftMs = leftMs
     this.#used = used
     this.#passedSince = since
   }
 
   ageMs(nowMs: number): number {
-    return nowMs - this.#requestedAtMs
+    return nowMs - this.requestedAtMs
   }
 
   /** True if a limit is reached. It stays reached until the window ends. */
@@ -50,7 +50,7 @@ export class CachedCounts {
     )
   }
 
-  add(times = 1): void {
+  add(times: number): void {
     this.#passedSince += times
   }
 

@@ -56,13 +56,8 @@ function createTable(name: string): string {
 }
 
 /**
- * `count_<table>(asks)` counts for many counters at once: `[{api, identifier, limits, wanted, forced}]`, with
- * a limit or null per period, short ones first. It counts `forced` requests regardless of limits, then as
- * many of `wanted` as they allow. Results carry the index of their ask and come in locking order.
- *
- * A row is locked before the clock is read, so nodes can't move each other's windows back; one locking order
- * prevents deadlocks. The server's clock decides. A crash of the server may lose the latest counts, as
- * commits don't wait for the disk.
+ * Nodes before 0.7.0 count by `count_<table>(asks)`. Newer ones call `tally_periods` of
+ * migrations/gateway/0030_dated_counts.ts, which describes the asks and the locks.
  */
 function createFunction(name: string): string {
   return `

@@ -4,8 +4,8 @@ import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Counting } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { withOwnCount } from './own-count.ts'
-import { countInRedis, type RedisKey } from './redis-batch.ts'
-import { type RedisConfig, RedisCounters } from './redis-counters.ts'
+import { type RedisConfig, RedisCounters, redisNameOf } from './redis-counters.ts'
+import { countPeriodsInRedis, type RedisKey } from './redis-periods.ts'
 
 export interface PolicyConfig extends RedisConfig {
   readonly policy: 'local' | 'cluster' | 'redis' | null
@@ -24,13 +24,14 @@ export class PolicyCounters {
 
   constructor(host: NodeHost, redisKey: RedisKey) {
     this.#host = host
-    this.#redis = new RedisCounters(host, (connection) => countInRedis(connection, redisKey, host.clock))
+    this.#redis = new RedisCounters(host, () => countPeriodsInRedis(redisKey, host.clock))
   }
 
   readonly of = memoize((config: PolicyConfig): Counting => {
     const policy = config.policy ?? 'local'
     const store = policy === 'redis' ? this.#redis.of(config) : this.#host.counters[policy]
-    return config.fault_tolerant && policy !== 'local' ? withOwnCount(this.#host, store) : store
+    if (policy === 'local' || !config.fault_tolerant) return store
+    return withOwnCount(this.#host, store, policy === 'redis' ? redisNameOf(config) : policy)
   })
 
   /**

@@ -71,6 +71,11 @@ export function timeoutOf({ timeout }: RedisSettings): number {
   return timeout || usualTimeoutMs
 }
 
+/** True if the server has sent the error as its reply to a command. */
+export function isReplyError(error: unknown): boolean {
+  return error instanceof Error && error.name === 'ReplyError'
+}
+
 const fixedOptions = {
   // Version 3 needs Redis 6.
   protocol: 2,
@@ -91,7 +96,6 @@ function optionsOf(settings: RedisSettings, trust: Trust) {
     port: Number(port),
     db: database ?? 0,
     connectTimeout: timeoutMs,
-    socketTimeout: timeoutMs,
     ...(password && { password, ...(username && { username }) }),
     ...(ssl && { tls: tlsOf(settings, trust) }),
   }

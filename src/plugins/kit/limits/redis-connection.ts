@@ -1,10 +1,10 @@
 // Runs scripts on a Redis server. It connects when it is first needed, and again after an outage or a
 // failover.
 import type { Redis } from 'ioredis'
-import { type Timer, withTimeout } from '../../../base/clock.ts'
+import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import type { PluginHost } from '../../api/host.ts'
-import { loadLibrary, openClient, replyInTime, timeoutOf } from './redis-client.ts'
+import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
@@ -13,17 +13,28 @@ const retryMs = 1000
 /** A server that is not used for this long is left alone: the settings may have changed. */
 const idleMs = 60_000
 
+/**
+ * A connection that is given up stays open this long for its replies, since only they tell what the server
+ * has counted.
+ */
+const lingerMs = 30_000
+
 /** Replies of a server that has become a replica. It has changed nothing, so the script can run again. */
 const ofReplica = /\b(?:READONLY|MASTERDOWN)\b/
 
 type Host = Pick<PluginHost, 'clock' | 'authorities'>
 
+/** The script was not sent, or the server has refused it. */
+export class ScriptNotRun extends Error {}
+
 export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
   #client: Promise<Redis> | undefined
+  /** The connections that are given up, with the timers that end them. */
+  readonly #lingering = new Map<Redis, Timer>()
   /** This is set while the server is known to be away. */
-  #outage: Error | undefined
+  #outage: ScriptNotRun | undefined
   /** The error that ended the last connection. */
   #cause: unknown
   /** In monotonic time. */
@@ -37,38 +48,59 @@ export class RedisConnection {
     this.#host = host
   }
 
-  /** Returns the numbers that the script returns. Fails at once while the server is known to be away. */
-  async run(script: string, keys: readonly string[], values: readonly number[]): Promise<readonly number[]> {
+  /**
+   * Returns the numbers that the script returns. Fails at once while the server is known to be away.
+   * @param onLate  called if the reply exceeds the timeout. Further scripts then get a new connection.
+   * @throws {ScriptNotRun} or any other error if the script may have run
+   */
+  async run(
+    script: string,
+    keys: readonly string[],
+    values: readonly number[],
+    onLate: (message: string) => void,
+  ): Promise<readonly number[]> {
     this.#usedAtMs = this.#host.clock.monotonic()
     for (let isRepeated = false; ; isRepeated = true) {
       if (this.#outage) throw this.#outage
       this.#client ??= this.#connect()
       const opened = this.#client
       const client = await opened
+      const timer = this.#afterTimeout((message) => {
+        this.#close(opened, client)
+        onLate(message)
+      })
       try {
-        const reply = client.eval(script, keys.length, ...keys, ...values)
-        return (await replyInTime(reply, client, this.#settings, this.#host.clock)) as number[]
+        return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
       } catch (error) {
-        if (!ofReplica.test(describeError(error)))
-          throw client.status === 'ready' ? error : this.#unusable(this.#cause ?? error)
+        if (!isReplyError(error)) throw new Error(this.#describe(this.#cause ?? error))
+        if (!ofReplica.test(describeError(error))) throw new ScriptNotRun(this.#describe(error))
         // After a failover, the same address leads a new connection to the new primary.
         this.#close(opened, client)
         if (isRepeated) throw this.#onStillReplica(error)
+      } finally {
+        timer.cancel()
       }
     }
   }
 
   /**
    * Bounds the whole wait of a request. The batch before its own, the connection, the login and the script
-   * could each take the time-out.
+   * could each take the timeout.
    */
-  async inTime<T>(result: Promise<T>): Promise<T> {
-    // A short time-out must not fail the first request of a thread while the server is healthy.
-    await Promise.race([result, loadLibrary()])
-    const limitMs = timeoutOf(this.#settings)
-    return withTimeout(this.#host.clock, limitMs, result, () =>
-      this.#unusable(new Error(`no result within the timeout of ${limitMs} ms`)),
-    )
+  startTimeout(onTimeout: (message: string) => void): Timer {
+    // A short timeout must not fail the first request of a thread while the server is healthy.
+    let timer: Timer | undefined
+    let isCancelled = false
+    const start = () => {
+      if (!isCancelled) timer = this.#afterTimeout(onTimeout)
+    }
+    loadLibrary().then(start, start)
+    return {
+      cancel() {
+        isCancelled = true
+        timer?.cancel()
+      },
+    }
   }
 
   async stop(): Promise<void> {
@@ -76,6 +108,14 @@ export class RedisConnection {
     this.#timer?.cancel()
     const client = await this.#client?.catch(() => undefined)
     client?.disconnect()
+    for (const client of this.#lingering.keys()) client.stream.destroy()
+  }
+
+  #afterTimeout(act: (message: string) => void): Timer {
+    const limitMs = timeoutOf(this.#settings)
+    return this.#host.clock.after(limitMs, () =>
+      act(this.#describe(`no result within the timeout of ${limitMs} ms`)),
+    )
   }
 
   #connect(): Promise<Redis> {
@@ -109,7 +149,15 @@ export class RedisConnection {
   #close(opened: Promise<Redis>, client: Redis): void {
     if (opened !== this.#client) return
     this.#forget(opened)
-    // Unlike `disconnect`, this waits for the replies to the other scripts of the batch.
+    this.#lingering.set(
+      client,
+      this.#host.clock.after(lingerMs, () => client.stream.destroy()),
+    )
+    client.once('end', () => {
+      this.#lingering.get(client)?.cancel()
+      this.#lingering.delete(client)
+    })
+    // Unlike `disconnect`, this waits for the replies that are due.
     client.quit().catch(() => client.disconnect())
   }
 
@@ -121,12 +169,12 @@ export class RedisConnection {
 
   /** Another script may have opened a connection meanwhile, which then decides. */
   #onStillReplica(error: unknown): unknown {
-    return this.#client ? error : this.#beginOutage(error)
+    return this.#client ? new ScriptNotRun(this.#describe(error)) : this.#beginOutage(error)
   }
 
   /** Without requests the attempts end, and the next request waits for a connection as the first one did. */
-  #beginOutage(cause: unknown): Error {
-    this.#outage = this.#unusable(cause)
+  #beginOutage(cause: unknown): ScriptNotRun {
+    this.#outage = new ScriptNotRun(this.#describe(cause))
     this.#after(retryMs, () => {
       if (this.#isIdle) {
         this.#outage = undefined
@@ -148,8 +196,8 @@ export class RedisConnection {
     if (!this.#isStopped) this.#timer = this.#host.clock.after(delayMs, act)
   }
 
-  #unusable(cause: unknown): Error {
+  #describe(cause: unknown): string {
     const { host, port } = this.#settings
-    return new Error(`Redis at ${host}:${port} cannot be used: ${describeError(cause)}`)
+    return `Redis at ${host}:${port} cannot be used: ${describeError(cause)}`
   }
 }

@@ -1,9 +1,10 @@
 // Keeps a connection and its batches for each Redis server that the configurations of a plugin name.
+import { describeError } from '../../../base/errors.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import type { CountBatch } from './batch.ts'
+import type { CountBatch, CountRequest, CountResult } from './batch.ts'
 import { ClusterCounters } from './cluster-counters.ts'
-import { RedisConnection } from './redis-connection.ts'
+import { RedisConnection, ScriptNotRun } from './redis-connection.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 export interface RedisConfig {
@@ -12,17 +13,28 @@ export interface RedisConfig {
   readonly sync_rate?: number | null
 }
 
+/** See `RedisConnection.run`. */
+export type RunScript = (
+  script: string,
+  keys: readonly string[],
+  values: readonly number[],
+) => Promise<readonly number[]>
+
+/** @throws {ScriptNotRun} only if nothing was counted */
+export type CountInRedis = (run: RunScript, request: CountRequest) => Promise<CountResult>
+
 /** Shorter intervals cost more than they tell. */
 const leastSyncMs = 20
 
 export class RedisCounters {
   readonly #host: NodeHost
-  readonly #countWith: (connection: RedisConnection) => CountBatch
+  readonly #makeCount: () => CountInRedis
   readonly #servers = new Map<string, RedisServer>()
 
-  constructor(host: NodeHost, countWith: (connection: RedisConnection) => CountBatch) {
+  /** @param makeCount  called once for each server */
+  constructor(host: NodeHost, makeCount: () => CountInRedis) {
     this.#host = host
-    this.#countWith = countWith
+    this.#makeCount = makeCount
   }
 
   of(config: RedisConfig): ClusterCounters {
@@ -51,11 +63,33 @@ export class RedisCounters {
       clock,
       logger,
       pluginCounters,
-      count: this.#countWith(connection),
-      limitWait: (result) => connection.inTime(result),
+      count: batchOf(connection, this.#makeCount()),
+      startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
       ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
     })
     return { counters, connection }
+  }
+}
+
+/** Names the place of the counts. A new password or timeout leaves it the same. */
+export function redisNameOf({ redis }: RedisConfig): string {
+  return `${redis.host}:${redis.port}/${redis.database}`
+}
+
+/** Each request has a script and an outcome of its own. */
+function batchOf(connection: RedisConnection, count: CountInRedis): CountBatch {
+  return (requests, onLate) => {
+    let isLate = false
+    const run: RunScript = (script, keys, values) =>
+      connection.run(script, keys, values, (message) => {
+        if (!isLate) onLate(requests.map(() => ({ message, isRepeatable: false })))
+        isLate = true
+      })
+    const toFailure = (error: unknown) => ({
+      message: describeError(error),
+      isRepeatable: error instanceof ScriptNotRun,
+    })
+    return Promise.all(requests.map((request) => count(run, request).catch(toFailure)))
   }
 }
 

@@ -3,7 +3,7 @@ import { type WindowCount, windowParts } from '../../../base/window-count.ts'
 import type { WindowAsk } from '../../api/shipped.ts'
 import type { Counter, CountResult } from './batch.ts'
 
-/** Selects the SQL function of migrations/gateway/0023_window_counts.ts. */
+/** Selects `tally_windows` of migrations/gateway/0030_dated_counts.ts. */
 export const windowsTable = 'windows'
 
 /** The key alone identifies a counter, so all rows have the same `api_id`. */
@@ -23,7 +23,7 @@ export function windowCounterOf({ key, windows, slides }: WindowAsk): Required<C
 
 export function windowCountsOf(
   sizes: readonly number[],
-  { used, leftMs }: Omit<CountResult, 'granted'>,
+  { used, leftMs }: Pick<CountResult, 'used' | 'leftMs'>,
 ): WindowCount[] {
   const marksAt = (i: number) => 2 * sizes.length + i * windowParts
   return sizes.map((seconds, i) => ({

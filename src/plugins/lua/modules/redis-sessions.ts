@@ -2,7 +2,7 @@
 // that it could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
-import { openClient, replyInTime } from '../../kit/limits/redis-client.ts'
+import { isReplyError, openClient, replyInTime } from '../../kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
 import type { ModuleHost } from './module-context.ts'
@@ -85,8 +85,4 @@ async function send(client: Redis, [name = '', ...args]: readonly string[]): Pro
 function replyOf(reply: unknown): HostValue {
   if (reply instanceof Error) return [false, reply.message]
   return Array.isArray(reply) ? reply.map(replyOf) : (reply as HostValue)
-}
-
-function isReplyError(error: unknown): boolean {
-  return error instanceof Error && error.name === 'ReplyError'
 }

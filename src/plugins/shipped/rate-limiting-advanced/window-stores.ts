@@ -1,9 +1,9 @@
-// Counts in the store that a configuration names, and by the node's own count while that store is away.
-import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
+// Counts in the store that a configuration names, and in the node's own count beside it.
+import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
-import { backedBy, sharedOrOwn } from '../../kit/limits/own-count.ts'
-import { RedisCounters } from '../../kit/limits/redis-counters.ts'
+import { sharedOrOwn } from '../../kit/limits/own-count.ts'
+import { RedisCounters, redisNameOf } from '../../kit/limits/redis-counters.ts'
 import { countWindowsInRedis } from './redis-windows.ts'
 import { strategyOf, type WindowConfig } from './window-fields.ts'
 
@@ -13,30 +13,49 @@ export class WindowStores {
 
   constructor(host: NodeHost) {
     this.#host = host
-    this.#redis = new RedisCounters(host, countWindowsInRedis)
+    this.#redis = new RedisCounters(host, () => countWindowsInRedis)
   }
 
   /** @param penalizes  counts a refused request too, in the windows that have refused it */
   take(ask: WindowAsk, config: WindowConfig, penalizes: boolean): WindowTally | Promise<WindowTally> {
     const { local } = this.#counters
     const store = this.#storeOf(config)
-    const own = local.takeWindows(ask)
-    // A worker that counts ahead learns late of the node's other workers, but the node's own count has their
-    // requests.
-    const decidesAlone = store === local || (ask.ahead && !own.counted)
-    const correct = (times: number) => local.addWindows(ask, times)
-    const decision = decidesAlone
+    const ownAsk = ownAskOf(ask, config)
+    const own = local.takeWindows(ownAsk)
+    const at = this.#host.clock.now()
+    const decision = !store
       ? own
-      : sharedOrOwn(this.#host, store.takeWindows(backedBy(own, ask)), own, correct)
+      : sharedOrOwn<WindowTally>(this.#host, own, {
+          take: () => store.takeWindows({ ...ask, failsClosed: false }),
+          refuse: () =>
+            andThen(store.readWindows({ ...ask, ahead: true }), (counts) =>
+              refusalWith(higherOf(own.counts, counts)),
+            ),
+          giveBack: () => local.addWindows(ownAsk, -1, at),
+        })
     if (!penalizes) return decision
-    return andThen(decision, (tally) => this.#penalize(tally === own ? local : store, ask, tally))
+    return andThen(decision, (tally) => {
+      if (tally.counted) return tally
+      const windows = ask.windows.filter(({ limit }, i) => usedOf(tally.counts[i] as WindowCount) >= limit)
+      const penalty = { ...ask, windows }
+      local.addWindows({ ...ownAsk, windows }, 1, at)
+      store?.addWindows(penalty, 1, at)
+      // `Retry-After` must allow for the penalty, and for those of the client's concurrent requests.
+      const refusal = withPenalty(tally, penalty, [])
+      if (!store || tally === own || ask.ahead) return refusal
+      return Promise.resolve(store.readWindows(penalty)).then(
+        (counts) => withPenalty(tally, penalty, counts),
+        () => refusal,
+      )
+    })
   }
 
   async read(ask: WindowAsk, config: WindowConfig): Promise<readonly WindowCount[]> {
+    const own = this.#counters.local.readWindows(ownAskOf(ask, config))
     try {
-      return await this.#storeOf(config).readWindows(ask)
+      return higherOf((await this.#storeOf(config)?.readWindows(ask)) ?? own, own)
     } catch {
-      return this.#counters.local.readWindows(ask)
+      return own
     }
   }
 
@@ -44,18 +63,11 @@ export class WindowStores {
     return this.#redis.stop()
   }
 
-  #penalize(store: WindowCounting, ask: WindowAsk, tally: WindowTally): WindowTally | Promise<WindowTally> {
-    if (tally.counted) return tally
-    const penalty = penaltyOf(ask, tally)
-    if (store !== this.#counters.local) this.#counters.local.takeWindows(penalty)
-    const refusal = andThen(store.takeWindows(penalty), (taken) => withPenalty(tally, taken))
-    // The refusal holds even if its penalty is lost.
-    return refusal instanceof Promise ? refusal.catch(() => tally) : refusal
-  }
-
-  #storeOf(config: WindowConfig): WindowCounting {
+  /** Returns undefined if each node counts for itself. */
+  #storeOf(config: WindowConfig): WindowCounting | undefined {
     const strategy = strategyOf(config)
-    return strategy === 'redis' ? this.#redis.of(config) : this.#counters[strategy]
+    if (strategy === 'local') return undefined
+    return strategy === 'redis' ? this.#redis.of(config) : this.#counters.cluster
   }
 
   get #counters(): NonNullable<NodeHost['windowCounters']> {
@@ -68,16 +80,32 @@ export function hasPassed({ counted, counts }: WindowTally, { windows }: WindowA
   return counted && roomOf(counts, windows) >= 0
 }
 
-/** Returns the ask that counts a refused request in the windows without room. */
-function penaltyOf(ask: WindowAsk, { counts }: WindowTally): WindowAsk {
-  const windows = ask.windows.filter(({ limit }, i) => usedOf(counts[i] as WindowCount) >= limit)
-  return { ...ask, windows: windows.map(({ seconds }) => ({ seconds, limit: Number.MAX_SAFE_INTEGER })) }
+/** Plugins with one namespace share their counts only if they also have the same store. */
+function ownAskOf(ask: WindowAsk, config: WindowConfig): WindowAsk {
+  const strategy = strategyOf(config)
+  if (strategy === 'local') return ask
+  return { ...ask, key: `${strategy === 'redis' ? redisNameOf(config) : strategy} ${ask.key}` }
 }
 
-/** `Retry-After` must allow for the penalty. */
-function withPenalty(refusal: WindowTally, penalty: WindowTally): WindowTally {
-  const counts = refusal.counts.map(
-    (count) => penalty.counts.find(({ seconds }) => seconds === count.seconds) ?? count,
-  )
+function refusalWith(counts: readonly WindowCount[]): WindowTally {
   return { counted: false, counts }
+}
+
+/** Returns for each size of `counts` the count that allows fewer requests. */
+function higherOf(counts: readonly WindowCount[], others: readonly WindowCount[]): WindowCount[] {
+  return counts.map((count) => {
+    const other = others.find(({ seconds }) => seconds === count.seconds)
+    return other && usedOf(other) > usedOf(count) ? other : count
+  })
+}
+
+/** @param stored  the counts that the store has after the penalty, if it was asked */
+function withPenalty(
+  { counts }: WindowTally,
+  { windows }: WindowAsk,
+  stored: readonly WindowCount[],
+): WindowTally {
+  const isPenalized = (count: WindowCount) => windows.some(({ seconds }) => seconds === count.seconds)
+  const penalized = counts.flatMap((count) => withAdded([count], Number(isPenalized(count))))
+  return refusalWith(higherOf(penalized, stored))
 }

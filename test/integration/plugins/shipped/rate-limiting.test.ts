@@ -14,6 +14,7 @@ import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../../support/event-log/log.ts'
+import { batchesOf } from '../../../support/limits/counters.ts'
 import { freezeCountingTime } from '../../../support/limits/counting-time.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
@@ -34,7 +35,7 @@ describe('rate-limiting', () => {
 
   before(async () => {
     test = await testDatabase()
-    await freezeCountingTime(test, 'ratelimiting_metrics')
+    await freezeCountingTime(test)
     database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
   })
@@ -56,7 +57,7 @@ describe('rate-limiting', () => {
     })
     const counting = {
       local: new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger }),
-      cluster: new ClusterCounters({ ...parts, count: (asks) => agent.count(asks) }),
+      cluster: new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) }),
     }
     gateway = await new TestGateway({ counting, pluginClock: clock, ...options }).start()
     setup = new ModelSetup(model, gateway, upstream)

@@ -14,6 +14,7 @@ import { patientDatabase } from '../../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../../support/event-log/log.ts'
+import { batchesOf } from '../../../support/limits/counters.ts'
 import { freezeCountingTime } from '../../../support/limits/counting-time.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forEachModel, type Model, ModelSetup } from '../../../support/proxy/models.ts'
@@ -30,7 +31,7 @@ describe('response-ratelimiting', () => {
 
   before(async () => {
     test = await testDatabase()
-    await freezeCountingTime(test, 'response_ratelimiting_metrics')
+    await freezeCountingTime(test)
     database = openDatabase(test, patientDatabase)
     upstream = await new Upstream().start()
     // What the request says is used, and what the gateway told the upstream is left.
@@ -57,7 +58,7 @@ describe('response-ratelimiting', () => {
       isAway: () => away,
       clock: parts.clock,
     })
-    cluster = new ClusterCounters({ ...parts, count: (asks) => agent.count(asks) })
+    cluster = new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) })
     const counting = {
       local: new LocalCounters({ buffer: localCountersBuffer(1000), owner: 1, clock, logger: silentLogger }),
       cluster,

@@ -1,11 +1,13 @@
-// What the estimate of a sliding window promises. test/support/limits/window-agreement.ts extends it to the
+// What the estimate of a sliding window promises. test/support/limits/store-agreement.ts extends it to the
 // shared stores.
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { usedOf, type WindowCount, waitMsOf } from '../../../../src/base/window-count.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
+import { windowCounterOf, windowCountsOf } from '../../../../src/plugins/kit/limits/window-batch.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ModelStore } from '../../../support/limits/model-store.ts'
 
 describe('a sliding window', () => {
   const upTo = (max: number, min = 0) => fc.integer({ min, max })
@@ -113,5 +115,25 @@ describe('a sliding window', () => {
       }),
       runs,
     )
+  })
+})
+
+describe('calls that are added to a sliding window later', () => {
+  it('count as in the model', async () => {
+    const clock = new ManualClock()
+    const local = new LocalCounters({ buffer: localCountersBuffer(8), owner: 1, clock, logger: silentLogger })
+    const model = new ModelStore()
+    const ask = { key: 'ann', windows: [{ seconds: 8, limit: 1e9 }], slides: true }
+    const counter = windowCounterOf(ask)
+    clock.advance(1e6)
+    const steps = fc.tuple(fc.nat(8), fc.nat(40), fc.nat(3))
+    for (const [waits, age, forced] of fc.sample(steps, { numRuns: 300, seed: 1 })) {
+      clock.advance(waits * 500)
+      const now = clock.now()
+      local.addWindows(ask, forced, now - age * 500)
+      model.count({ ...counter, at: now - age * 500, wanted: 0, forced }, now)
+      const result = model.count({ ...counter, wanted: 0, forced: 0 }, now)
+      expect(local.readWindows(ask)).deep.equal(windowCountsOf(counter.sizes, result))
+    }
   })
 })

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { UsedUpLimits } from '../../../../src/limits/counters/used-up-limits.ts'
-import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
+import type { CountFailure, CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('used-up limits while Postgres does not count', () => {
@@ -12,10 +12,11 @@ describe('used-up limits while Postgres does not count', () => {
     const clock = new ManualClock()
     const limits = new UsedUpLimits(async () => {
       if (results.length === 0) throw new Error('failed')
-      return [results.shift()]
+      return results.splice(0, 1)
     }, clock)
-    while (results.length > 0) await limits.count([request])
-    const count = (...requests: CountRequest[]) => limits.count(requests).catch(({ message }) => message)
+    while (results.length > 0) await limits.count([request], () => {})
+    const count = async (...requests: CountRequest[]) =>
+      ((await limits.count(requests, () => {})) as CountFailure[]).map(({ usedUp }) => usedUp)
     return { clock, count }
   }
 
@@ -26,14 +27,24 @@ describe('used-up limits while Postgres does not count', () => {
       undefined,
       { granted: 0, used: [0, 3], leftMs: [0, 1] },
     ])
-    expect(await count({ ...ann, limits: [null, 4] })).to.equal('failed')
+    expect(await count({ ...ann, limits: [null, 4] })).to.deep.equal([undefined])
     clock.advance(1)
-    expect(await count(ann)).to.equal('failed')
+    expect(await count(ann)).to.deep.equal([undefined])
   })
 
   it('drops a limit for which Postgres has reported room since', async () => {
     const { count } = await afterCounting(ann, full, { ...full, used: [1, 1] })
-    expect(await count(ann)).to.equal('failed')
+    expect(await count(ann)).to.deep.equal([undefined])
+  })
+
+  it('refuses no call from before the result, which may belong to another window', async () => {
+    const { count } = await afterCounting({ ...ann, at: 60_000 }, full)
+    expect(await count({ ...ann, at: 59_999 })).to.deep.equal([undefined])
+  })
+
+  it('keeps a limit used up after the result for a window that has ended', async () => {
+    const { count } = await afterCounting(ann, full, { ...full, used: [0, 1], leftMs: [0, 0] })
+    expect(await count(ann)).to.have.nested.property('0.granted', 0)
   })
 
   for (const [slides, lastMs] of [
@@ -46,7 +57,7 @@ describe('used-up limits while Postgres does not count', () => {
       clock.advance(lastMs)
       expect(await count(request)).to.have.nested.property('0.granted', 0)
       clock.advance(1)
-      expect(await count(request)).to.equal('failed')
+      expect(await count(request)).to.deep.equal([undefined])
     })
   }
 })

@@ -21,21 +21,28 @@ describe("a node's own count", () => {
   let stores: WindowStores
   /** Resolves to true if the store counts the requests that wait for it. */
   let answer: PromiseWithResolvers<boolean>
-  let failingClosed: boolean[]
+  /** The requests that the store was asked to count. */
+  let taken: number
 
   beforeEach(() => {
     clock = new ManualClock()
     answer = Promise.withResolvers()
     local = new LocalCounters({ buffer: localCountersBuffer(64), owner: 1, clock, logger: silentLogger })
-    failingClosed = []
-    const take = async ({ failsClosed = false } = {}) => {
-      failingClosed.push(failsClosed)
+    taken = 0
+    const take = async () => {
+      taken++
       return { counted: await answer.promise, used, counts: [] }
     }
-    const cluster = { take, takeWindows: take, read: async () => (await take()).used, add() {} }
+    const cluster = {
+      take,
+      takeWindows: take,
+      read: () => answer.promise.then(() => used),
+      readWindows: () => answer.promise.then(() => []),
+      add() {},
+    }
     const counters = { local, cluster }
     const host = { clock, counters, windowCounters: counters } as unknown as NodeHost
-    counting = withOwnCount(host, cluster)
+    counting = withOwnCount(host, cluster, 'cluster')
     stores = new WindowStores(host)
   })
 
@@ -70,15 +77,20 @@ describe("a node's own count", () => {
           expect(await passedOf(3)).equal(2)
         })
 
-      it('tells the store which requests its failure refuses', async () => {
-        answer.reject(away)
-        expect(await passedOf(3)).equal(2)
-        expect(failingClosed).deep.equal([false, false, true])
+      it('refuses by its own count although the store has room, and counts the refusal nowhere', async () => {
+        answer.resolve(true)
+        expect([await passedOf(5), taken]).deep.equal([2, 2])
       })
 
-      it('refuses no request that the store allows', async () => {
-        answer.resolve(true)
-        expect(await passedOf(5)).equal(5)
+      it("gives a request that the store refuses back in that request's window", async () => {
+        const refused = passedOf(2)
+        const late = answer
+        answer = Promise.withResolvers()
+        answer.reject(away)
+        clock.advance(1000)
+        expect(await passedOf(2)).equal(2)
+        late.resolve(false)
+        expect([await refused, await passedOf(1)]).deep.equal([0, 0])
       })
     })
 
@@ -87,12 +99,20 @@ describe("a node's own count", () => {
     expect(local.read(ask)).deep.equal(used)
   })
 
-  it('is not read for a request that has waited beyond its window', async () => {
-    const late = Promise.resolve(counting.read(ask)).catch((error) => error)
-    clock.advance(1000)
+  it('is read in the window of a request that has waited beyond it', async () => {
     counting.add(ask, 1)
+    const late = counting.read(ask)
+    await Promise.resolve()
+    clock.advance(1000)
+    counting.add(ask, 2)
     answer.reject(away)
-    expect(await late).equal(away)
-    expect(await counting.read(ask)).include({ second: 1 })
+    expect(await late).include({ second: 1 })
+    expect(await counting.read(ask)).include({ second: 2 })
+  })
+
+  it('is read if the store has lost its counts', async () => {
+    counting.add(ask, 2)
+    answer.resolve(true)
+    expect(await counting.read(ask)).include({ second: 2 })
   })
 })

@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import { periods } from '../../../../src/base/calendar.ts'
-import { withTimeout } from '../../../../src/base/clock.ts'
 import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import type { Tally } from '../../../../src/plugins/api/host.ts'
 import { PluginCounters } from '../../../../src/plugins/api/plugin-counters.ts'
-import type { CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
+import type { CountOutcome, CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
+import { debtorsMax } from '../../../../src/plugins/kit/limits/debts.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { askFor } from '../../../support/limits/counting-suite.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
@@ -14,13 +14,17 @@ import { collect } from '../../../support/proxy/gateway.ts'
 class Datastore {
   used = 0
   leftMs = 60_000
+  now: number | undefined
   readonly batches: (readonly CountRequest[])[] = []
-  readonly #held: { answer(): void; fail(error: Error): void }[] = []
+  readonly #held: { answer(): void; fail(isRepeatable: boolean): void }[] = []
 
-  readonly count = (asks: readonly CountRequest[]): Promise<readonly CountResult[]> => {
+  readonly count = (asks: readonly CountRequest[]): Promise<readonly CountOutcome[]> => {
     this.batches.push(asks)
-    return new Promise((resolve, reject) => {
-      this.#held.push({ answer: () => resolve(asks.map((ask) => this.#countOne(ask))), fail: reject })
+    return new Promise((resolve) => {
+      this.#held.push({
+        answer: () => resolve(asks.map((ask) => this.#countOne(ask))),
+        fail: (isRepeatable) => resolve(asks.map(() => ({ message: 'away', isRepeatable }))),
+      })
     })
   }
 
@@ -30,8 +34,9 @@ class Datastore {
     await settled()
   }
 
-  async fail(): Promise<void> {
-    this.#held.shift()?.fail(new Error('away'))
+  /** @param isRepeatable  false if the reply is lost */
+  async fail(isRepeatable = true): Promise<void> {
+    this.#held.shift()?.fail(isRepeatable)
     await settled()
   }
 
@@ -40,7 +45,8 @@ class Datastore {
     const most = Math.min(...limits.flatMap((limit) => limit ?? []))
     const granted = Math.min(wanted, Math.max(0, most - this.used))
     this.used += granted
-    return { granted, used: periods.map(() => this.used), leftMs: periods.map(() => this.leftMs) }
+    const result = { granted, used: periods.map(() => this.used), leftMs: periods.map(() => this.leftMs) }
+    return this.now === undefined ? result : { ...result, now: this.now }
   }
 }
 
@@ -82,51 +88,117 @@ describe('cluster counters', () => {
   const countersWithTimeout = (limitMs: number) =>
     new ClusterCounters({
       count: datastore.count,
-      limitWait: (result) => withTimeout(clock, limitMs, result, () => new Error('timeout')),
+      startTimeout: (onTimeout) => clock.after(limitMs, () => onTimeout('timeout')),
       clock,
       logger: collect(lines),
     })
 
-  it('leave no backlog behind calls that have timed out', async () => {
+  for (const failsClosed of [true, false])
+    it(`let a call wait for none that has timed out and ${failsClosed ? 'failed' : 'passed'}`, async () => {
+      counters = countersWithTimeout(100)
+      const burst = Array.from({ length: 500 }, (_, i) =>
+        take(1000, { identifier: `caller-${i}`, failsClosed }),
+      )
+      clock.advance(100)
+      await Promise.allSettled(burst)
+      clock.advance(100)
+      void take(1000)
+      expect(sizes().at(-1)).deep.equal([[1, 0]])
+      for (let i = 0; i < 10; i++) await datastore.answer()
+      expect(datastore.used).equal(failsClosed ? 1 : 501)
+    })
+
+  it('let a call take the grant of one that has timed out and failed', async () => {
     counters = countersWithTimeout(100)
-    const burst = Array.from({ length: 500 }, (_, i) =>
-      take(30, { identifier: `caller-${i}`, failsClosed: true }),
-    )
-    counters.add(askFor({ minute: 30 }), 3)
-    clock.advance(100)
-    await Promise.allSettled(burst)
-    for (let i = 0; i < 4; i++) await datastore.answer()
-    expect(datastore.used).equal(1 + 3)
-    void take(30)
-    expect(sizes().at(-1)).deep.equal([[1, 0]])
+    void take(2)
+    const refused = Promise.allSettled([take(2, { failsClosed: true })])
+    clock.advance(50)
+    const later = take(2)
+    await datastore.answer()
+    clock.advance(50)
+    await refused
+    await datastore.answer()
+    expect(await later)
+      .deep.include({ counted: true })
+      .and.nested.property('used.minute', 2)
+    expect(datastore.used).equal(2)
   })
 
-  it('leave a call out of the next batch only if its timeout has refused it', async () => {
+  it('neither owe nor give back the calls of a plugin that leaves out failsClosed', async () => {
     counters = countersWithTimeout(100)
-    const early = Promise.allSettled([take(30), take(30, { failsClosed: true }), take(30)])
-    clock.advance(50)
-    const later = take(30)
-    clock.advance(50)
-    expect((await early).map(({ status }) => status)).deep.equal(['rejected', 'rejected', 'rejected'])
-    await datastore.answer()
-    expect(sizes()).deep.equal([[[1, 0]], [[2, 0]]])
-    await datastore.answer()
-    expect((await later).used.minute).equal(3)
+    const calls = Promise.allSettled([take(30), take(30)])
+    clock.advance(100)
+    await calls
+    for (let i = 0; i < 2; i++) await datastore.answer()
+    await counters.stop()
+    expect(datastore.used).equal(1)
   })
+
+  it('wait 6 s at most by default', async () => {
+    const tally = (take(30) as Promise<Tally>).catch(({ code }) => code)
+    clock.advance(6000)
+    expect(await tally).equal('counters-away')
+  })
+
+  it('send debts again each second, but not after a lost reply', async () => {
+    counters.add(askFor({ minute: 30 }), 3)
+    await settled()
+    await datastore.fail()
+    counters.add(askFor({ minute: 30 }), 1)
+    clock.advance(1000)
+    await datastore.fail(false)
+    clock.advance(1000)
+    expect(sizes()).deep.equal([[[0, 3]], [[0, 4]]])
+  })
+
+  it('keep one debt for each window that a limit still reads, however long an outage lasts', async () => {
+    for (let second = 0; second < 150; second++) {
+      counters.add(askFor({ second: 5, minute: 300 }), 1)
+      await settled()
+      await datastore.fail()
+      clock.advance(second < 149 ? 1000 : 0)
+    }
+    void counters.stop()
+    expect(
+      datastore.batches
+        .at(-1)
+        ?.map(({ at, forced }) => [at, forced])
+        .sort(),
+    ).deep.equal([
+      [120_000, 29],
+      [149_000, 1],
+    ])
+  })
+
+  it('report the requests of callers whose debts find no room', async () => {
+    counters.add(askFor({ minute: 30 }), 1)
+    await settled()
+    await datastore.fail()
+    for (let i = 0; i < debtorsMax + 1; i++)
+      counters.add(askFor({ minute: 30 }, { identifier: `caller-${i}` }), 1)
+    expect(pluginCounters.get('uncountedRequests')).equal(1 + 2)
+  })
+
+  for (const [skewMs, offsetMs] of [
+    [0, 0],
+    [5000, 4990],
+    [-5000, -4990],
+  ] as const)
+    it(`date their calls by a store whose clock is ${skewMs} ms ahead`, async () => {
+      clock.advance(30_000)
+      void take(30)
+      clock.advance(10)
+      void take(30)
+      datastore.now = clock.now() + skewMs
+      clock.advance(10)
+      await datastore.answer()
+      expect(datastore.batches[1]?.[0]?.at).equal(30_010 + offsetMs)
+    })
 
   it('put different clients into one batch, up to a limit', async () => {
     for (let i = 0; i < 500; i++) void take(30, { identifier: `caller-${i}` })
     for (let i = 0; i < 4; i++) await datastore.answer()
     expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200, 200, 99])
-  })
-
-  it('fail the calls that wait behind a full batch together with it', async () => {
-    const taken = Array.from({ length: 1000 }, async (_, i) => take(30, { identifier: `caller-${i}` }))
-    const outcomes = Promise.allSettled(taken)
-    await datastore.fail()
-    await datastore.fail()
-    expect(datastore.batches.map((asks) => asks.length)).deep.equal([1, 200])
-    expect((await outcomes).filter(({ status }) => status === 'rejected')).length(1000)
   })
 
   it('count the requests that passed ahead of a batch that fails', async () => {
@@ -135,6 +207,8 @@ describe('cluster counters', () => {
     void ahead(30)
     void ahead(30)
     clock.advance(100)
+    await datastore.fail()
+    clock.advance(1000)
     await datastore.fail()
     expect(pluginCounters.get('uncountedRequests')).equal(2)
   })

@@ -1,0 +1,290 @@
+// Sends a worker's calls to a store in batches, and settles what the store has counted with what has passed.
+//
+// A call belongs to the window in which it arose. For each counter and window, the worker owes the store the
+// calls that have passed, less those that the store has counted (debts.ts). So:
+//
+// - A call that times out leaves the queue. It becomes a debt if its request passes.
+// - A request that was refused, and counted after all, becomes a negative debt.
+// - The debts of a failed batch return only if the store certainly has not counted it. So a lost reply lets
+//   more pass, and never counts a call twice.
+//
+// One batch of waiting calls and one of debts can be under way. A batch for which no call waits any more
+// delays no other.
+import type { Clock, Timer } from '../../../base/clock.ts'
+import { describeError } from '../../../base/errors.ts'
+import { LogThrottle } from '../../../base/logs/log-throttle.ts'
+import type { Logger } from '../../../base/logs/logger.ts'
+import type { PluginCounters } from '../../api/plugin-counters.ts'
+import type { CountBatch, Counter, CountFailure, CountOutcome, CountRequest, CountResult } from './batch.ts'
+import { type Debt, Debts, debtorsMax, slotOf } from './debts.ts'
+import { CountersAway } from './errors.ts'
+import { StoreClock } from './store-clock.ts'
+
+/** Requests per batch. Further ones wait for the next batch. */
+const batchSizeMax = 200
+
+/** Time between attempts to pay a store that fails. Until one succeeds, other nodes grant too much. */
+const retryMs = 1000
+
+export interface CountSenderOptions {
+  readonly count: CountBatch
+  /** Starts the timer that ends the wait of one call. */
+  readonly startTimeout: (onTimeout: (message: string) => void) => Timer
+  /** Time to collect debts. */
+  readonly collectMs: number
+  /** @param owed  the calls that have passed since, and are not part of the result */
+  readonly onResult: (key: string, result: CountResult, sentMs: number, owed: number) => void
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly pluginCounters?: PluginCounters | undefined
+}
+
+export interface Question {
+  /** False to read the counter only. */
+  readonly wants: boolean
+  /** As in `Ask`. */
+  readonly failsClosed?: boolean | undefined
+}
+
+export interface Reply {
+  readonly result: CountResult
+  readonly counted: boolean
+  /** The calls in `result` that came after this one. */
+  readonly after: number
+}
+
+export class CountSender {
+  readonly #options: CountSenderOptions
+  readonly #storeClock: StoreClock
+  readonly #logThrottle: LogThrottle
+  /** Calls that wait for a batch, by the key of their counter. */
+  readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<Call> }>()
+  readonly #debts = new Debts()
+  /** Calls that are sent and still wait. */
+  #awaited = 0
+  /** The batches that are under way and not late. Each resolves when it has ended or is late. */
+  readonly #sending = new Set<Promise<void>>()
+  #isPaying = false
+  /** True if the last batch had a failure that is worth repeating. */
+  #isFailing = false
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(options: CountSenderOptions) {
+    this.#options = options
+    this.#storeClock = new StoreClock(options.clock)
+    this.#logThrottle = new LogThrottle(options.clock)
+  }
+
+  /** @throws {CountersAway} */
+  ask(key: string, counter: Counter, { wants, failsClosed }: Question): Promise<Reply> {
+    const { promise, resolve, reject } = Promise.withResolvers<Reply>()
+    const timer = this.#options.startTimeout((message) => {
+      this.#fail(call, { message, isRepeatable: false })
+      queueMicrotask(() => this.#sendCalls())
+    })
+    const at = this.#options.clock.now()
+    const call: Call = { key, counter, at, wants, failsClosed, resolve, reject, timer, state: 'queued' }
+    const queued = this.#queue.get(key) ?? { counter, calls: new Set() }
+    this.#queue.set(key, queued)
+    queued.calls.add(call)
+    // A plugin that reads several counters needs only one batch.
+    if (wants) this.#sendCalls()
+    else queueMicrotask(() => this.#sendCalls())
+    return promise
+  }
+
+  /** @param at  when the calls arose, by this node's clock. Default: now. */
+  owe(key: string, counter: Counter, times: number, at?: number): void {
+    this.#addDebt(key, counter, { at: this.#storeClock.timeOf(at), times, unreported: times > 0 ? 1 : 0 })
+    // A long `collectMs` must not fill the room that an outage needs.
+    if (this.#debts.size > debtorsMax / 10) this.paySoon()
+  }
+
+  /** Sends the debts without collecting further ones, unless the store fails. */
+  paySoon(): void {
+    if (!this.#isFailing) queueMicrotask(() => this.#pay())
+  }
+
+  /** Resolves once the debts are paid, or the store has failed to take them. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    do {
+      this.#sendCalls()
+      this.#pay()
+      while (this.#sending.size > 0) await Promise.all(this.#sending)
+    } while (this.#debts.size > 0 && !this.#isFailing)
+  }
+
+  /** The debts of a counter go ahead of its calls, since these are judged by them. */
+  #sendCalls(): void {
+    if (this.#awaited > 0 || this.#queue.size === 0) return
+    const batch: Entry[] = []
+    for (const [key, { counter, calls }] of this.#queue) {
+      if (batch.length >= batchSizeMax) break
+      this.#queue.delete(key)
+      batch.push(...this.#takeDebts(key, counter))
+      const timeOf = ({ at }: Call) => this.#storeClock.timeOf(at)
+      for (const same of Map.groupBy(calls, (call) => slotOf(counter, timeOf(call))).values())
+        batch.push({ key, counter, at: timeOf(same[0] as Call), times: 0, unreported: 0, calls: same })
+      for (const call of calls) call.state = 'sent'
+      this.#awaited += calls.size
+    }
+    this.#send(batch, () => this.#sendCalls())
+  }
+
+  #pay(): void {
+    if (this.#isPaying) return
+    const batch: Entry[] = []
+    for (const [key, counter] of this.#debts.counters()) {
+      if (batch.length >= batchSizeMax) break
+      batch.push(...this.#takeDebts(key, counter))
+    }
+    if (batch.length === 0) return
+    this.#isPaying = true
+    this.#send(batch, () => {
+      this.#isPaying = false
+      if (batch.length >= batchSizeMax) this.paySoon()
+      this.#payLater()
+    })
+  }
+
+  #payLater(): void {
+    if (this.#timer || this.#isStopped || this.#debts.size === 0) return
+    const { clock, collectMs } = this.#options
+    this.#timer = clock.after(this.#isFailing ? retryMs : collectMs, () => {
+      this.#timer = undefined
+      this.#pay()
+    })
+  }
+
+  #takeDebts(key: string, counter: Counter): Entry[] {
+    return this.#debts
+      .take(key, this.#storeClock.timeOf())
+      .map((debt) => ({ key, counter, ...debt, calls: [] }))
+  }
+
+  #addDebt(key: string, counter: Counter, debt: Debt): void {
+    if (debt.times === 0) return
+    if (this.#debts.add(key, counter, debt, this.#storeClock.timeOf())) this.#payLater()
+    else this.#report('too many callers to keep their counts for the store', debt.unreported)
+  }
+
+  /** @param onDone  called once the batch has ended or is late */
+  #send(batch: readonly Entry[], onDone: () => void): void {
+    const { count, clock } = this.#options
+    const sent = { at: clock.now(), ms: clock.monotonic() }
+    const done = Promise.withResolvers<void>()
+    this.#sending.add(done.promise)
+    const finish = () => {
+      if (!this.#sending.delete(done.promise)) return
+      done.resolve()
+      onDone()
+    }
+    const onLate = (failures: readonly CountFailure[]) => {
+      this.#isFailing = true
+      for (const [i, { calls }] of batch.entries())
+        for (const call of calls) this.#fail(call, failures[i] as CountFailure)
+      finish()
+    }
+    void count(batch.map(toCountRequest), onLate)
+      .catch((error) =>
+        batch.map((): CountOutcome => ({ message: describeError(error), isRepeatable: false })),
+      )
+      .then((outcomes) => {
+        this.#isFailing = outcomes.some((outcome) => 'message' in outcome && outcome.isRepeatable)
+        for (const [i, entry] of batch.entries()) {
+          const outcome = outcomes[i] as CountOutcome
+          if ('message' in outcome) this.#settleFailure(entry, outcome)
+          else this.#settle(entry, outcome, sent)
+        }
+        finish()
+      })
+  }
+
+  /** The grants go first to the calls that have passed without a reply, and then in the order of arrival. */
+  #settle({ key, counter, at, calls }: Entry, result: CountResult, sent: { at: number; ms: number }): void {
+    if (result.now !== undefined) this.#storeClock.adjust(result.now, sent.at)
+    let spare = result.granted - passedOf(calls)
+    for (const call of calls) {
+      if (call.state !== 'sent' && call.state !== 'unknown') continue
+      const counted = call.wants && spare > 0
+      if (counted) spare--
+      this.#end(call, 'answered')
+      call.resolve({ result, counted, after: counted ? spare : 0 })
+    }
+    this.#addDebt(key, counter, { at, times: -spare, unreported: 0 })
+    if (spare > 0) this.paySoon()
+    this.#options.onResult(key, result, sent.ms, this.#debts.timesSince(key, at))
+  }
+
+  #settleFailure({ key, counter, at, times, unreported, calls }: Entry, failure: CountFailure): void {
+    for (const call of calls) this.#fail(call, failure)
+    if (unreported > 0) this.#report(failure.message, unreported)
+    if (failure.isRepeatable)
+      this.#addDebt(key, counter, { at, times: times + passedOf(calls), unreported: 0 })
+  }
+
+  /** Ends the wait of a call without a result of the store. */
+  #fail(call: Call, { message, usedUp }: CountFailure): void {
+    const { key, counter, state, failsClosed } = call
+    const at = this.#storeClock.timeOf(call.at)
+    if (state !== 'queued' && state !== 'sent') return
+    const fate = usedUp || failsClosed ? 'refused' : failsClosed === false ? 'passed' : 'unknown'
+    this.#end(call, fate)
+    if (state === 'queued') this.#addDebt(key, counter, { at, times: passedOf([call]), unreported: 0 })
+    if (usedUp) call.resolve({ result: usedUp, counted: false, after: 0 })
+    else call.reject(new CountersAway(message))
+    this.#report(message, 0)
+  }
+
+  #end(call: Call, state: Call['state']): void {
+    call.timer.cancel()
+    if (call.state === 'sent') this.#awaited--
+    if (call.state === 'queued') {
+      const calls = this.#queue.get(call.key)?.calls
+      calls?.delete(call)
+      if (calls?.size === 0) this.#queue.delete(call.key)
+    }
+    call.state = state
+  }
+
+  #report(message: string, uncountedRequests: number): void {
+    const { logger, pluginCounters } = this.#options
+    pluginCounters?.add('uncountedRequests', uncountedRequests)
+    this.#logThrottle.log('failed', (keptBack) =>
+      logger.warn('requests could not be counted', { error: new CountersAway(message), keptBack }),
+    )
+  }
+}
+
+interface Call extends Question {
+  readonly key: string
+  readonly counter: Counter
+  /** By this node's clock, since the result of the batch before may correct that of the store. */
+  readonly at: number
+  readonly resolve: (reply: Reply) => void
+  readonly reject: (error: Error) => void
+  readonly timer: Timer
+  /**
+   * The last three tell what has become of a request whose call has failed. It is unknown for a plugin that
+   * leaves out `failsClosed`; its call then counts if the store grants it.
+   */
+  state: 'queued' | 'sent' | 'answered' | 'passed' | 'refused' | 'unknown'
+}
+
+/** One request of a batch: a debt, or the calls of one slot. */
+interface Entry extends Readonly<Debt> {
+  readonly key: string
+  readonly counter: Counter
+  readonly calls: readonly Call[]
+}
+
+function passedOf(calls: readonly Call[]): number {
+  return calls.filter(({ wants, state }) => wants && state === 'passed').length
+}
+
+function toCountRequest({ counter, at, times, calls }: Entry): CountRequest {
+  return { ...counter, at, wanted: calls.filter(({ wants }) => wants).length, forced: times }
+}

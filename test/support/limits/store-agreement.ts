@@ -1,0 +1,60 @@
+// Postgres, Redis and the counters in memory have arithmetic of their own. They must count as the model does.
+import { expect } from 'chai'
+import fc from 'fast-check'
+import type { Counter, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
+import { windowCounterOf, windowCountsOf } from '../../../src/plugins/kit/limits/window-batch.ts'
+import { askFor } from './counting-suite.ts'
+import { ModelStore } from './model-store.ts'
+
+/** Counts with the store's clock set to `nowMs`. */
+type CountAt = (nowMs: number, requests: readonly CountRequest[]) => Promise<readonly CountResult[]>
+
+export function expectWindowAgreement(countAt: CountAt): Promise<void> {
+  const windows = [
+    { seconds: 800, limit: 20 },
+    { seconds: 3001, limit: 50 },
+  ]
+  const counter = windowCounterOf({ key: 'ann', windows, slides: true })
+  // Half of the steps fall exactly on the edge of a part of the first window.
+  const stepsMs = [0, 0, 50, 50, 100, 150, 300, 800, 1700].map((seconds) => seconds * 1000)
+  return expectAgreement(countAt, counter, stepsMs, [0, 0, 1, 100_000, 250_000, 800_000], (result) =>
+    // No limit reads the marks of a window that has ended.
+    windowCountsOf(counter.sizes, result).map((count) => (count.leftMs > 0 ? count : count.current)),
+  )
+}
+
+export function expectPeriodAgreement(countAt: CountAt): Promise<void> {
+  const { table, api, identifier } = askFor({})
+  const counter = { table, api, identifier, limits: [null, 20, 150, null, null, 1e9] }
+  const stepsMs = [0, 0, 500, 10_000, 30_000, 60_000, 130_000, 1_800_000]
+  return expectAgreement(countAt, counter, stepsMs, [0, 0, 1, 20_000, 60_000], ({ used, leftMs }) =>
+    [1, 2, 5].map((period) => [used[period], leftMs[period]]),
+  )
+}
+
+/** @param agesMs  how long ago calls have arisen; at most the shortest window */
+async function expectAgreement(
+  countAt: CountAt,
+  counter: Counter,
+  stepsMs: readonly number[],
+  agesMs: readonly number[],
+  shown: (result: CountResult) => unknown,
+): Promise<void> {
+  const model = new ModelStore()
+  // The steps pass the end of a year.
+  let nowMs = Date.parse('2023-12-31T22:00:00Z')
+  const calls = fc.record({ ageMs: fc.constantFrom(...agesMs), wanted: fc.nat(15), forced: fc.nat(2) })
+  const steps = fc.tuple(fc.constantFrom(...stepsMs), fc.array(calls, { minLength: 1, maxLength: 3 }))
+  let refund: CountRequest[] = []
+  for (const [stepMs, batch] of fc.sample(steps, { numRuns: 150, seed: 1 })) {
+    nowMs += stepMs
+    const requests = [
+      ...(stepMs === 0 ? refund : []),
+      ...batch.map(({ ageMs, ...calls }) => ({ ...counter, ...calls, at: nowMs - ageMs })),
+    ]
+    const expected = requests.map((request) => model.count(request, nowMs))
+    const told = (results: readonly CountResult[]) => results.map((result) => [result.granted, shown(result)])
+    expect(told(await countAt(nowMs, requests))).deep.equal(told(expected))
+    refund = [{ ...(requests.at(-1) as CountRequest), wanted: 0, forced: -Number(expected.at(-1)?.granted) }]
+  }
+}
