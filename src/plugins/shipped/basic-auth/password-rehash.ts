@@ -1,7 +1,6 @@
 // Replaces SHA-1 hashes of Kong by argon2id at login, the only time when the password is known.
 
 import type { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
-import { codeOf } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -45,7 +44,7 @@ export class PasswordRehash {
     this.#running = this.#replace(credential, () => rehash(password, String(credential.password)))
       .catch((error) => {
         // A data plane may never write a credential.
-        const isFinal = codeOf(error) === 'write-refused'
+        const isFinal = error.reason === 'write-refused'
         this.#pausedUntil = isFinal ? Number.POSITIVE_INFINITY : clock.monotonic() + pauseMs
         logger.warn('password hash not upgraded from SHA-1', { credential: credential.id, error })
       })

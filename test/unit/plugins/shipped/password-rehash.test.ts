@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { ConcurrencyLimiter } from '../../../../src/base/concurrency-limiter.ts'
-import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
-import { WriteRefused } from '../../../../src/hybrid/errors.ts'
+import { WriteFailed } from '../../../../src/node/host/errors.ts'
 import type { PluginHost } from '../../../../src/plugins/api/host.ts'
 import {
   type LoginTable,
@@ -27,7 +26,7 @@ describe('PasswordRehash', () => {
   }
 
   it('tries again after an outage, but never on a data plane', async () => {
-    expect(await warningsWith(new DatastoreAway(undefined))).to.equal(2)
-    expect(await warningsWith(new WriteRefused('credentials'))).to.equal(1)
+    expect(await warningsWith(new WriteFailed('failed', 'datastore-away'))).to.equal(2)
+    expect(await warningsWith(new WriteFailed('failed', 'write-refused'))).to.equal(1)
   })
 })
