@@ -7,6 +7,8 @@ import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { Database } from '../../../src/datastore/postgres/database.ts'
 import { HttpClient } from '../../../src/plugins/kit/http-client.ts'
+import { RedisConnection } from '../../../src/plugins/kit/limits/redis-connection.ts'
+import type { RedisSettings } from '../../../src/plugins/kit/limits/redis-fields.ts'
 import { TcpSender } from '../../../src/plugins/kit/logging/tcp-sender.ts'
 import { Directory } from '../../../src/plugins/shipped/ldap-auth/directory.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
@@ -50,6 +52,27 @@ describe('connections to a name whose first address hangs', () => {
     expect((await secondTry(twins, call)).status).to.equal(200)
     clock.advance(60_000)
     expect(await Promise.race([call(), twins.hungAgain]).catch(String)).to.include('first address again')
+  })
+
+  it('reach the second one for Redis', async () => {
+    const server = createServer((socket) =>
+      socket
+        .on('error', () => {})
+        .on('data', (data) => socket.write(/eval/.test(`${data}`) ? '*1\r\n:7\r\n' : '+OK\r\n')),
+    )
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+    resources.defer('server', () => server.close())
+    const twins = await twinsOf((server.address() as AddressInfo).port)
+    const settings = { host: twinName, port: twins.port, timeout: 60_000 } as RedisSettings
+    const redis = resources.use('redis', new RedisConnection(settings, { clock }))
+    const run = () => redis.run('return {7}', [], [], () => {}).catch(() => 'failed')
+    const first = run()
+    await until(() => clock.hasTimerIn(60_000))
+    clock.advance(60_000)
+    expect(await first).to.equal('failed')
+    // A server that is not in use gets no further attempt until the next script.
+    clock.advance(1000)
+    expect(await Promise.race([run(), twins.hungAgain])).to.deep.equal([7])
   })
 
   it('reach the second one for ldap-auth', async () => {

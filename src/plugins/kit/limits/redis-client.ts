@@ -1,8 +1,9 @@
 // Opens one connection to a Redis server.
-import { isIP } from 'node:net'
-import type { ConnectionOptions } from 'node:tls'
+import { connect, isIP } from 'node:net'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import type { Redis, RedisOptions } from 'ioredis'
 import type { Clock } from '../../../base/clock.ts'
+import type { Dial } from '../../../base/net/silent-addresses.ts'
 import { once } from '../../../base/packages.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { trustedContext } from '../trusted-context.ts'
@@ -23,15 +24,31 @@ export const loadLibrary = once(() => import('ioredis'))
 export async function openClient(
   settings: RedisSettings,
   host: Host,
+  { lookup, onSilent }: Dial,
   onError: (error: Error) => void,
 ): Promise<Redis> {
-  const { Redis } = await loadLibrary()
-  const client = new Redis({ ...fixedOptions, ...optionsOf(settings, host) })
+  const { AbstractConnector, Redis } = await loadLibrary()
+  const options = optionsOf(settings, host)
+  const address = { host: options.host, port: options.port, lookup }
+  // The connector of ioredis takes no lookup.
+  class Connector extends AbstractConnector {
+    constructor() {
+      super(options.connectTimeout)
+    }
+    async connect() {
+      this.stream = options.tls ? connectTls({ ...address, ...options.tls }) : connect(address)
+      return this.stream.once('error', (error) => {
+        this.firstError = error
+      })
+    }
+  }
+  const client = new Redis({ ...fixedOptions, ...options, Connector })
   const ready = new Promise<Redis>((resolve, reject) => {
     client.once('ready', () => resolve(client))
     client.once('end', () => reject(new Error('the server closed the connection')))
     // ioredis reports a database that does not exist as an error, and would then go on with database 0.
     client.on('error', (error) => {
+      if (/timeout|ETIMEDOUT/.test(error.message)) onSilent()
       reject(error)
       onError(error)
       client.disconnect()

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
+import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
@@ -30,6 +31,7 @@ export class ScriptNotRun extends Error {}
 export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
+  readonly #silent: SilentAddresses
   #client: Promise<Redis> | undefined
   /** The connections that are given up, with the timers that end them. */
   readonly #lingering = new Map<Redis, Timer>()
@@ -46,6 +48,7 @@ export class RedisConnection {
   constructor(settings: RedisSettings, host: Host) {
     this.#settings = settings
     this.#host = host
+    this.#silent = new SilentAddresses(host.clock)
   }
 
   /**
@@ -120,7 +123,7 @@ export class RedisConnection {
 
   #connect(): Promise<Redis> {
     this.#cause = undefined
-    const opened: Promise<Redis> = openClient(this.#settings, this.#host, (error) => {
+    const opened: Promise<Redis> = openClient(this.#settings, this.#host, this.#silent.dial(), (error) => {
       this.#cause = error
     }).then(
       (client) => {

@@ -2,6 +2,7 @@
 // that it could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
+import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import { isReplyError, openClient, replyInTime } from '../../kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
@@ -23,10 +24,12 @@ interface RedisSession {
 
 export class RedisSessions {
   readonly #host: ModuleHost
+  readonly #silent: SilentAddresses
   readonly #sessions = new Map<string, RedisSession>()
 
   constructor(host: ModuleHost) {
     this.#host = host
+    this.#silent = new SilentAddresses(host.clock)
   }
 
   /**
@@ -57,7 +60,7 @@ export class RedisSessions {
 
   #open(key: string, settings: RedisSettings): RedisSession {
     const forget = () => this.#forget(key, session)
-    const session: RedisSession = { client: openClient(settings, this.#host, forget) }
+    const session: RedisSession = { client: openClient(settings, this.#host, this.#silent.dial(), forget) }
     session.client.then((client) => client.once('end', forget).stream.unref(), forget)
     this.#sessions.set(key, session)
     return session
