@@ -24,6 +24,8 @@ describe('nodes on a primary with a synchronous standby', () => {
     ],
   }
 
+  const guard = { name: 'ip-restriction', config: { deny: ['192.0.2.1'] } }
+
   before(async function () {
     primary = await DebianPostgres.primary(requirePostgres(this))
     standby = await primary.makeStandby()
@@ -100,6 +102,8 @@ describe('nodes on a primary with a synchronous standby', () => {
       () => node.askGateway('POST', '/config/apply', file),
       () => node.askGateway('POST', '/config/apply', file),
       () => node.ask('DELETE', '/apis/gone'),
+      () => node.askGateway('POST', '/plugins', guard),
+      () => node.askGateway('POST', '/plugins', guard),
     ]) {
       const { status, text } = await withCancelledWait(write())
       expect(status, `${write} ${text}`).to.equal(503)
@@ -111,6 +115,7 @@ describe('nodes on a primary with a synchronous standby', () => {
     expect((await node.askGateway('DELETE', '/key-auths/lost-key')).status).to.equal(204)
     expect((await node.askGateway('DELETE', '/consumers/ann/key-auth/lost-key')).status).to.equal(404)
     expect((await node.askGateway('POST', '/config/apply', file)).body.outcome).to.equal('unchanged')
+    expect((await node.askGateway('POST', '/plugins', guard)).status).to.equal(409)
     await standby.promote()
     expect(await standby.query('select from gateway_keyauth_credentials')).to.deep.equal([])
   })

@@ -12,7 +12,7 @@ import { gatewayTables, tableOf } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 import type { ActivityView } from '../server/activity-view.ts'
-import { confirmAbsence, type DeliveryOptions, deliver } from '../server/delivery.ts'
+import { confirmRefusal, type DeliveryOptions, deliver } from '../server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../server/entity-tag.ts'
 import { AdminError } from '../server/errors.ts'
 import { send } from '../server/reply.ts'
@@ -206,7 +206,7 @@ export class EntityApi {
     // A request to another path may have made the row since this one looked for it.
     const written = await run().catch((error) => {
       if (ctx.method === 'PUT' && isTaken(error)) return run()
-      return confirmAbsence(ctx, error, store, actorOf(ctx))
+      return confirmRefusal(ctx, error, store, actorOf(ctx))
     })
     const [, lines] = await Promise.all([
       deliver(ctx, written, this.#options),

@@ -53,17 +53,19 @@ export async function deliver(
   }
 }
 
+const statusOfRepeated: Readonly<Record<string, number>> = { DELETE: 404, POST: 409 }
+
 /**
- * Throws the error of a write. A 404 tells whoever repeats a DELETE that the row is gone, so an empty write
- * first waits for the synchronous standbys.
+ * Throws the error of a write. A 404 tells whoever repeats a DELETE that the row is gone, and a 409 tells
+ * whoever repeats a POST that it exists. So an empty write first waits for the synchronous standbys.
  */
-export async function confirmAbsence(
+export async function confirmRefusal(
   ctx: RouterContext,
   error: unknown,
   store: Pick<Store, 'write'>,
   actor: Actor,
 ): Promise<never> {
-  if (ctx.method === 'DELETE' && error instanceof AdminError && error.response.status === 404)
+  if (error instanceof AdminError && error.response.status === statusOfRepeated[ctx.method])
     await store.write(actor, async () => {})
   throw error
 }

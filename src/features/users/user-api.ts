@@ -2,7 +2,7 @@
 import type { RouterContext } from '@koa/router'
 import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
 import { refuse } from '../../admin/kong3/refusal.ts'
-import { confirmAbsence, type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
+import { confirmRefusal, type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { actorOf } from '../../admin/server/request.ts'
 import type { Actor } from '../../base/actor.ts'
@@ -118,7 +118,7 @@ export class UserApi {
       .write(actor, async (rows) => {
         result = await work(rows)
       })
-      .catch((error) => confirmAbsence(ctx, error, store, actor))
+      .catch((error) => confirmRefusal(ctx, error, store, actor))
     await deliver(ctx, written, this.#options)
     return result
   }
