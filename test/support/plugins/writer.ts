@@ -29,6 +29,9 @@ export class CatalogWriter implements Writer {
 
   async insert(entity: Table, values: Row): Promise<Row> {
     await this.onWrite()
+    for (const [column, { unique }] of Object.entries(entity.fields))
+      if (unique && this.rows(entity).some((row) => row[column] === (values[column] ?? undefined)))
+        throw new Error(`${entity.name}.${column} is taken`)
     const unset = Object.fromEntries(Object.keys(entity.fields).map((column) => [column, null]))
     const seconds = Math.floor(Date.now() / 1000)
     const created_at = entity.name.startsWith('gateway_') ? seconds : seconds * 1000

@@ -164,16 +164,28 @@ export class SessionStore {
   async logOut(settings: Settings, claim: 'sid' | 'sub', value: string, issuedAt: number): Promise<void> {
     const { clock, writer } = this.#host
     const where = { session_id: logoutIdOf(settings, claim, value) }
-    const earlier = await writer.read(sessions, where)
-    const data = String(Math.max(issuedAt, Number(earlier?.data ?? 0)))
-    const values = { ...where, data, ...expiry(clock.now() + idleMaxMs + dayMs) }
-    // The conditions on `data` keep this write from replacing that of a later logout.
-    const unchanged = earlier ? { ...where, data: String(earlier.data) } : where
-    // Only `update` finds an expired row, and only the other two wait for all nodes.
-    if (await writer.update(sessions, unchanged, values))
-      await writer.exchange(sessions, { ...where, data }, sessions, values)
-    else if (earlier) await this.logOut(settings, claim, value, issuedAt)
-    else await writer.insert(sessions, values)
+    const valuesAfter = (earlier: Row | null) => ({
+      ...where,
+      data: String(Math.max(issuedAt, Number(earlier?.data ?? 0))),
+      ...expiry(clock.now() + idleMaxMs + dayMs),
+    })
+    let earlier = await writer.read(sessions, where)
+    if (!earlier) {
+      try {
+        return void (await writer.insert(sessions, valuesAfter(null)))
+      } catch (error) {
+        // Another logout may have inserted the row meanwhile.
+        earlier = await writer.read(sessions, where)
+        if (!earlier) throw error
+      }
+    }
+    // The condition on `data` keeps this write from replacing that of a later logout.
+    const unchanged = { ...where, data: earlier.data as string | null }
+    const values = valuesAfter(earlier)
+    if (!(await writer.update(sessions, unchanged, values)))
+      return this.logOut(settings, claim, value, issuedAt)
+    // Unlike `update`, this waits for all nodes. It would not have found an expired row.
+    await writer.exchange(sessions, { ...where, data: values.data }, sessions, values)
   }
 
   inBackground(write: Promise<unknown>): void {

@@ -962,18 +962,25 @@ describe('sign-in by OpenID Connect', () => {
       expect(await post(issuer.sign({ events }))).equal(200)
       expect([await statusOf(two), await statusOf(later)]).deep.equal([302, 200])
 
-      // The write of an earlier logout is overtaken by that of a later one.
-      const [writing, delay] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-      writer.onWrite = () => {
-        writer.onWrite = () => {}
-        writing.resolve()
-        return delay.promise
+      // The write of an earlier logout is overtaken by that of a later one: for a `sid` that has had no
+      // logout yet, and for a `sub` that has.
+      const other = await signIn({ sid: '3', iat: 1001 })
+      for (const [claims, cookie] of [
+        [{ events, sid: '3' }, other],
+        [{ events }, later],
+      ] as [JsonObject, typeof later][]) {
+        const [writing, delay] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+        writer.onWrite = () => {
+          writer.onWrite = () => {}
+          writing.resolve()
+          return delay.promise
+        }
+        const slow = post(issuer.sign(claims))
+        await writing.promise
+        expect(await post(issuer.sign({ ...claims, iat: 1002 }))).equal(200)
+        delay.resolve()
+        expect([await slow, await statusOf(cookie)]).deep.equal([200, 302])
       }
-      const slow = post(issuer.sign({ events }))
-      await writing.promise
-      expect(await post(issuer.sign({ events, iat: 1002 }))).equal(200)
-      delay.resolve()
-      expect([await slow, await statusOf(later)]).deep.equal([200, 302])
     })
 
     it("accepts Kong's other fields at their defaults, and refuses other values and contradictions", async () => {
