@@ -8,6 +8,7 @@ import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeProcess, patientCluster, patientPostgres } from '../support/node/node-process.ts'
 import { linkAddress, Planes } from '../support/node/planes.ts'
 import { untilDatastoreAnswers, untilWhole } from '../support/node/recovery.ts'
+import { checkOutRelease, releases } from '../support/node/released-checkout.ts'
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { eventually, until } from '../support/wait.ts'
 
@@ -78,6 +79,11 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(lagging).to.include(name)
   }
 
+  async function statusOn(node: NodeProcess, name: string): Promise<string | undefined> {
+    const { body } = await node.askGateway('GET', '/cluster')
+    return body.data.find((member: JsonObject) => member.name === name)?.status
+  }
+
   async function forceLeave(node: NodeProcess, name: string): Promise<void> {
     const { status, text } = await node.askGateway('DELETE', `/cluster/nodes/${encodeURIComponent(name)}`)
     expect(status, text).to.be.within(200, 204)
@@ -92,13 +98,11 @@ describe('a failover that loses what nodes have written about themselves', () =>
     expect(await write(a)).to.deep.equal(['3/3', null])
     c.signal('SIGSTOP')
     cleanup.defer(() => c.signal('SIGCONT'))
-    const statusOfC = async () =>
-      (await a.askGateway('GET', '/cluster')).body.data.find((node: JsonObject) => node.name === name)?.status
-    await until(async () => (await statusOfC()) === 'failed')
+    await until(async () => (await statusOn(a, name)) === 'failed')
     await failOver([a, b])
     for (const node of [a, b]) await expectNamed(node, name, 3)
     for (const node of [a, b]) await untilWritesSay(node, '2/3', name)
-    expect(await statusOfC()).to.equal('failed')
+    expect(await statusOn(a, name)).to.equal('failed')
 
     const events = await standby.query(
       `select body::jsonb -> 'new' as row from events where body like '%${name}%'`,
@@ -120,6 +124,33 @@ describe('a failover that loses what nodes have written about themselves', () =>
     c.signal('SIGCONT')
     await untilWhole([a, b, c, late])
     expect(await write(a)).to.deep.equal(['4/4', null])
+  })
+
+  it('names a node of 0.6.0 beside another, and counts it under its name when it returns', async function () {
+    const release = cleanup.adopt(await checkOutRelease(this, releases['0.6.0']), (one) => one.remove())
+    const startOlder = async () => {
+      const node = await NodeProcess.prepare(unused, settingsFor(), { checkout: release.dir })
+      await cleanup.adopt(node, () => node.remove()).launch()
+      return node
+    }
+    const [a, b] = [await start(), await startOlder()]
+    await leaveStandbyBehind()
+    const c = await startOlder()
+    const name = await newestName()
+    const names = 'select name from nodes order by name'
+    const before = await primary.query(names)
+    await untilWhole([a, b, c])
+    c.signal('SIGSTOP')
+    cleanup.defer(() => c.signal('SIGCONT'))
+    await until(async () => (await statusOn(b, name)) === 'failed')
+    await failOver([a, b])
+    await expectNamed(a, name, 3)
+    for (const node of [a, b]) await untilWritesSay(node, '2/3', name)
+
+    c.signal('SIGCONT')
+    await untilWhole([a, b, c])
+    for (const node of [a, b, c]) await untilWritesSay(node, '3/3', null)
+    expect(await standby.query(names)).to.deep.equal(before)
   })
 
   it('names a node that has restarted in the lost time, and reaches the others but not the new primary', async () => {
