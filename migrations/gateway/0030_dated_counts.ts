@@ -10,6 +10,46 @@
 // `pg_restore --clean` of an older dump leaves the functions behind, so they may exist.
 import { type Kysely, sql } from 'kysely'
 
+const shippedTables = ['ratelimiting_metrics', 'response_ratelimiting_metrics']
+
+const lockRows = `
+  insert into <counters> (api_id, identifier, windows, used, expires_at)
+  select distinct api, identifier, '{}'::timestamptz[], '{0,0,0,0,0,0}'::bigint[], now()
+  from jsonb_to_recordset($1) as body (api uuid, identifier text) order by 1, 2
+  on conflict (api_id, identifier) do update set used = excluded.used where false`
+
+const readRows = `
+  select (body.place - 1)::int as place, api, body.identifier, limits, at, wanted, forced, counter.*,
+    row_number() over (partition by api, body.identifier order by body.place) = 1 as is_first
+  from rows from (jsonb_to_recordset($1)
+      as (api uuid, identifier text, limits float8[], at float8, wanted float8, forced float8))
+    with ordinality as body (api, identifier, limits, at, wanted, forced, place),
+    lateral (select windows, used, expires_at from <counters> counter
+      where counter.api_id = body.api and counter.identifier = body.identifier limit 1) as counter
+  order by api, body.identifier, body.place`
+
+/** The rows exist. An upsert finds them by their index, whereas an update with a join may scan the table. */
+const writeRows = `
+  insert into <counters> (api_id, identifier, windows, used, expires_at)
+  select api, identifier, $2, used, body.expires
+  from jsonb_to_recordset($1) as body (api uuid, identifier text, used bigint[], expires timestamptz)
+  on conflict (api_id, identifier) do update
+  set windows = excluded.windows, used = excluded.used, expires_at = excluded.expires_at`
+
+/**
+ * Returns PL/pgSQL that runs `statement` on the table that the variable `counters` names. Postgres plans
+ * dynamic SQL at each call, which doubles the time of a small batch, so the shipped tables get static SQL.
+ * @param values  the expressions for `$1` and so on
+ */
+function onCounters(statement: string, values: readonly string[], prefix = ''): string {
+  const withValues = statement.replace(/\$(\d)/g, (_, number) => values[number - 1] as string)
+  const cases = shippedTables.map(
+    (table) => `when '${table}' then ${prefix} ${withValues.replace('<counters>', table)};`,
+  )
+  const dynamic = `replace($text$${statement}$text$, '<counters>', quote_ident(counters))`
+  return `case counters ${cases.join('\n')} else ${prefix} execute ${dynamic} using ${values.join()}; end case`
+}
+
 /**
  * Serves every table of src/plugins/kit/limits/counter-table.ts, also those of custom plugins. The first six
  * elements of `windows` and `used` belong to the current windows. The next six keep the windows before them,
@@ -26,6 +66,7 @@ const periodsFunction = `
   as $count$
   declare
     periods constant interval[] := '{1 second,1 minute,1 hour,1 day,1 month,1 year}';
+    asked refcursor;
     ask record;
     present timestamptz;
     arose timestamptz;
@@ -37,25 +78,16 @@ const periodsFunction = `
     row_number int := 0;
   begin
     perform set_config('synchronous_commit', 'off', true);
-    execute 'insert into ' || quote_ident(counters) || $insert$ (api_id, identifier, windows, used, expires_at)
-      select distinct api, identifier, '{}'::timestamptz[], '{0,0,0,0,0,0}'::bigint[], now()
-      from jsonb_to_recordset($1) as body (api uuid, identifier text) order by 1, 2
-      on conflict (api_id, identifier) do update set used = excluded.used where false$insert$ using asks;
+    ${onCounters(lockRows, ['asks'])};
     present := clock_timestamp();
     now_ms := floor(extract(epoch from present) * 1000);
     begins := array[date_trunc('second', present), date_trunc('minute', present), date_trunc('hour', present),
       date_trunc('day', present), date_trunc('month', present), date_trunc('year', present)];
     for i in 1 .. 6 loop begins[6 + i] := begins[i] - periods[i]; end loop;
-    for ask in execute $select$
-      select (body.place - 1)::int as place, api, body.identifier, limits, at, wanted, forced, counter.*,
-        row_number() over (partition by api, body.identifier order by body.place) = 1 as is_first
-      from rows from (jsonb_to_recordset($1)
-          as (api uuid, identifier text, limits float8[], at float8, wanted float8, forced float8))
-        with ordinality as body (api, identifier, limits, at, wanted, forced, place),
-        lateral (select windows, used, expires_at from $select$ || quote_ident(counters) || $select$ counter
-          where counter.api_id = body.api and counter.identifier = body.identifier limit 1) as counter
-      order by api, body.identifier, body.place$select$ using asks
+    ${onCounters(readRows, ['asks'], 'open asked for')};
     loop
+      fetch asked into ask;
+      exit when not found;
       if ask.is_first then
         row_number := row_number + 1;
         expires := ask.expires_at;
@@ -85,12 +117,9 @@ const periodsFunction = `
       rows_changed[row_number] :=
         jsonb_build_object('api', ask.api, 'identifier', ask.identifier, 'used', held, 'expires', expires);
     end loop;
+    close asked;
     if cardinality(rows_changed) = 0 then return; end if;
-    execute 'update ' || quote_ident(counters) || $update$ counter
-      set windows = $2, used = body.used, expires_at = body.expires
-      from jsonb_to_recordset($1) as body (api uuid, identifier text, used bigint[], expires timestamptz)
-      where counter.api_id = body.api and counter.identifier = body.identifier$update$
-    using to_jsonb(array_remove(rows_changed, null)), begins;
+    ${onCounters(writeRows, ['to_jsonb(array_remove(rows_changed, null))', 'begins'])};
   end $count$
   $create$, current_schema()); end $do$`
 

@@ -127,6 +127,24 @@ describe('cluster counters on Postgres', () => {
     await expectPeriodAgreement(await countingAt('tally_periods', 'ratelimiting_metrics'))
   })
 
+  it('counts in the table of a custom plugin as the model does @slow', async () => {
+    await test.query('create table "order" (like ratelimiting_metrics including all)')
+    await expectPeriodAgreement(await countingAt('tally_periods', 'order'))
+  })
+
+  it('finds its rows without a scan of the table', async () => {
+    const asks = JSON.stringify([askOf({ wanted: 1 })])
+    const scans = await database.primary.transaction().execute(async (own) => {
+      await sql`insert into ratelimiting_metrics
+        select ${anApi}, n, '{}', '{}', now() from generate_series(1, 2000) as n`.execute(own)
+      const read = sql`select pg_stat_get_xact_numscans('ratelimiting_metrics'::regclass) as scans`
+      const before = await read.execute(own)
+      await sql`select tally_periods('ratelimiting_metrics', ${asks}::jsonb)`.execute(own)
+      return { before: before.rows, after: (await read.execute(own)).rows }
+    })
+    expect(scans.after).deep.equal(scans.before)
+  })
+
   const sized = windowCounterOf({ key: 'ann', windows: [{ seconds: 315_360_000, limit: 5 }], slides: true })
   const releasedFunctions = {
     count_ratelimiting_windows: sized,
