@@ -26,6 +26,12 @@ const batchSizeMax = 200
 /** Time between attempts to pay a store that fails. Until one succeeds, other nodes grant too much. */
 const retryMs = 1000
 
+/**
+ * Without calls, the time between attempts grows to this share of the time since the last call. The
+ * configuration may name another store or password by now, and a debt can last for a year.
+ */
+const idleRetryShare = 0.1
+
 export interface CountSenderOptions {
   readonly count: CountBatch
   /** Starts the timer that ends the wait of one call. */
@@ -67,6 +73,9 @@ export class CountSender {
   #isPaying = false
   /** True if the last batch had a failure that is worth repeating. */
   #isFailing = false
+  /** The last call and the last batch of debts, in monotonic time. */
+  #calledAtMs = 0
+  #paidAtMs = 0
   #timer: Timer | undefined
   #isStopped = false
 
@@ -78,6 +87,7 @@ export class CountSender {
 
   /** @throws {CountersAway} */
   ask(key: string, counter: Counter, { wants, failsClosed }: Question): Promise<Reply> {
+    this.#calledAtMs = this.#options.clock.monotonic()
     const { promise, resolve, reject } = Promise.withResolvers<Reply>()
     const timer = this.#options.startTimeout((message) => {
       this.#fail(call, { message, isRepeatable: false })
@@ -96,6 +106,7 @@ export class CountSender {
 
   /** @param at  when the calls arose, by this node's clock. Default: now. */
   owe(key: string, counter: Counter, times: number, at?: number): void {
+    this.#calledAtMs = this.#options.clock.monotonic()
     this.#addDebt(key, counter, { at: this.#storeClock.timeOf(at), times, unreported: times > 0 ? 1 : 0 })
     // A long `collectMs` must not fill the room that an outage needs.
     if (this.#debts.size > debtorsMax / 10) this.paySoon()
@@ -143,6 +154,7 @@ export class CountSender {
     }
     if (batch.length === 0) return
     this.#isPaying = true
+    this.#paidAtMs = this.#options.clock.monotonic()
     this.#send(batch, () => {
       this.#isPaying = false
       if (batch.length >= batchSizeMax) this.paySoon()
@@ -155,7 +167,10 @@ export class CountSender {
     const { clock, collectMs } = this.#options
     this.#timer = clock.after(this.#isFailing ? retryMs : collectMs, () => {
       this.#timer = undefined
-      this.#pay()
+      const nowMs = clock.monotonic()
+      const isTooSoon = nowMs - this.#paidAtMs < (nowMs - this.#calledAtMs) * idleRetryShare
+      if (this.#isFailing && isTooSoon) this.#payLater()
+      else this.#pay()
     })
   }
 

@@ -151,6 +151,21 @@ describe('cluster counters', () => {
     expect(sizes()).deep.equal([[[0, 3]], [[0, 4]]])
   })
 
+  it('send debts ever more rarely to a failing store that gets no calls, until one comes', async () => {
+    const ask = askFor({ year: 30 })
+    counters.add(ask, 3)
+    await settled()
+    for (let second = 0; second < 1000; second++) {
+      await datastore.fail()
+      clock.advance(1000)
+    }
+    expect(datastore.batches.length).within(40, 60)
+    counters.add(ask, 1)
+    clock.advance(1000)
+    await datastore.answer()
+    expect(datastore.used).equal(4)
+  })
+
   it('keep one debt for each window that a limit still reads, however long an outage lasts', async () => {
     for (let second = 0; second < 150; second++) {
       counters.add(askFor({ second: 5, minute: 300 }), 1)
