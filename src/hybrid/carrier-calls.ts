@@ -214,7 +214,7 @@ function answersOf(deps: CarrierCallsDeps) {
       const { head, state, now, instance, credentials } = await read(() =>
         registry.heartbeat(name, life, applied),
       )
-      return { head, state, now, instance, cluster: credentials?.id ?? null }
+      return { head, state, now, instance: guardOf(instance), cluster: credentials?.id ?? null }
     },
     'node.announce': (...args) => read(() => registry.announce(...args)),
     'node.register': (node, replaced) => write(() => registry.register(node, replaced ?? undefined)),
@@ -268,7 +268,7 @@ function withIdsOnly(page: LogPage): LogPage {
   }
 }
 
-/** A fingerprint is long, and says where Postgres keeps its files. */
+/** Hides a fingerprint or an instance: they describe the server, and data planes only compare them. */
 function guardOf(fingerprint: string): string {
   return hash('sha256', fingerprint).slice(0, 16)
 }

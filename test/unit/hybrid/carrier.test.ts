@@ -156,10 +156,11 @@ async function link(parts: Record<string, unknown> = {}) {
 }
 
 describe('a carrier', () => {
-  it('passes on which calls of a count fail closed, and accepts a count that does not say', async () => {
+  it('passes on the time and the refunds of a count, and accepts the count of an older data plane', async () => {
     const { calls } = await link({ countAll: async (requests: unknown) => requests })
-    const requests = [{ ...counter, failingClosed: 1 }, counter]
-    expect(await calls.call('count', [requests])).to.deep.equal(requests)
+    const refund = { ...counter, at: 1000, forced: -1 }
+    const older = { ...counter, failingClosed: 1 }
+    expect(await calls.call('count', [[refund, older]])).to.deep.equal([refund, counter])
   })
 
   it('refuses calls that are not listed, other tables and columns, and rows of the mesh', async () => {
