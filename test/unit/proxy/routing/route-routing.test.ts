@@ -140,7 +140,7 @@ describe('RouteRouting', () => {
 
 function routingOfBoth(expectsRoutes = false, portMaps: readonly string[] = []) {
   const [router, tables] = [new Router(), new RouteTables(anyVariable)]
-  const chains = new PluginChains([], undefined as never)
+  const chains = new PluginChains([], {} as never)
   const kong08 = new ApiRouting(router, chains, 'troop/1')
   const routing = new RouteRouting({
     clientAddress: clientAddressRule([]),
