@@ -88,7 +88,7 @@ export class RegistrationOracle {
 
   /** Returns true if the node has a reason to count a name that a commit has not found. */
   mayDoubt(node: SimulatedNode, name: string): boolean {
-    return this.#lost.has(node) && this.#everRegistered.has(name)
+    return name !== node.name && this.#lost.has(node) && this.#everRegistered.has(name)
   }
 
   /** Returns the lost registrations under which another node still runs. */

@@ -37,6 +37,8 @@ describe('simulated cluster', () => {
 
   it('announces its plugins again after a failover during a full reload @slow', () => holds(7544, true))
 
+  it('counts a node with a lost row for a writer whose own row is lost too @slow', () => holds(5154))
+
   it('replays a seed identically @slow', async () => {
     for (const seed of [3, 61]) {
       const [one, other] = [await runPlan(planOf({ seed }), 'hash'), await runPlan(planOf({ seed }), 'lines')]
