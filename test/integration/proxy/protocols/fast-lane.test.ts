@@ -223,14 +223,10 @@ forRoutesAndApis('fast HTTP/1.1 parser', (model) => {
 
   it('forwards a short body that comes after its head', async () => {
     await start()
-    const hasBegun = Promise.withResolvers<void>()
-    upstream.answer = async (request, response) => {
-      hasBegun.resolve()
-      response.end(await buffer(request))
-    }
+    upstream.answer = async (request, response) => void response.end(await buffer(request))
     const socket = await connect(gateway.port)
     socket.write('POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 10\r\n\r\n')
-    await hasBegun.promise
+    await until(() => count('fast') === 1)
     socket.write('0123456789')
     expect(await heard(socket)).match(/\r\n0123456789$/)
     expect(count('fast')).equal(1)
