@@ -23,27 +23,32 @@ export class WindowStores {
     const ownAsk = ownAskOf(ask, config)
     const own = local.takeWindows(ownAsk)
     const at = this.#host.clock.now()
+    /** The store's counts for a request that the node's own count has refused. */
+    let stored: readonly WindowCount[] | undefined
     const decision = !store
       ? own
       : sharedOrOwn<WindowTally>(this.#host, own, {
           take: () => store.takeWindows({ ...ask, failsClosed: false }),
           refuse: () =>
-            andThen(store.readWindows({ ...ask, ahead: true }), (counts) =>
-              refusalWith(higherOf(own.counts, counts)),
-            ),
+            andThen(store.readWindows(penalizes ? ask : { ...ask, ahead: true }), (counts) => {
+              stored = counts
+              return refusalWith(higherOf(own.counts, counts))
+            }),
           giveBack: () => local.addWindows(ownAsk, -1, at),
         })
     if (!penalizes) return decision
     return andThen(decision, (tally) => {
       if (tally.counted) return tally
-      const windows = ask.windows.filter(({ limit }, i) => usedOf(tally.counts[i] as WindowCount) >= limit)
-      const penalty = { ...ask, windows }
-      local.addWindows({ ...ownAsk, windows }, 1, at)
-      store?.addWindows(penalty, 1, at)
+      const penalty = usedUpOf(ask, tally.counts)
+      local.addWindows({ ...ownAsk, windows: penalty.windows }, 1, at)
+      // While the store has room, earlier requests are still on their way, and a penalty would take their
+      // place.
+      const shared = stored ? usedUpOf(ask, stored) : penalty
+      if (shared.windows.length > 0) store?.addWindows(shared, 1, at)
       // `Retry-After` must allow for the penalty, and for those of the client's concurrent requests.
       const refusal = withPenalty(tally, penalty, [])
-      if (!store || tally === own || ask.ahead) return refusal
-      return Promise.resolve(store.readWindows(penalty)).then(
+      if (!store || tally === own || ask.ahead || shared.windows.length === 0) return refusal
+      return Promise.resolve(store.readWindows(shared)).then(
         (counts) => withPenalty(tally, penalty, counts),
         () => refusal,
       )
@@ -85,6 +90,11 @@ function ownAskOf(ask: WindowAsk, config: WindowConfig): WindowAsk {
   const strategy = strategyOf(config)
   if (strategy === 'local') return ask
   return { ...ask, key: `${strategy === 'redis' ? redisNameOf(config) : strategy} ${ask.key}` }
+}
+
+/** Returns the ask for the windows without room. */
+function usedUpOf(ask: WindowAsk, counts: readonly WindowCount[]): WindowAsk {
+  return { ...ask, windows: ask.windows.filter(({ limit }, i) => usedOf(counts[i] as WindowCount) >= limit) }
 }
 
 function refusalWith(counts: readonly WindowCount[]): WindowTally {

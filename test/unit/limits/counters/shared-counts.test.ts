@@ -176,6 +176,22 @@ describe('shared counts', () => {
     )
   })
 
+  itHolds('pass the limit of a first sliding window, although refusals count', 200, (numRuns) => {
+    const healthy = {
+      kind: fc.constant<Kind>('sliding'),
+      syncRate: fc.constant(0),
+      faults: fc.constant<Fault[]>([]),
+    }
+    return fc.assert(
+      fc.asyncProperty(fc.record({ ...fields, ...healthy }), async (scenario) => {
+        const times = Array.from({ length: 10 * limit }, (_, i) => startsAt + i)
+        const { exchanges } = await play(scenario, times)
+        expect(exchanges.filter(({ status }) => status === 200)).length(limit)
+      }),
+      { numRuns, seed: 4 },
+    )
+  })
+
   itHolds('have all served requests in the store once it is back, and no others', 400, (numRuns) =>
     fc.assert(
       fc.asyncProperty(scenarios, async (scenario) => {
