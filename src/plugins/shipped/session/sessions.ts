@@ -81,12 +81,12 @@ export class Sessions {
     }
     const caller = callerOf(request, config.secret as string)
     if (!caller) return
-    const now = this.#now()
     const isSame = held && isSameCaller(held.session.caller, caller)
-    const issued = isSame
-      ? this.#continue(held, config, now)
-      : ticketsOf(this.#begin(this.#begun.get(request), caller, config), config)
-    if (!isSame && issued.length === 0) return
+    const begun = isSame ? undefined : this.#begin(this.#begun.get(request), caller, config)
+    // A new cookie states its whole lifetime, although a stored session has begun before the response.
+    const now = begun?.ticket.madeAt ?? this.#now()
+    const issued = begun ? ticketsOf(begun, config) : this.#continue(held as Held, config, now)
+    if (begun && issued.length === 0) return
     for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
     const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as Held).first
     setSessionHeaders(headers, config.response_headers, config, request.consumer as Row, ticket, now)

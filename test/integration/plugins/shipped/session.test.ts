@@ -451,6 +451,12 @@ describe('session', () => {
     expect((await get('/', 'Cookie', cookie)).status).equal(401)
   })
 
+  it('gives a new cookie its whole lifetime, however long the login takes', async () => {
+    await configure({ storage: 'kong', remember: true, remember_rolling_timeout: 1000 })
+    writer.onWrite = () => pass(1)
+    expect(setCookies(await get('/', 'apikey', 'bob'))[1]).match(/; Max-Age=1000$/)
+  })
+
   it('gives no cookie for a row with an unknown outcome, and does not write it again', async () => {
     await configure({ storage: 'kong' })
     failWrites(new WriteFailed('lost', 'outcome-unknown'))
