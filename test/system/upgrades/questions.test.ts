@@ -117,13 +117,12 @@ for (const direction of ['to', 'from'])
       await write('DELETE', `/plugins/${id}`)
     })
 
-    if (direction === 'to')
-      it('name the node that cannot change its log level', async () => {
-        const { status, headers } = await asker.askGateway('PUT', '/debug/cluster/log-level/debug')
-        const delivery = [status, headers.get('x-troop-applied'), headers.get('x-troop-lagging')]
-        expect(delivery).to.deep.equal([200, '1/2', otherName])
-        expect(await read('/debug/node/log-level')).to.deep.equal({ message: 'log level: debug' })
-      })
+    it('change its log level', async () => {
+      const { status, headers } = await asker.askGateway('PUT', '/debug/cluster/log-level/debug')
+      expect([status, headers.get('x-troop-applied')]).to.deep.equal([200, '2/2'])
+      const { body } = await other.askGateway('GET', '/debug/node/log-level')
+      expect(body).to.deep.equal({ message: 'log level: debug' })
+    })
 
     it('mark a target, report its health, and hand the mark to a node that starts', async () => {
       await write('PUT', `/upstreams/pool/targets/${target}/unhealthy`)
