@@ -39,6 +39,9 @@ describe('simulated cluster', () => {
 
   it('counts a node with a lost row for a writer whose own row is lost too @slow', () => holds(5154))
 
+  it('names a node with a lost row in an activation that is the first write after a failover @slow', () =>
+    holds(7439))
+
   it('replays a seed identically @slow', async () => {
     for (const seed of [3, 61]) {
       const [one, other] = [await runPlan(planOf({ seed }), 'hash'), await runPlan(planOf({ seed }), 'lines')]

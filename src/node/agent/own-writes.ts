@@ -39,6 +39,8 @@ export class OwnWrites {
   readonly store: Store
   readonly #deps: OwnWritesDeps
   readonly #batches: WriteBatches<OwnWrite>
+  /** The commits of `store`, which compares each with the applied history. */
+  readonly #compared = new WeakSet<Stamp>()
 
   constructor(deps: OwnWritesDeps) {
     const { store, cluster, clock } = deps
@@ -87,6 +89,7 @@ export class OwnWrites {
     // So a replaced datastore is detected at the next write instead of the next poll: its head is lower than
     // the applied position, or has another digest.
     follower.checkHead(sentAt, written.stamp, 'write')
+    this.#compared.add(written.stamp)
     return written
   }
 
@@ -118,6 +121,10 @@ export class OwnWrites {
     waitMs: number,
   ): Promise<DeliveryReport> {
     const { follower, cluster, settle } = this.#deps
+    // A child process or an activation commits past `store`. If that was the first write after a failover,
+    // the reload must come first, since only then does this node know of lost registrations.
+    const isCovered = !this.#compared.has(stamp) && stamp.position <= follower.applied().position
+    if (isCovered && follower.contains(stamp) === false) follower.reset('other-history')
     await follower.waitForPosition(stamp.position, applyLimitMs, 'write')
     // Here and on the other nodes at the same time.
     const settled = waitMs > 0 ? settle() : undefined
