@@ -73,6 +73,11 @@ const defaultSettings = {
   unix_socket_directories: '',
   // Enough for ten nodes and their tools on one machine.
   max_connections: '200',
+  // Nodes serve from memory, and the system caches the files anyway.
+  shared_buffers: '16MB',
+  // These two spare four processes, which only asynchronous reads and subscriptions need.
+  io_method: 'sync',
+  max_logical_replication_workers: '0',
   [lockMark]: 'on',
 }
 
