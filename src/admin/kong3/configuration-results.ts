@@ -1,6 +1,6 @@
 // Steps shared by the routes that apply files and the routes that undo changes.
 import type { RouterContext } from '@koa/router'
-import { type ZodType, z } from 'zod'
+import { z } from 'zod'
 import type { ConfigurationResult } from '../declarative/configuration-service.ts'
 import { jsonResponse, type RouteResponse } from '../server/admin-operation.ts'
 import { type DeliveryOptions, deliver } from '../server/delivery.ts'
@@ -13,7 +13,7 @@ export interface ResultOptions extends DeliveryOptions {
 }
 
 /** @throws {AdminError} 400, with all faults of `input` */
-export function parseRequest<Request>(schema: ZodType<Request>, input: unknown): Request {
+export function parseRequest<Request>(schema: z.ZodType<Request>, input: unknown): Request {
   const { success, data, error } = schema.safeParse(input)
   if (success) return data
   const faults = error.issues.map(({ path, message }) =>
@@ -23,7 +23,7 @@ export function parseRequest<Request>(schema: ZodType<Request>, input: unknown):
 }
 
 /** A refusal has the report, or only a message if the request itself is wrong. */
-export function refusalResponse(description: string, report: ZodType): RouteResponse {
+export function refusalResponse(description: string, report: z.ZodType): RouteResponse {
   return jsonResponse(`${description}; nothing was changed`, report.or(z.object({ message: z.string() })))
 }
 

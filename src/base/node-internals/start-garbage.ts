@@ -1,6 +1,7 @@
 // Loading modules leaves 5 to 35 MB of garbage in a thread, and V8 keeps its pages for as long as little else
 // is allocated. So a thread collects it once, when it has nothing else to do. A worker does the same after a
 // burst of bodies.
+import { flushCompileCache } from 'node:module'
 import { getHeapSpaceStatistics } from 'node:v8'
 import type { Clock } from '../clock.ts'
 import { threadCpuMs } from '../clock.ts'
@@ -54,6 +55,8 @@ export function ownHeap(clock: Clock): ThreadHeap {
         .filter(({ space_name }) => !space_name.startsWith('new_'))
         .reduce((sum, { space_used_size }) => sum + space_used_size, 0),
     async shrink() {
+      // Node keeps a copy of each module's compiled code until then.
+      flushCompileCache()
       // A session within the thread opens no port.
       const session = new (process.getBuiltinModule('node:inspector/promises').Session)()
       session.connect()
