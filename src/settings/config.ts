@@ -9,7 +9,6 @@ import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
 import { isTokenSetting, requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
-import { defaultBodyBudget } from './body-budget.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
 import {
@@ -20,6 +19,15 @@ import {
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
+import {
+  connectionsWithin,
+  defaultBodyBudget,
+  defaultCacheMb,
+  memoryLimit,
+  memoryWarnings,
+  usableMemory,
+  workersWithin,
+} from './memory-plan.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { roleFaults, roleWarnings, takesTraffic } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'
@@ -48,6 +56,8 @@ export type Config = Values &
     readonly workers: number
     readonly 'proxy.connections_max': number
     readonly 'proxy.body_budget': number
+    readonly 'proxy.response_cache_size': number
+    readonly memory_cache_size: number
     /** Settings that are not set and whose default depends on other settings. */
     readonly derived: readonly SettingName[]
     /** Settings that have their value from a variable or a default of Kong. */
@@ -108,7 +118,8 @@ export async function loadDespiteFaults(
   const path = await configurationPath(options)
   const loaded = await load(path, options)
   const filesMax = 'openFilesMax' in options ? options.openFilesMax : openFilesMax()
-  const config = withDerivedDefaults(loaded, filesMax)
+  const { memoryLimitBytes: limitBytes = memoryLimit() } = options
+  const config = withDerivedDefaults(loaded, filesMax, limitBytes)
   return {
     config,
     path,
@@ -119,6 +130,7 @@ export async function loadDespiteFaults(
     warnings: [
       ...loaded.warnings,
       ...shortOfFiles(config, filesMax),
+      ...memoryWarnings(config, isEmbedded(loaded) && config.role !== 'data_plane', limitBytes),
       ...listenerWarnings(config),
       ...tokenWarnings(config),
       ...roleWarnings(config),
@@ -244,21 +256,25 @@ function isEmbedded({ origins }: Loaded): boolean {
 const derivedNames = [
   'proxy.connections_max',
   'proxy.body_budget',
+  'proxy.response_cache_size',
+  'memory_cache_size',
   'admin_listen',
   'admin_api_listen',
 ] as const
 
 /** Adds the defaults that depend on the machine or on other settings. */
-function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined): Config {
+function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined, limitBytes: number): Config {
   const { values } = loaded
   const listening = withDefaultListeners(loaded)
-  const workers =
-    values.workers ?? (takesTraffic(listening) ? defaultWorkers(values.workers_without_cpu_limit) : 1)
+  const workersMax = takesTraffic(listening) ? workersWithin(limitBytes) : 1
+  const workers = values.workers ?? Math.min(defaultWorkers(values.workers_without_cpu_limit), workersMax)
   const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
     workers,
-    'proxy.connections_max': Math.min(room, connectionsMost),
-    'proxy.body_budget': defaultBodyBudget(workers),
+    'proxy.connections_max': Math.min(room, connectionsWithin(limitBytes, workers), connectionsMost),
+    'proxy.body_budget': defaultBodyBudget(workers, usableMemory(limitBytes)),
+    'proxy.response_cache_size': defaultCacheMb(limitBytes),
+    memory_cache_size: defaultCacheMb(limitBytes),
     ...(!isEmbedded(loaded) && { ...serverDefaults, ...shownParts(values['postgres.url']) }),
   }
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)

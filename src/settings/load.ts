@@ -30,6 +30,8 @@ export interface LoadOptions {
   readonly cwd?: string
   /** Limit of open files; undefined for no limit. Default: the limit of this process. */
   readonly openFilesMax?: number | undefined
+  /** Default: the limit of this process. */
+  readonly memoryLimitBytes?: number
 }
 
 /** Each setting is parsed, but not checked against the others yet. */

@@ -15,6 +15,7 @@ import type { ModelOptions } from '../../model/model.ts'
 import type { NodeAbilities } from '../../model/row-needs.ts'
 import { WorkerFailed } from '../../node/host/errors.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
+import { memoryLimit } from '../../settings/memory-plan.ts'
 import { decodeError, encodeError } from './child-errors.ts'
 
 export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'> {
@@ -44,8 +45,6 @@ const flags = [
   '--single-threaded',
   // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
   '--no-turbofan',
-  // In MB. 20,000 entities that all change take 300, and little of that is garbage.
-  '--initial-old-space-size=300',
   // With a high limit, V8 would let the heap quadruple between two collections.
   '--heap-growing-percent=50',
   '--max-semi-space-size=8',
@@ -56,6 +55,24 @@ const flags = [
  * node.
  */
 const heapMbMax = { writer: 4096, reader: 1024 }
+
+/** 20,000 entities that all change take this much, and little of it is garbage. */
+const initialHeapMb = 300
+
+/** A smaller heap fails also for small files. */
+const heapMbMin = 64
+
+/**
+ * Under a memory limit, the child must collect early, and fail by itself before the system kills the node.
+ */
+function heapFlags(mbMax: number): string[] {
+  const freeMb = Math.floor((memoryLimit() - process.memoryUsage.rss()) / 2 ** 20)
+  const mb = Math.min(mbMax, Math.max(heapMbMin, freeMb))
+  return [
+    `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
+    `--max-old-space-size=${mb}`,
+  ]
+}
 
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
@@ -120,7 +137,7 @@ class ConfigurationProcess {
     // The file is .ts in a checkout and .js in the package, like this one.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
-      execArgv: [...flags, `--max-old-space-size=${heapMb}`],
+      execArgv: [...flags, ...heapFlags(heapMb)],
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })

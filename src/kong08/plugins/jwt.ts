@@ -57,8 +57,8 @@ export const jwt = defineShippedPlugin({
       rsa_public_key text`,
     ),
   },
-  open({ clock }) {
-    const tokens = new TokenCache({ algorithms: kong08Algorithms, isAnyType: false })
+  open({ clock, cacheShare }) {
+    const tokens = new TokenCache({ algorithms: kong08Algorithms, isAnyType: false }, cacheShare)
     return {
       access(request, config, { catalog }) {
         const token = readToken(tokenOf(request, config), tokens)

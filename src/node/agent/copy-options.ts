@@ -2,6 +2,7 @@
 import { memoize } from '../../base/memoize.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Config } from '../../settings/config.ts'
+import { copyQueueBytes } from '../../settings/memory-plan.ts'
 import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
 import type { CopyFolder } from '../host/copy-folder.ts'
 import type { AgentOptions } from './agent.ts'
@@ -21,7 +22,12 @@ export function copyOptions(
   const isCarried = config.role === 'data_plane'
   const isFar = config['cluster.profile'] === 'wan' || isCarried
   return {
-    copy: { storage: folder.storage, isAskedFirst: isFar, isKept: isCarried },
+    copy: {
+      storage: folder.storage,
+      isAskedFirst: isFar,
+      isKept: isCarried,
+      queueBytesMax: copyQueueBytes(),
+    },
     resumption: {
       receipts: folder.receipts,
       mode: modeOf(config),

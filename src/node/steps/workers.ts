@@ -43,6 +43,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     countBatch: new UsedUpLimits((...args) => counters.count(...args), services.clock).count,
     stallLimitMs: config.worker_timeout,
     answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),
+    responseCacheBytes: config['proxy.response_cache_size'] * 2 ** 20,
     apisMax: config['metrics.apis_max'],
     rowWriter: writer,
     writeLines: node.logs.write,

@@ -9,8 +9,8 @@ import { BlockFile } from '../../base/os/block-file.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { BodyBudgetOptions, DiskSpace } from '../../proxy/http/body-budget.ts'
 import type { UploadRoom } from '../../proxy/pipeline/stalled-uploads.ts'
-import { memoryLimit } from '../../settings/body-budget.ts'
 import type { PublicConfig } from '../../settings/config.ts'
+import { usableMemory } from '../../settings/memory-plan.ts'
 
 /** The types of tmpfs and ramfs, see statfs(2). */
 const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
@@ -79,13 +79,13 @@ function fileSystemOf(folder: string): { isMemory: boolean; freeBytes: number } 
 function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs): number {
   // Some network file systems report no size.
   if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
-  const memoryBytes = memoryLimit() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
+  const memoryBytes = usableMemory() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
   return Math.min(bavail * bsize, memoryBytes, freemem())
 }
 
 /** @param tmpfsBytes  returns the memory that the node's bodies take in files */
 export function uploadRoomOf(workers: number, tmpfsBytes: () => number): UploadRoom {
-  const memoryBytes = memoryLimit()
+  const memoryBytes = usableMemory()
   return {
     uploadsKept: Math.ceil(memoryBytes / memoryBytesPerUpload / workers),
     isMemoryShort: () => residentBytes() + tmpfsBytes() > memoryBytes * usableMemoryPart,

@@ -52,6 +52,8 @@ export interface WorkerPoolOptions {
   readonly rowWriter: RowWriter
   /** Takes the lines of the access log and of file-log. */
   readonly writeLines: WriteLines
+  /** Memory for the responses of proxy-cache. */
+  readonly responseCacheBytes: number
   /** Number of APIs with their own metrics, and of routes, and of services. */
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
@@ -104,11 +106,6 @@ const subjectEntities = { api, route, service }
 const replacementDelay = { initialMs: 100, maxMs: 5000 }
 /** A worker that ran this long is replaced without delay. */
 const stableMs = 10_000
-/**
- * Stored responses, as in Kong's usual memory (`mem_cache_size` in kong/templates/kong_defaults.lua). It is
- * taken from the system as they fill it.
- */
-const responseBytesMax = 128 * 2 ** 20
 /** Longer than the grace period of open requests. */
 const closeLimitMs = 3000
 /** A thread ends within milliseconds, unless it blocks outside of JavaScript. */
@@ -124,10 +121,10 @@ export class WorkerPool {
   readonly #slots: readonly WorkerSlot[]
   readonly #localCounters = localCountersBuffer()
   readonly #retryBudget = retryBudgetBuffer()
-  readonly #responseCache = sharedCacheBuffer(responseBytesMax)
+  readonly #responseCache: SharedArrayBuffer
   readonly #luaMemory = sharedDictionaryBuffer()
   /** Responses that proxy-cache stores, shared by all workers. */
-  readonly responseCache = new SharedCache(this.#responseCache)
+  readonly responseCache: SharedCache
   readonly #subjectSlots: WorkerSetup['subjectSlots']
   readonly #series: Readonly<Record<SubjectKind, SubjectSeries>>
   #proxy: ProxySetup
@@ -146,6 +143,8 @@ export class WorkerPool {
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options
+    this.#responseCache = sharedCacheBuffer(options.responseCacheBytes)
+    this.responseCache = new SharedCache(this.#responseCache)
     this.#proxy = options.setup.proxy
     this.#listeners = [
       ...options.listen,

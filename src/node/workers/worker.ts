@@ -72,6 +72,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
+import { cacheShare, connectionsWithin, memoryLimit } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
@@ -385,6 +386,7 @@ class ProxyWorker implements WorkerMethods {
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         traceSamplingRate: config['proxy.trace_sampling_rate'],
         isForNamesake,
+        cacheShare: cacheShare(),
         responseCache: new SharedCache(this.#setup.responseCache),
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,
         isUpstreamDown: (name) => this.#balancing.find(name)?.hasUntried([]) === false,
@@ -472,7 +474,8 @@ function createConnectionLimit(
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
-  const reserve = reserveForConnections(room, connectionsMax)
+  const fitting = connectionsWithin(memoryLimit(), config.workers)
+  const reserve = reserveForConnections(Math.min(room, fitting), connectionsMax)
   return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
 }
 

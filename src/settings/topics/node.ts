@@ -58,7 +58,7 @@ export const nodeSettings = {
   workers: {
     type: 'number',
     defaultWord: 'auto',
-    defaultText: "one per core, within a container's CPU limit",
+    defaultText: "one per core, within a container's CPU limit, and one per 170 MB of its memory limit",
     minimum: 1,
     maximum: 256,
     help: 'Threads that serve traffic. Each uses up to one core and has its own cache. On macOS and Windows always one.',
@@ -137,7 +137,7 @@ export const nodeSettings = {
   },
   memory_cache_size: {
     type: 'number',
-    default: 128,
+    defaultText: "128 MB, or an eighth of a container's memory limit if that is less; at least 32 MB",
     unit: 'MB',
     fractional: true,
     minimum: 32,

@@ -155,9 +155,18 @@ export const proxySettings = {
   },
   'proxy.connections_max': {
     type: 'number',
-    defaultText: '3/8 of the open files limit (`ulimit -n`) divided by `workers`, at most 16384',
+    defaultText:
+      '3/8 of the open files limit (`ulimit -n`) divided by `workers`; at most 16384, and as many as fit into a memory limit',
     minimum: 1,
     help: 'Client connections per worker. At this limit, idle connections make room and each service gets a fair share; a reserve holds up to 8192 more connections meanwhile. A connection takes about 10 KB and a file descriptor, and its request another descriptor.',
+  },
+  'proxy.response_cache_size': {
+    type: 'number',
+    defaultText: "128 MB, or an eighth of a container's memory limit if that is less; at least 32 MB",
+    unit: 'MB',
+    minimum: 1,
+    maximum: 4000,
+    help: 'Memory for the responses that [proxy-cache](plugins/proxy-cache.md) stores, for all workers together. The node takes it only as responses fill it. A response above a sixteenth of it is not stored.',
   },
   'proxy.retry_budget': {
     type: 'boolean',

@@ -22,7 +22,14 @@ describe('a configuration', () => {
   async function load(yaml: string, env: Record<string, string> = {}): Promise<LoadedConfig> {
     const path = join(dir, 'troop.yml')
     await writeFile(path, yaml)
-    return loadConfig({ path, env, home: '/home/me', cwd: '/srv', openFilesMax: undefined })
+    return loadConfig({
+      path,
+      env,
+      home: '/home/me',
+      cwd: '/srv',
+      openFilesMax: undefined,
+      memoryLimitBytes: Infinity,
+    })
   }
 
   /** Described issues, without the directory. */

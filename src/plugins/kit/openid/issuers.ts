@@ -2,8 +2,8 @@
 import QuickLRU from 'quick-lru'
 import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
-import type { PluginHost } from '../../api/host.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
+import type { NodeHost } from '../../api/shipped.ts'
 import { BadToken, type Token } from '../auth/token.ts'
 import { algorithmNames, publicKeyKind } from '../auth/token-algorithms.ts'
 import { TokenCache } from '../auth/token-cache.ts'
@@ -17,7 +17,7 @@ import { endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 /** The discovery document (OpenID Connect Discovery, 3). */
 export type Metadata = JsonObject & { readonly issuer: string }
 
-export type IssuersHost = Pick<PluginHost, 'clock' | 'logger' | 'authorities' | 'outgoingProxy'>
+export type IssuersHost = Pick<NodeHost, 'clock' | 'logger' | 'authorities' | 'outgoingProxy' | 'cacheShare'>
 
 interface Documents {
   readonly metadata: Fetched<Metadata>
@@ -43,7 +43,7 @@ export class Issuers {
    */
   readonly #forGateway: HttpClient
   readonly #failures: FailureLog
-  readonly #tokens = new TokenCache({ algorithms, isAnyType: true })
+  readonly #tokens: TokenCache
   /**
    * Configurations of one issuer share its documents, so a changed configuration works while the issuer is
    * away.
@@ -52,6 +52,7 @@ export class Issuers {
 
   constructor(host: IssuersHost) {
     this.#host = host
+    this.#tokens = new TokenCache({ algorithms, isAnyType: true }, host.cacheShare)
     const { clock, authorities, outgoingProxy } = host
     this.#forClients = new HttpClient(host, outgoingProxy)
     this.#forGateway = new HttpClient({ clock, authorities }, outgoingProxy)

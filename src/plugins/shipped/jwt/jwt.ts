@@ -89,7 +89,7 @@ export const jwt = defineShippedPlugin({
       identifier: 'key',
       table: credentials,
     })
-    const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true })
+    const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true }, host.cacheShare)
 
     const findCredential = (request: NotedRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
       const token = readToken(request, config, tokens)

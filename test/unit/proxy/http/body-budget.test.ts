@@ -5,7 +5,7 @@ import { BodyAccount, roomWaitMs } from '../../../../src/proxy/http/body-account
 import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
-import { defaultBodyBudget } from '../../../../src/settings/body-budget.ts'
+import { defaultBodyBudget } from '../../../../src/settings/memory-plan.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const mb = 2 ** 20
