@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { requireZoneLink } from '../support/network/zone-link.ts'
+import { requireMemoryLimits } from '../support/node/memory-limit.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { type BenchOptions, benchmarks, runBenchmark } from './bench.ts'
 
@@ -26,6 +27,19 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
   'config-file': [
     { programs: ['nginx'], prints: [/\| 50 entities/, /\| create \| \d/, /\| delete \| \d/] },
     { options: { only: ['unchanged'] }, prints: [/\| this checkout \| \d/, /\| floor \| \d/] },
+  ],
+  container: [
+    {
+      programs: ['nginx'],
+      requires: requireMemoryLimits,
+      prints: [
+        /\| Troop, no limit( \| [1-9]\d+ \/ [1-9]\d+){3} \|/,
+        /\| Troop, 512 MB \| \d/,
+        /\| Closed \| [1-9]/,
+        /\| Troop \| [1-9]\d* \| [1-9]/,
+        /No request failed within 1 s in 256 MB/,
+      ],
+    },
   ],
   copy: [{ prints: [/^ +1000( +-?[\d.]+){7}$/m] }],
   everyday: [

@@ -8,7 +8,7 @@ import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { chartOf } from './everyday/chart.ts'
-import type { Field } from './everyday/contenders.ts'
+import { type Field, nameOf } from './everyday/contenders.ts'
 import { Cores } from './everyday/cores.ts'
 import { type Comparison, compareCosts, type Plan } from './everyday/costs.ts'
 import { type Peer, peers } from './everyday/peers.ts'
@@ -74,5 +74,7 @@ function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptio
     const program = name === 'node' ? process.execPath : findProgram(name)
     return program === undefined ? [] : [{ name: name as Peer, program }]
   })
-  return { peers: installed, checkouts: [...against.map((checkout) => resolve(checkout)), root] }
+  const checkouts = [...against.map((checkout) => resolve(checkout)), root]
+  const nodes = checkouts.map((checkout) => ({ name: nameOf(checkout), prepare: () => ({ checkout }) }))
+  return { peers: installed, nodes }
 }

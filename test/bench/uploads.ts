@@ -9,12 +9,12 @@ import tls from 'node:tls'
 import { systemClock } from '../../src/base/clock.ts'
 import { testDatabase } from '../support/datastore/postgres.ts'
 import { markdownTable } from '../support/measure.ts'
+import { limitMemory } from '../support/node/memory-limit.ts'
 import { NodeProcess } from '../support/node/node-process.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'
 import { nameOf } from './everyday/contenders.ts'
 import { create } from './everyday/troop.ts'
-import { limitMemory } from './overload/memory-limit.ts'
 import { type Services, sickPath, startServices } from './overload/services.ts'
 
 interface Form {

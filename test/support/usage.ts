@@ -19,6 +19,25 @@ export async function usageOf(pid: number): Promise<Usage> {
   }
 }
 
+export interface Memory {
+  /** The proportional set size, in which processes divide the pages that they share. */
+  readonly pssMb: number
+  /** The part of it that the kernel cannot drop: all but the pages of files. */
+  readonly anonymousMb: number
+}
+
+/** Sums up a process and its children. */
+export async function memoryOf(pid: number): Promise<Memory> {
+  const family = [pid, ...(await childrenOf(pid))]
+  const texts = await Promise.all(
+    family.map((member) => readFile(`/proc/${member}/smaps_rollup`, 'utf8').catch(() => '')),
+  )
+  const mbOf = (name: string) =>
+    texts.reduce((sum, text) => sum + Number(new RegExp(`^${name}: +(\\d+)`, 'm').exec(text)?.[1] ?? 0), 0) /
+    1024
+  return { pssMb: mbOf('Pss'), anonymousMb: mbOf('Pss') - mbOf('Pss_File') }
+}
+
 /** User and system time of the child processes that have ended. */
 export async function childrenCpuMs(pid: number): Promise<number> {
   const fields = await statOf(pid)

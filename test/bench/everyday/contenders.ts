@@ -10,11 +10,18 @@ import { Client } from './client.ts'
 import { type InstalledPeer, type Listening, peers, startPeer } from './peers.ts'
 import type { SplitStage } from './stage.ts'
 import { exchangeOf, origin, type Traffic } from './traffic.ts'
-import { portOf, startTroop } from './troop.ts'
+import { type NodeOptions, portOf, startTroop } from './troop.ts'
 
 export interface Field {
   readonly peers: readonly InstalledPeer[]
-  readonly checkouts: readonly string[]
+  readonly nodes: readonly Entrant[]
+}
+
+/** One way to run Troop. */
+export interface Entrant {
+  readonly name: string
+  /** Returns how to start its next node. */
+  prepare(releases: AsyncDisposableStack): NodeOptions | Promise<NodeOptions>
 }
 
 export interface Contender {
@@ -45,7 +52,7 @@ export async function startContenders(
     started.push({ name, warmUpShare, ...(await startPeer(stage, peer, traffic, releases)) })
   }
   const routesRead = sleep(routesReadMs)
-  started.push(...(await startNodes(stage, field.checkouts, traffic, releases)))
+  started.push(...(await startNodes(stage, field.nodes, traffic, releases)))
   await routesRead
   const contenders: Contender[] = []
   for (const { name, pid, port, warmUpShare } of started) {
@@ -62,14 +69,15 @@ export async function startContenders(
 /** The nodes start at the same time, and every other one on the idle core of the proxies. */
 async function startNodes(
   stage: SplitStage,
-  checkouts: readonly string[],
+  entrants: readonly Entrant[],
   traffic: Traffic,
   releases: AsyncDisposableStack,
 ): Promise<Started[]> {
-  const starts = checkouts.map(async (checkout, i) => {
-    const through = stage.cores.commandFor(i % 2 === 0 ? 'proxy' : 'others')
-    const node = await startTroop(stage, { traffics: [traffic], checkout, through }, releases)
-    return { name: nameOf(checkout), warmUpShare: 1, pid: node.pid, port: portOf(node, traffic) }
+  const starts = entrants.map(async ({ name, prepare }, i) => {
+    const options = await prepare(releases)
+    const through = [...(options.through ?? []), ...stage.cores.commandFor(i % 2 === 0 ? 'proxy' : 'others')]
+    const node = await startTroop(stage, { ...options, traffics: [traffic], through }, releases)
+    return { name, warmUpShare: 1, pid: node.pid, port: portOf(node, traffic) }
   })
   // If one start fails, the others must still register their releases.
   await Promise.allSettled(starts)

@@ -26,6 +26,7 @@ export interface KongSetup {
 export interface KongNode extends AdminApi {
   /** Of the worker, since nginx's master process only waits. */
   readonly pid: number
+  readonly master: number
   readonly proxy: string
   readonly tlsPort: number
   readonly gatewayAdmin: string
@@ -62,7 +63,7 @@ export async function startKong(setup: KongSetup, releases: AsyncDisposableStack
   await askGateway('GET', '/status')
   const [pid, ...more] = await childrenOf(master)
   if (pid === undefined || more.length > 0) throw new Error('Kong does not have exactly one worker')
-  return { pid, proxy: `http://127.0.0.1:${port}`, tlsPort, gatewayAdmin, askGateway }
+  return { pid, master, proxy: `http://127.0.0.1:${port}`, tlsPort, gatewayAdmin, askGateway }
 }
 
 /**

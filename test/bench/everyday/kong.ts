@@ -1,36 +1,32 @@
-// Kong with the route, the plugins and the callers that a node of Troop has for one kind of traffic.
+// Kong with the route, the plugins and the callers that a node of Troop has for some kinds of traffic.
 import { callers, publicKey } from './callers.ts'
 import { type EmptyPostgres, startEmptyPostgres } from './empty-postgres.ts'
-import { type KongSetup, migrateKong, startKong } from './kong-node.ts'
+import { type KongNode, type KongSetup, migrateKong, startKong } from './kong-node.ts'
 import type { Traffic } from './traffic.ts'
-import { addRoute, portOf } from './troop.ts'
+import { addRoute } from './troop.ts'
 
 interface KongPeer extends Omit<KongSetup, 'postgres'> {
-  readonly traffic: Traffic
-  readonly upstreamPort: number
+  readonly traffics: readonly Traffic[]
+  upstreamPortOf(traffic: Traffic): number
   /** Takes the log. */
   readonly dir: string
 }
 
-export async function startKongPeer(
-  peer: KongPeer,
-  releases: AsyncDisposableStack,
-): Promise<{ pid: number; port: number }> {
+export async function startKongPeer(peer: KongPeer, releases: AsyncDisposableStack): Promise<KongNode> {
   const postgres = await startEmptyPostgres(releases)
   const setup = { ...peer, postgres: postgres.address }
   await migrateKong(setup)
   await configure(setup)
-  if (peer.traffic.hasTokens) await addCallers(postgres)
-  const node = await startKong(setup, releases)
-  return { pid: node.pid, port: portOf(node, peer.traffic) }
+  if (peer.traffics.some(({ hasTokens }) => hasTokens)) await addCallers(postgres)
+  return startKong(setup, releases)
 }
 
 /** Uses a node of its own, since a running Kong applies changes some seconds later and does not say when. */
 async function configure(setup: KongPeer & KongSetup): Promise<void> {
-  const { traffic, upstreamPort, dir } = setup
+  const { traffics, upstreamPortOf, dir } = setup
   await using releases = new AsyncDisposableStack()
   const { askGateway } = await startKong(setup, releases)
-  await addRoute({ askGateway, dir }, traffic, upstreamPort)
+  for (const traffic of traffics) await addRoute({ askGateway, dir }, traffic, upstreamPortOf(traffic))
 }
 
 async function addCallers({ pool }: EmptyPostgres): Promise<void> {

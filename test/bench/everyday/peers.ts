@@ -14,6 +14,7 @@ import { addedHeaders, logFormat } from './nginx-plugins.ts'
 import { type CertificateFiles, end, startProgram } from './programs.ts'
 import { type Stage, temporaryDirectory } from './stage.ts'
 import { apiKey, isLarge, isMultiplexed, origin, type Traffic } from './traffic.ts'
+import { portOf } from './troop.ts'
 
 interface PeerSetup {
   readonly program: string
@@ -120,7 +121,7 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     }`
 }
 
-function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise<Listening> {
+async function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise<Listening> {
   const buffers = {
     nginx_http_client_body_buffer_size: largeBufferBytes,
     ...(isLarge(traffic) && {
@@ -129,7 +130,9 @@ function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise
     }),
   }
   const upstreamPort = Number(upstream.split(':')[1])
-  return startKongPeer({ program, settings: buffers, traffic, upstreamPort, dir }, releases)
+  const peer = { program, settings: buffers, traffics: [traffic], upstreamPortOf: () => upstreamPort, dir }
+  const node = await startKongPeer(peer, releases)
+  return { pid: node.pid, port: portOf(node, traffic) }
 }
 
 async function haproxy(setup: PeerSetup): Promise<Listening> {

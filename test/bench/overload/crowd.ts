@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { inMs, markdownTable, mean, quantile } from '../../support/measure.ts'
-import { limitMemory } from './memory-limit.ts'
+import { limitMemory } from '../../support/node/memory-limit.ts'
 import { type Probed, probe } from './probe.ts'
 import type { Contender } from './proxies.ts'
 import { sickPath } from './services.ts'

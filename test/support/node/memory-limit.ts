@@ -1,7 +1,9 @@
 // A control group that limits memory as a container does (cgroups(7)). It needs root.
+import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { skipWithout } from '../programs/program.ts'
 
 const groups = '/sys/fs/cgroup'
 
@@ -12,7 +14,7 @@ export async function limitMemory(
 ): Promise<readonly string[] | undefined> {
   const isVersion2 = existsSync(join(groups, 'cgroup.controllers'))
   try {
-    const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-bench-${process.pid}`)
+    const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
     await mkdir(group)
     releases.defer(() => rmdir(group))
     await writeFile(join(group, isVersion2 ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
@@ -20,6 +22,12 @@ export async function limitMemory(
   } catch {
     return undefined
   }
+}
+
+/** Skips the tests of `context` unless this user can set limits. */
+export function requireMemoryLimits(context: Mocha.Context): void {
+  if (process.getuid?.() !== 0 || !existsSync(groups))
+    skipWithout(context, 'the right to make control groups')
 }
 
 async function ownMemoryGroup(): Promise<string> {

@@ -1,0 +1,132 @@
+// What a node takes with and without a limit on its memory, beside other checkouts and Kong. README.md in
+// this folder describes the parts.
+import { resolve } from 'node:path'
+import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
+import { markdownTable } from '../support/measure.ts'
+import { findProgram } from '../support/programs/program.ts'
+import { root } from '../support/sources.ts'
+import type { BenchOptions } from './bench.ts'
+import { measureBursts } from './container/bursts.ts'
+import { measureEmbedded } from './container/embedded.ts'
+import { endure } from './container/endurance.ts'
+import { compareFootprints, type Gateway, startKongFor, startTroopFor } from './container/footprint.ts'
+import { describe, install, type Size } from './container/installation.ts'
+import { nameOf } from './everyday/contenders.ts'
+import { Cores } from './everyday/cores.ts'
+import { compareCosts, multipleOf, type Result } from './everyday/costs.ts'
+import { type SplitStage, setSplitStage } from './everyday/stage.ts'
+import { trafficOf } from './everyday/traffic.ts'
+import { cpuUsOf, sumOf } from './everyday/turns.ts'
+
+interface Run extends BenchOptions {
+  readonly stage: SplitStage
+  readonly checkouts: readonly string[]
+  /** A thread gives memory back after a whole quiet time, which can begin up to one such time late. */
+  readonly restMs: number
+}
+
+const unlimited: Size = { workers: 1 }
+const sizes: readonly Size[] = [
+  unlimited,
+  { limitMb: 512, workers: 1 },
+  { limitMb: 512, workers: 2 },
+  { limitMb: 256, workers: 1 },
+]
+
+const parts = { memory, cpu, bursts, postgres, endurance }
+
+export async function bench(options: BenchOptions): Promise<string> {
+  const nginx = findProgram('nginx')
+  if (nginx === undefined) return 'needs nginx: nothing was measured'
+  await using releases = new AsyncDisposableStack()
+  const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
+  const checkouts = [...(options.against ?? []).map((checkout) => resolve(checkout)), root]
+  const run = { ...options, stage, checkouts, restMs: options.toy ? 0 : 2.5 * quietMs }
+  const results = [stage.cores.machine]
+  for (const name of options.only ?? Object.keys(parts)) {
+    if (!(name in parts)) throw new Error(`--only: expected ${Object.keys(parts).join(', ')}, got "${name}"`)
+    results.push(await parts[name as keyof typeof parts](run))
+    options.report?.(`${name} is done`)
+  }
+  return results.join('\n\n')
+}
+
+async function memory({ stage, checkouts, restMs, toy, quick, peers }: Run): Promise<string> {
+  await using releases = new AsyncDisposableStack()
+  const kong = peers?.includes('none') ? undefined : findProgram('kong')
+  const gateways: Gateway[] = kong ? [await startKongFor(stage, kong, releases)] : []
+  for (const checkout of checkouts)
+    for (const size of toy ? [unlimited] : sizes) {
+      const installed = await install(checkout, size.limitMb, releases)
+      const through = [...installed.through, ...stage.cores.commandFor('proxy')]
+      const options = { ...installed, through, workers: size.workers }
+      gateways.push(await startTroopFor(stage, describe(checkout, size), options, releases))
+    }
+  return await compareFootprints(gateways, { restMs, requests: toy ? 10 : quick ? 12_000 : 50_000 })
+}
+
+async function cpu({ stage, checkouts, toy, quick }: Run): Promise<string> {
+  const nodes = checkouts.flatMap((checkout) =>
+    (toy ? sizes.slice(0, 2) : sizes).map((size) => ({
+      name: describe(checkout, size),
+      prepare: async (releases: AsyncDisposableStack) => ({
+        ...(await install(checkout, size.limitMb, releases)),
+        workers: size.workers,
+      }),
+    })),
+  )
+  const plan = toy
+    ? { starts: 1, restMs: 0, warmUps: 0, batches: 2, turnsPerBatch: 1, pacedRequests: 0 }
+    : {
+        starts: quick ? 1 : 3,
+        restMs: quietMs + 500,
+        warmUps: 30_000,
+        batches: 4,
+        turnsPerBatch: 48,
+        pacedRequests: 0,
+      }
+  const kinds = toy
+    ? ['http']
+    : quick
+      ? ['http', 'plugins']
+      : ['http', 'http2', 'plugins', 'jwt', 'handshake', 'download', 'upload']
+  const traffics = kinds.map(trafficOf)
+  const columns: string[][] = []
+  for (const traffic of traffics) {
+    const { results } = await compareCosts(stage, { peers: [], nodes }, traffic, plan)
+    columns.push(results.map((result) => costOf(result, results[0] as Result)))
+  }
+  return markdownTable([
+    ['CPU time of a request ÷ that of the first row', ...traffics.map(({ name }) => name)],
+    ...nodes.map(({ name }, i) => [name, ...columns.map((cells) => cells[i] as string)]),
+  ])
+}
+
+function costOf(result: Result, base: Result): string {
+  const { value, error } = multipleOf(result, base)
+  return result === base
+    ? `${cpuUsOf(sumOf(base.batches)).toFixed(0)} µs`
+    : `${value.toFixed(2)} ± ${error.toFixed(2)}`
+}
+
+async function bursts(run: Run): Promise<string> {
+  await using releases = new AsyncDisposableStack()
+  const amounts = run.toy ? { webSockets: 10, consumers: 10 } : { webSockets: 9000, consumers: 9000 }
+  return await measureBursts(run.stage, await installAll(run, releases), { ...amounts, restMs: run.restMs })
+}
+
+async function postgres(run: Run): Promise<string> {
+  await using releases = new AsyncDisposableStack()
+  return await measureEmbedded(await installAll(run, releases), run.restMs)
+}
+
+function endurance({ stage, toy, minutes = 10 }: Run): Promise<string> {
+  return endure(stage, root, toy ? 1000 : minutes * 60_000)
+}
+
+async function installAll({ checkouts }: Run, releases: AsyncDisposableStack) {
+  const installed = new Map<string, Awaited<ReturnType<typeof install>>>()
+  for (const checkout of checkouts)
+    installed.set(nameOf(checkout), await install(checkout, undefined, releases))
+  return installed
+}
