@@ -3,7 +3,8 @@
 // reverse.
 
 import { systemClock } from '../base/clock.ts'
-import { releaseStartGarbage } from '../base/node-internals/start-garbage.ts'
+import { MemoryRelease } from '../base/threads/memory-release.ts'
+import { trimRegularly } from './host/memory-watch.ts'
 import { pageUrl } from './listeners/admin-apis.ts'
 import { openAdmin } from './steps/admin.ts'
 import { createAgent } from './steps/agent.ts'
@@ -52,7 +53,8 @@ export async function startNode(options: NodeOptions, features: FeatureList): Pr
   // The person who starts a node is on its machine.
   const page = pageUrl(listeners.bound, '127.0.0.1:7946')
   if (page) options.report(`The Admin UI is at ${page}. "troop config apply kong.yml" applies a file`)
-  releaseStartGarbage(systemClock)
+  new MemoryRelease({ clock: systemClock })
+  trimRegularly(systemClock)
   return {
     listeners: listeners.bound,
     datastore: node.datastore.description,

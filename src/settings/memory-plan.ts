@@ -5,20 +5,24 @@ import type { ConfigIssue } from './errors.ts'
 
 const mb = 2 ** 20
 
-/** The main thread, that of the local copy, and the pages of the program that are in use. */
-const nodeBytes = 100 * mb
+/** The pages of the program that are in use, and the system's part of the sockets. */
+export const programBytes = 40 * mb
+/** The main thread and that of the local copy, with the program. */
+const nodeBytes = 80 * mb + programBytes
 /** A busy worker, without cached entries and bodies. */
 const workerBytes = 55 * mb
 const embeddedPostgresBytes = 40 * mb
 /** A WebSocket or a request, with its two sockets. An idle connection takes less. */
-const connectionBytes = 24 * 1024
+const connectionBytes = { plain: 24 * 1024, tls: 64 * 1024 }
 
 /** With its part of the caches and bodies, each worker then fits. */
 const bytesPerDefaultWorker = 170 * mb
 
 /** As Kong's `mem_cache_size`. */
 const cacheMbMax = 128
-const cacheMbMin = 32
+const cacheMbMin = 8
+/** The caches share the memory beyond this, which a busy node with some connections takes without them. */
+const uncachedMb = 192
 
 /** Returns the limit of this process's control group, or infinity. */
 export function memoryLimit(): number {
@@ -32,16 +36,21 @@ export function usableMemory(limitBytes = memoryLimit()): number {
   return Math.min(limitBytes, totalmem())
 }
 
+/** Returns the anonymous memory beyond which a node must collect its garbage earlier. */
+export function tightBytes(limitBytes: number): number {
+  return limitBytes - programBytes - Math.max(48 * mb, limitBytes / 8)
+}
+
 export function workersWithin(limitBytes: number): number {
   return Math.max(1, Math.floor(limitBytes / bytesPerDefaultWorker))
 }
 
 /** Returns the size in MB of the cache of entities, and of that of responses. */
 export function defaultCacheMb(limitBytes: number): number {
-  return Math.max(cacheMbMin, Math.min(cacheMbMax, Math.floor(limitBytes / 8 / mb)))
+  return Math.max(cacheMbMin, Math.min(cacheMbMax, Math.floor((limitBytes / mb - uncachedMb) / 6)))
 }
 
-/** Returns the part of their full size that caches without a setting have, from a quarter to 1. */
+/** Returns the part of their full size that caches without a setting have, from 1/16 to 1. */
 export function cacheShare(limitBytes = memoryLimit()): number {
   return defaultCacheMb(limitBytes) / cacheMbMax
 }
@@ -50,9 +59,9 @@ export function cacheShare(limitBytes = memoryLimit()): number {
  * Returns the client connections of each worker. The caches are left out, since they would take connections
  * from the many nodes that never fill them.
  */
-export function connectionsWithin(limitBytes: number, workers: number): number {
+export function connectionsWithin(limitBytes: number, workers: number, kind: 'plain' | 'tls'): number {
   const bytes = Math.max(limitBytes - nodeBytes - workers * workerBytes, limitBytes / 8)
-  return Math.floor(bytes / connectionBytes / workers)
+  return Math.floor(bytes / connectionBytes[kind] / workers)
 }
 
 /**
@@ -62,6 +71,22 @@ export function connectionsWithin(limitBytes: number, workers: number): number {
  */
 export function defaultBodyBudget(workers: number, memoryBytes: number): number {
   return Math.max(16, Math.floor((memoryBytes - 384 * mb) / 4 / workers / mb)) * mb
+}
+
+/**
+ * Returns the size in MB of each of a worker's two semi-spaces. V8's own choice is 1 MB in a small container,
+ * where collections then take half of the CPU time, and 64 MB on a large machine, which hold mostly garbage.
+ */
+export function semiSpaceMb(limitBytes = memoryLimit()): number {
+  return limitBytes < 2 * bytesPerDefaultWorker ? 4 : 8
+}
+
+/**
+ * Returns the bytes of bodies beyond a worker's budget that may wait for the disk. One turn of the event loop
+ * can read 64 MB, so even a fast disk falls that far behind.
+ */
+export function diskBacklogBytes(limitBytes = memoryLimit()): number {
+  return Math.min(64 * mb, limitBytes / 16)
 }
 
 /** Returns the bytes of changes that may wait for the disk of the local copy. */
@@ -91,7 +116,7 @@ export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: nu
   const inMb = (bytes: number) => Math.ceil(bytes / mb)
   const neededBytes = parts.reduce((sum, [, bytes]) => sum + bytes, 0)
   const limit = `the memory is limited to ${inMb(limitBytes)} MB`
-  const room = connectionsWithin(limitBytes, workers)
+  const room = connectionsWithin(limitBytes, workers, 'plain')
   const warnings: ConfigIssue[] = []
   if (neededBytes > limitBytes)
     warnings.push({

@@ -1,7 +1,7 @@
 // What a node takes with and without a limit on its memory, beside other checkouts and Kong. README.md in
 // this folder describes the parts.
 import { resolve } from 'node:path'
-import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
+import { quietMs } from '../../src/base/threads/memory-release.ts'
 import { markdownTable } from '../support/measure.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
@@ -21,7 +21,10 @@ import { cpuUsOf, sumOf } from './everyday/turns.ts'
 interface Run extends BenchOptions {
   readonly stage: SplitStage
   readonly checkouts: readonly string[]
-  /** A thread gives memory back after a whole quiet time, which can begin up to one such time late. */
+  /**
+   * A thread gives memory back after a whole quiet time, which can begin one such time late. Then the process
+   * does.
+   */
   readonly restMs: number
 }
 
@@ -41,7 +44,7 @@ export async function bench(options: BenchOptions): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
   const checkouts = [...(options.against ?? []).map((checkout) => resolve(checkout)), root]
-  const run = { ...options, stage, checkouts, restMs: options.toy ? 0 : 2.5 * quietMs }
+  const run = { ...options, stage, checkouts, restMs: options.toy ? 0 : 3.2 * quietMs }
   const results = [stage.cores.machine]
   for (const name of options.only ?? Object.keys(parts)) {
     if (!(name in parts)) throw new Error(`--only: expected ${Object.keys(parts).join(', ')}, got "${name}"`)
@@ -111,8 +114,12 @@ function costOf(result: Result, base: Result): string {
 
 async function bursts(run: Run): Promise<string> {
   await using releases = new AsyncDisposableStack()
+  // A large heap is collected in steps first, which takes up to three quiet times more.
   const amounts = run.toy ? { webSockets: 10, consumers: 10 } : { webSockets: 9000, consumers: 9000 }
-  return await measureBursts(run.stage, await installAll(run, releases), { ...amounts, restMs: run.restMs })
+  return await measureBursts(run.stage, await installAll(run, releases), {
+    ...amounts,
+    restMs: 2 * run.restMs,
+  })
 }
 
 async function postgres(run: Run): Promise<string> {

@@ -3,7 +3,7 @@
 // options.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
+import { quietMs } from '../../src/base/threads/memory-release.ts'
 import { findProgram } from '../support/programs/program.ts'
 import { root } from '../support/sources.ts'
 import type { BenchOptions } from './bench.ts'

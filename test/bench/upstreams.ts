@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { systemClock } from '../../src/base/clock.ts'
-import { quietMs } from '../../src/base/node-internals/start-garbage.ts'
+import { quietMs } from '../../src/base/threads/memory-release.ts'
 import { testDatabase } from '../support/datastore/postgres.ts'
 import { markdownTable } from '../support/measure.ts'
 import { NodeProcess } from '../support/node/node-process.ts'

@@ -11,7 +11,7 @@ interface Part {
 
 /** `.ci/release` names the programs that each part needs. */
 const parts: Readonly<Record<string, Part>> = {
-  image: { files: ['containers/{image,compose,kong-hybrid,workflow}'] },
+  image: { files: ['containers/{image,compose,kong-hybrid,memory-limit,workflow}'] },
   chart: { files: ['containers/chart*'] },
   browser: {
     files: ['clients/{page-*,browser,admin-api,compression,openid-connect}'],

@@ -115,6 +115,16 @@ export function threadTimes(thread: string): ThreadTimes | undefined {
   }
 }
 
+/** Returns the memory of this process that the system cannot drop, as it can the pages of files. */
+export function anonymousBytes(): number | undefined {
+  try {
+    const [, kB] = /^RssAnon:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
+    return kB === undefined ? undefined : Number(kB) * 1024
+  } catch {
+    return undefined
+  }
+}
+
 /** Signals a process, or a group by its negative id. Ignores processes that have ended. */
 export function sendSignal(pid: number, signal: NodeJS.Signals): void {
   try {

@@ -7,8 +7,10 @@ import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
+import { memoryLimit } from '../../settings/memory-plan.ts'
 import { makeToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
+import { watchLimit } from '../host/memory-watch.ts'
 import { NodeFiles } from '../host/node-files.ts'
 import { NodeLogs } from '../host/node-logs.ts'
 import { requiredListeners, requireFreePorts } from '../host/ports.ts'
@@ -81,6 +83,7 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     pluginCounters: new PluginCounters(),
   }
   removeHandlers = obeySignals(host)
+  watchLimit({ limitBytes: memoryLimit(), clock: systemClock, logger: logs.logger.scope('node') })
   await requireFreePorts(requiredListeners(config))
   return host
 }

@@ -10,7 +10,7 @@ import { systemRandom } from '../../base/random.ts'
 import type { BodyBudgetOptions, DiskSpace } from '../../proxy/http/body-budget.ts'
 import type { UploadRoom } from '../../proxy/pipeline/stalled-uploads.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { usableMemory } from '../../settings/memory-plan.ts'
+import { diskBacklogBytes, usableMemory } from '../../settings/memory-plan.ts'
 
 /** The types of tmpfs and ramfs, see statfs(2). */
 const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
@@ -28,7 +28,7 @@ const usableMemoryPart = 0.8
 
 export function bodyRoomOf(
   config: Pick<PublicConfig, 'working_dir' | 'workers' | 'proxy.body_budget' | 'proxy.body_disk_budget'>,
-): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'space'>> {
+): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'backlogBytes' | 'space'>> {
   const { working_dir: folder, workers } = config
   const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
   const { isMemory, freeBytes } = fileSystemOf(folder)
@@ -38,7 +38,8 @@ export function bodyRoomOf(
   const newFile = () => new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`))
   const rule = spaceRule(async () => freeBytesOf(await statfs(folder)), freeBytes, shareBytes * workers)
   const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
-  return { bytesMax, uploadBytesMax: given ?? Number.POSITIVE_INFINITY, file: newFile(), space }
+  const uploadBytesMax = given ?? Number.POSITIVE_INFINITY
+  return { bytesMax, uploadBytesMax, backlogBytes: diskBacklogBytes(), file: newFile(), space }
 }
 
 /**

@@ -20,6 +20,7 @@ import {
   pluginActivityBytes,
 } from '../../proxy/pipeline/plugin-activity-tracker.ts'
 import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
+import { semiSpaceMb } from '../../settings/memory-plan.ts'
 import { WorkerFailed } from '../host/errors.ts'
 import type { AgentMethods } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
@@ -49,13 +50,6 @@ const interruptLimitMs = 1000
 const profileStartLimitMs = 3000
 /** Enough for tens of samples. */
 const profileMs = 50
-
-/**
- * V8 counts three semi-spaces for a young generation, and `--max-semi-space-size` overrules this. Its own
- * choice is 1 MB in a small container, where collections then take half of the CPU time, and 64 MB on a large
- * machine, which hold mostly garbage.
- */
-const semiSpaceMb = 8
 
 export class WorkerThread implements WatchedThread {
   /** Resolves when the thread has ended, with the error that ended it if there was one. */
@@ -95,7 +89,8 @@ export class WorkerThread implements WatchedThread {
       workerData: { ...setup, catalog: worker, pluginActivity } satisfies WorkerSetup,
       transferList: [worker.port, setup.balancing.port],
       name: 'troop worker',
-      resourceLimits: { maxYoungGenerationSizeMb: 3 * semiSpaceMb },
+      // V8 counts three semi-spaces for a young generation, and `--max-semi-space-size` overrules this.
+      resourceLimits: { maxYoungGenerationSizeMb: 3 * semiSpaceMb() },
     })
     const { threadId } = this.#thread
     const ownPermits = permits.connect((replies) => this.rpc.notify('answerPermits', replies))

@@ -9,12 +9,12 @@ import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
 import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
-import { garbageRelease } from '../../base/node-internals/start-garbage.ts'
 import { keepTickShape } from '../../base/node-internals/tick-shape.ts'
 import { openFilesMax } from '../../base/os/open-files.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
+import { MemoryRelease } from '../../base/threads/memory-release.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
@@ -92,7 +92,7 @@ class ProxyWorker implements WorkerMethods {
   readonly #counters: Float64Array
   readonly #compressors = new Compressors()
   readonly #bodyBudget: BodyBudget
-  readonly #releaseGarbage = garbageRelease(systemClock)
+  readonly #memoryRelease: MemoryRelease
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
   readonly #fairShare: FairShare
   readonly #counting: { readonly local: LocalCounters; readonly cluster: ClusterCounters }
@@ -139,11 +139,13 @@ class ProxyWorker implements WorkerMethods {
       files: setup.vaultFiles,
     })
     this.#counters = new Float64Array(stats.proxy)
+    const counters = new ProxyCounters(this.#counters)
+    this.#memoryRelease = new MemoryRelease({ clock: systemClock, connections: () => counters.get('active') })
     this.#bodyBudget = new BodyBudget({
       ...bodyRoomOf(config),
-      onBurstEnd: this.#releaseGarbage,
+      onBurstEnd: () => this.#memoryRelease.noteBurst(),
       clock: systemClock,
-      counters: new ProxyCounters(this.#counters),
+      counters,
     })
     this.#balancing = new Balancing({
       end: setup.balancing,
@@ -162,7 +164,7 @@ class ProxyWorker implements WorkerMethods {
     const connectionLimit = createConnectionLimit(config, this.#counters, logger)
     this.#fairShare = new FairShare({
       capacity: connectionLimit.requestCapacity,
-      counters: new ProxyCounters(this.#counters),
+      counters,
       subjects: this.#subjects,
     })
     const common = { clock: systemClock, logger: logger.scope('node') }
@@ -217,7 +219,7 @@ class ProxyWorker implements WorkerMethods {
   async prepare(): Promise<string | undefined> {
     this.#gateway = await this.#makeGateway(this.#setup.proxy)
     await this.#catalog.ready
-    this.#releaseGarbage()
+    this.#memoryRelease.noteBurst()
     return currentThread()
   }
 
@@ -474,7 +476,7 @@ function createConnectionLimit(
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
-  const fitting = connectionsWithin(memoryLimit(), config.workers)
+  const fitting = connectionsWithin(memoryLimit(), config.workers, 'plain')
   const reserve = reserveForConnections(Math.min(room, fitting), connectionsMax)
   return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
 }

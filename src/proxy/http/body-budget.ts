@@ -10,9 +10,6 @@ import type { Clock } from '../../base/clock.ts'
 import { BodyDisk, type BodyDiskOptions, type DiskLack } from './body-disk.ts'
 import { BodyQueue } from './body-queue.ts'
 
-/** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
-const pendingBytesMin = 64 * 2 ** 20
-
 /** From this sum of bodies, their garbage is worth a collection of its own. */
 const burstBytes = 16 * 2 ** 20
 
@@ -40,6 +37,8 @@ export interface BodyBudgetOptions {
   readonly bytesMax: number
   /** Bounds a body that is read ahead beyond `proxy.held_body_max`, and all bodies in `file`. Default 0. */
   readonly uploadBytesMax?: number
+  /** Bytes beyond `bytesMax` that may wait for a slow disk. Default: no bound. */
+  readonly backlogBytes?: number
   /** Without a file, all bodies stay in memory. */
   readonly file?: BodyDiskOptions['file']
   readonly space?: DiskSpace
@@ -71,6 +70,7 @@ export class BodyBudget {
   readonly streamable: Balance = { destination: '', bytes: 0 }
   readonly uploadBytesMax: number
   readonly #capacity: Capacity
+  readonly #pendingBytesMax: number
   readonly #bytesByDestination = new Map<string, number>()
   /**
    * Sum over the destinations. Copies can take a destination beyond the limit, and the others do not pay for
@@ -82,7 +82,18 @@ export class BodyBudget {
   readonly #onBurstEnd: BodyBudgetOptions['onBurstEnd']
   #overdrawn: Balance | undefined
 
-  constructor({ bytesMax, uploadBytesMax = 0, file, space, clock, counters, onBurstEnd }: BodyBudgetOptions) {
+  constructor(options: BodyBudgetOptions) {
+    const {
+      bytesMax,
+      uploadBytesMax = 0,
+      backlogBytes = Infinity,
+      file,
+      space,
+      clock,
+      counters,
+      onBurstEnd,
+    } = options
+    this.#pendingBytesMax = bytesMax + backlogBytes
     this.#onBurstEnd = onBurstEnd
     this.clock = clock
     this.counters = counters
@@ -102,7 +113,7 @@ export class BodyBudget {
       file,
       bytesMax,
       workerBytesMax: this.uploadBytesMax + capacityOf(this.uploadBytesMax).reserve,
-      pendingBytesMax: this.#capacity.limit + pendingBytesMin,
+      pendingBytesMax: this.#pendingBytesMax,
       counters: this.counters,
       hasSpace: (heldBytes, bytes) => this.space?.admits(canStream, heldBytes, bytes) ?? true,
       // Any large download fills its buffer, which is no problem of the node.

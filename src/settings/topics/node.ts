@@ -137,7 +137,8 @@ export const nodeSettings = {
   },
   memory_cache_size: {
     type: 'number',
-    defaultText: "128 MB, or an eighth of a container's memory limit if that is less; at least 32 MB",
+    defaultText:
+      "128 MB, or a sixth of a container's memory limit beyond 192 MB if that is less; at least 8 MB",
     unit: 'MB',
     fractional: true,
     minimum: 32,

@@ -162,7 +162,8 @@ export const proxySettings = {
   },
   'proxy.response_cache_size': {
     type: 'number',
-    defaultText: "128 MB, or an eighth of a container's memory limit if that is less; at least 32 MB",
+    defaultText:
+      "128 MB, or a sixth of a container's memory limit beyond 192 MB if that is less; at least 8 MB",
     unit: 'MB',
     minimum: 1,
     maximum: 4000,

@@ -11,8 +11,8 @@ import { memoryOf } from '../../support/usage.ts'
 import { nextEvent } from '../../support/wait.ts'
 import { callers } from '../everyday/callers.ts'
 import { Client } from '../everyday/client.ts'
-import type { Stage } from '../everyday/stage.ts'
-import { trafficOf } from '../everyday/traffic.ts'
+import type { SplitStage } from '../everyday/stage.ts'
+import { type Traffic, trafficOf } from '../everyday/traffic.ts'
 import { addRoutes, create, databaseFor, portOf } from '../everyday/troop.ts'
 import { install } from './installation.ts'
 
@@ -20,7 +20,11 @@ const limitMb = 256
 
 /** The requests of each kind that are open at once. Each of the WebSockets sends a message a second. */
 const atOnce = { plugins: 20, jwt: 10, upload: 2, post: 4, websocket: 1000 }
-const traffics = Object.keys(atOnce).map(trafficOf)
+
+/** With TLS, the WebSockets would take 40 MB more, which do not fit beside the rest. */
+const traffics = Object.keys(atOnce)
+  .map(trafficOf)
+  .map((one): Traffic => (one.id === 'websocket' ? { ...one, isPlain: true } : one))
 
 /** Together, these responses are six times as large as the limit. */
 const cached = { count: 15_000, body: Buffer.alloc(100_000, 'x') }
@@ -29,11 +33,23 @@ const cached = { count: 15_000, body: Buffer.alloc(100_000, 'x') }
 const imageEnv = { TROOP_KONG_ENV: 'true', TROOP_WORKERS_WITHOUT_CPU_LIMIT: '4', KONG_NGINX_DAEMON: 'off' }
 
 /** @throws {Error} at the first request that fails, as all do once the node is killed */
-export async function endure(stage: Stage, checkout: string, durationMs: number): Promise<string> {
+export async function endure(stage: SplitStage, checkout: string, durationMs: number): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const node = await startAsImage(stage, checkout, releases)
   const agent = releases.adopt(new Agent({ keepAlive: true }), (made) => made.destroy())
   const get = (path: string, headers = {}) => expectOk(agent, node.proxy + path, headers)
+  const clients = new Map<Traffic, Client>()
+  for (const traffic of traffics) {
+    const client = await Client.connect(
+      portOf(node, traffic),
+      traffic,
+      atOnce[traffic.id as keyof typeof atOnce],
+    )
+    clients.set(
+      traffic,
+      releases.adopt(client, () => client.close()),
+    )
+  }
   const endMs = systemClock.monotonic() + durationMs
   const done: Record<string, number> = {}
   let isOver = false
@@ -48,13 +64,7 @@ export async function endure(stage: Stage, checkout: string, durationMs: number)
     (await Promise.all(Array.from({ length: 8 }, (_, i) => ask(round * 8 + i)))).length
   let mostMb = 0
   await Promise.all([
-    ...traffics.map(async (traffic) => {
-      const client = await Client.connect(
-        portOf(node, traffic),
-        traffic,
-        atOnce[traffic.id as keyof typeof atOnce],
-      )
-      releases.defer(() => client.close())
+    ...[...clients].map(async ([traffic, client]) => {
       const isChat = traffic.protocol === 'websocket'
       await repeat(traffic.name, isChat ? 1000 : 0, () => client.saturate(isChat ? 0 : 500))
     }),
@@ -85,7 +95,7 @@ export async function endure(stage: Stage, checkout: string, durationMs: number)
 }
 
 async function startAsImage(
-  stage: Stage,
+  stage: SplitStage,
   checkout: string,
   releases: AsyncDisposableStack,
 ): Promise<NodeProcess> {
@@ -99,7 +109,13 @@ async function startAsImage(
   node.how = {
     ...installed,
     program: join(installed.checkout, 'dist', 'src', 'kong-bin.js'),
-    through: [...installed.through, 'sh', '-c', 'exec "$0" "$1" docker-start'],
+    through: [
+      ...installed.through,
+      ...stage.cores.commandFor('any'),
+      'sh',
+      '-c',
+      'exec "$0" "$1" docker-start',
+    ],
     env: { ...imageEnv, TROOP_CONFIG: node.configPath },
   }
   await node.launch()

@@ -6,7 +6,7 @@ import { type Connection, openSocket } from './connection.ts'
 import { Http1Connection } from './http1-connection.ts'
 import { Http2Connection } from './http2-connection.ts'
 import { gapMs, napMs } from './pace.ts'
-import { type Exchange, exchangeOf, isMultiplexed, type Traffic } from './traffic.ts'
+import { type Exchange, exchangeOf, hasTls, isMultiplexed, type Traffic } from './traffic.ts'
 
 const requestsAtOnce = 50
 const streamsPerConnection = 5
@@ -93,7 +93,7 @@ export class Client {
 
 async function openConnection(port: number, traffic: Traffic, exchange: Exchange): Promise<Connection> {
   if (isMultiplexed(traffic)) return new Http2Connection(await openSocket(port, 'h2'), exchange)
-  const socket = await openSocket(port, traffic.protocol === 'http' ? undefined : 'http/1.1')
+  const socket = await openSocket(port, hasTls(traffic) ? 'http/1.1' : undefined)
   const connection = new Http1Connection(socket, exchange)
   if (traffic.protocol === 'websocket') await connection.upgrade()
   return connection

@@ -4,7 +4,7 @@ import { availableParallelism, loadavg } from 'node:os'
 import { promisify } from 'node:util'
 import { findProgram } from '../../support/programs/program.ts'
 
-const cores = { proxy: 1, others: 0 }
+const cores = { proxy: 1, others: 0, any: `0-${availableParallelism() - 1}` }
 
 export class Cores {
   readonly #isSplit: boolean

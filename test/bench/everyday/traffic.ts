@@ -6,8 +6,9 @@ export interface Traffic {
   /** Names it for `--only`, and begins the path of its route. */
   readonly id: string
   readonly name: string
-  /** All but `http` have TLS. */
+  /** All but `http` have TLS, unless they are plain. */
   readonly protocol: 'http' | 'https' | 'http2' | 'grpc' | 'websocket'
+  readonly isPlain?: true
   /** The proxy checks a key, adds CORS headers, limits the rate, keeps metrics and writes a log. */
   readonly hasPlugins?: true
   /** Each request has the JWT of one of many callers, which the proxy verifies. */
@@ -49,6 +50,10 @@ export const traffics: readonly Traffic[] = [
   { id: 'websocket', name: 'A WebSocket message', protocol: 'websocket' },
   { id: 'jwt', name: 'jwt, 10,000 callers', protocol: 'https', hasTokens: true },
 ]
+
+export function hasTls({ protocol, isPlain }: Traffic): boolean {
+  return protocol !== 'http' && !isPlain
+}
 
 export function isLarge({ requestBytes, responseBytes }: Traffic): boolean {
   return requestBytes === largeBytes || responseBytes === largeBytes

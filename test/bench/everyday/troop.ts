@@ -6,7 +6,7 @@ import { type TestDatabase, testDatabase } from '../../support/datastore/postgre
 import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
 import { callers, publicKey } from './callers.ts'
 import type { Stage } from './stage.ts'
-import { apiKey, exchangeOf, origin, type Traffic } from './traffic.ts'
+import { apiKey, exchangeOf, hasTls, origin, type Traffic } from './traffic.ts'
 
 export interface NodeOptions extends Launch {
   /** Default: 1. */
@@ -67,8 +67,8 @@ export async function addRoutes(
   for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
 }
 
-export function portOf(node: Pick<NodeProcess, 'proxy' | 'tlsPort'>, { protocol }: Traffic): number {
-  return protocol === 'http' ? Number(new URL(node.proxy).port) : node.tlsPort
+export function portOf(node: Pick<NodeProcess, 'proxy' | 'tlsPort'>, traffic: Traffic): number {
+  return hasTls(traffic) ? node.tlsPort : Number(new URL(node.proxy).port)
 }
 
 /** The file of the plugin file-log. */

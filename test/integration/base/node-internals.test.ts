@@ -1,12 +1,11 @@
 // Assumptions of src/base/node-internals/DESIGN.md that the tests of the protocols could miss.
 import { executionAsyncResource } from 'node:async_hooks'
-import { execFile } from 'node:child_process'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { http } from '../../../src/base/http/http.ts'
 import { acceptedBytes } from '../../../src/base/node-internals/accepted-bytes.ts'
 import { detachFromNodeHttp } from '../../../src/base/node-internals/node-http-lane.ts'
+import { runModule } from '../../support/programs/run-module.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
 import { nextEvent } from '../../support/wait.ts'
 
@@ -31,11 +30,41 @@ describe('private parts of Node', () => {
   })
 
   it('finds the handle of standard output @slow', async () => {
-    const module = import.meta.resolve('../../../src/base/node-internals/stdio-handle.ts')
-    const program = `import { handleOf } from ${JSON.stringify(module)}
-      console.log(typeof handleOf(process.stdout).setBlocking)`
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])
+    const { stdout } = await runModule(`import { handleOf } from 'src/base/node-internals/stdio-handle.ts'
+      console.log(typeof handleOf(process.stdout).setBlocking)`)
     expect(stdout).to.equal('function\n')
+  })
+
+  it('collects in steps, without a warning @slow', async () => {
+    const ran = await runModule(`import { ownHeap } from 'src/base/node-internals/thread-heap.ts'
+      const alive = setInterval(() => {}, 1000)
+      const garbage = new WeakRef({})
+      await ownHeap().collect()
+      console.log(garbage.deref())
+      clearInterval(alive)`)
+    expect(ran).to.deep.equal({ stdout: 'undefined\n', stderr: '' })
+  }).timeout(120_000)
+
+  it('collects earlier while it saves memory @slow', async () => {
+    const ran = await runModule(
+      `import { getHeapStatistics } from 'node:v8'
+       import { saveMemory } from 'src/base/node-internals/thread-heap.ts'
+       const kept = Array.from({ length: 1000 }, () => new Array(3000).fill(0))
+       for (const isOn of [true, false]) {
+         saveMemory(isOn)
+         gc()
+         let most = 0
+         for (let i = 0; i < 12_000; i++) {
+           kept[i % kept.length] = new Array(3000).fill(0)
+           if (i > 6000) most = Math.max(most, getHeapStatistics().used_heap_size)
+         }
+         console.log(most)
+       }`,
+      ['--expose-gc', '--max-semi-space-size=1', '--no-incremental-marking', '--max-old-space-size=4096'],
+    )
+    const [saving = 0, usual = 0] = ran.stdout.split('\n').map(Number)
+    expect(ran.stderr).to.equal('')
+    expect(saving / usual).to.be.within(0.1, 0.9)
   })
 
   it('reaches the object of a tick', async () => {

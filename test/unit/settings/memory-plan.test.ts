@@ -1,6 +1,11 @@
 import { expect } from 'chai'
 import { loadConfig } from '../../../src/settings/config.ts'
-import { cacheShare, copyQueueBytes } from '../../../src/settings/memory-plan.ts'
+import {
+  cacheShare,
+  copyQueueBytes,
+  diskBacklogBytes,
+  semiSpaceMb,
+} from '../../../src/settings/memory-plan.ts'
 
 const mb = 2 ** 20
 
@@ -22,17 +27,19 @@ describe('the settings under a memory limit', () => {
 
   it('keep the released defaults without a limit', async () => {
     expect(await sizesIn(Infinity, {})).to.deep.equal([128, 128, 16_384])
+    expect([semiSpaceMb(Infinity), diskBacklogBytes(Infinity)]).to.deep.equal([8, 64 * mb])
     expect([cacheShare(Infinity), copyQueueBytes(Infinity)]).to.deep.equal([1, 256 * mb])
   })
 
   it('have one worker, small caches and fewer connections in 256 MB', async () => {
     expect((await load(256)).config.workers).to.equal(1)
-    expect(await sizesIn(256, {})).to.deep.equal([32, 32, 4309])
-    expect([cacheShare(256 * mb), copyQueueBytes(256 * mb)]).to.deep.equal([0.25, 64 * mb])
+    expect(await sizesIn(256, {})).to.deep.equal([10, 10, 1296])
+    expect([semiSpaceMb(256 * mb), diskBacklogBytes(256 * mb)]).to.deep.equal([4, 16 * mb])
+    expect([cacheShare(256 * mb), copyQueueBytes(256 * mb)]).to.deep.equal([10 / 128, 64 * mb])
   })
 
   it('divide the connections among the workers', async () => {
-    expect(await sizesIn(512, { TROOP_WORKERS: '2' })).to.deep.equal([64, 64, 6442])
+    expect(await sizesIn(512, { TROOP_WORKERS: '2' })).to.deep.equal([53, 53, 2256])
   })
 
   it('fit by default from 256 MB on, with the most workers that a machine could get', async () => {
@@ -44,16 +51,16 @@ describe('the settings under a memory limit', () => {
 
   it("take the user's values, and warn if these cannot fit", async () => {
     const own = { TROOP_WORKERS: '2', TROOP_MEMORY_CACHE_SIZE: '128', TROOP_PROXY_CONNECTIONS_MAX: '9000' }
-    expect(await sizesIn(256, own)).to.deep.equal([128, 32, 9000])
+    expect(await sizesIn(256, own)).to.deep.equal([128, 10, 9000])
     expect(await warningsIn(256, own)).to.deep.equal([
-      'workers: the memory is limited to 256 MB, and a busy node can take 402: 100 for the node, 110 for workers, ' +
-        '128 for memory_cache_size, 32 for proxy.response_cache_size, 32 for proxy.body_budget',
-      'proxy.connections_max: 9000 may be too many: the memory is limited to 256 MB, which leaves room for 981 in each worker',
+      'workers: the memory is limited to 256 MB, and a busy node can take 400: 120 for the node, 110 for workers, ' +
+        '128 for memory_cache_size, 10 for proxy.response_cache_size, 32 for proxy.body_budget',
+      'proxy.connections_max: 9000 may be too many: the memory is limited to 256 MB, which leaves room for 682 in each worker',
     ])
   })
 
   it('count the embedded Postgres', async () => {
-    const { warnings } = await loadConfig({ env: {}, openFilesMax: undefined, memoryLimitBytes: 256 * mb })
+    const { warnings } = await loadConfig({ env: {}, openFilesMax: undefined, memoryLimitBytes: 240 * mb })
     expect(warnings.map(({ reason }) => reason).join()).to.include('40 for the embedded Postgres')
   })
 })

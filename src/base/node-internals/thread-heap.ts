@@ -1,0 +1,55 @@
+// The heaps of V8. Node has no public call that makes V8 return free pages to the system, or collect earlier.
+import { flushCompileCache } from 'node:module'
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { measureMemory } from 'node:vm'
+import type { Clock } from '../clock.ts'
+
+export interface ThreadHeap {
+  /** Leaves out the young generation, which is mostly garbage and adds little to a collection. */
+  usedBytes(): number
+  /** Collects garbage within about 20 s, in steps that do not stop the thread. V8 keeps the free pages. */
+  collect(): Promise<void>
+  /** Stops the thread to collect all garbage, and returns the free pages to the system. */
+  shrink(): Promise<void>
+}
+
+export function ownHeap(clock: Clock): ThreadHeap {
+  return {
+    usedBytes: () =>
+      getHeapSpaceStatistics()
+        .filter(({ space_name }) => !space_name.startsWith('new_'))
+        .reduce((sum, { space_used_size }) => sum + space_used_size, 0),
+    collect: async () => void (await withoutWarning(measureMemory)),
+    async shrink() {
+      // Node keeps a copy of each module's compiled code until then.
+      flushCompileCache()
+      // A session within the thread opens no port.
+      const session = new (process.getBuiltinModule('node:inspector/promises').Session)()
+      session.connect()
+      await session.post('HeapProfiler.collectGarbage')
+      // The session must outlive the call in which V8 delivers the answer.
+      clock.after(0, () => session.disconnect())
+    },
+  }
+}
+
+/**
+ * Makes all threads collect earlier, which saves a fifth of their heaps and costs CPU time. The user's flags
+ * win.
+ */
+export function saveMemory(isOn: boolean): void {
+  if (/heap.growing.percent|memory.saver.mode/.test(process.execArgv.join())) return
+  setFlagsFromString(isOn ? '--memory-saver-mode' : '--no-memory-saver-mode')
+  setFlagsFromString(`--heap-growing-percent=${isOn ? 10 : 0}`)
+}
+
+/** Node would write into the node's log that the function is experimental. */
+function withoutWarning<T>(call: () => T): T {
+  const { emitWarning } = process
+  process.emitWarning = () => {}
+  try {
+    return call()
+  } finally {
+    process.emitWarning = emitWarning
+  }
+}
