@@ -118,6 +118,19 @@ describe('a node under a memory limit', () => {
     )
   })
 
+  it('survives a file whose process finds no memory', async () => {
+    const node = await startWithin(256)
+    const lackingMb = Math.round(200 - (await memoryOf(node.pid)).anonymousMb)
+    await node.call('/', { headers: { 'x-grow': String(lackingMb * 2 ** 20) } })
+    const file = join(line.dir, 'large.json')
+    const services = Array.from({ length: 10_000 }, (_, i) => ({ name: `s${i}`, host: 'large.test' }))
+    await writeFile(file, JSON.stringify({ _format_version: '3.0', services }))
+    const words = [troopProgram, 'config', 'apply', file, '-c', node.configPath]
+    const failure = await promisify(execFile)(process.execPath, words).catch((error) => error)
+    expect(failure.code).to.be.above(0)
+    expect((await node.call('/')).status).to.equal(200)
+  })
+
   it('warns when the memory is nearly used up', async () => {
     const node = await startWithin(1024)
     const lackingMb = Math.round(995 - (await memoryOf(node.pid)).anonymousMb)

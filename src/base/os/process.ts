@@ -1,6 +1,6 @@
 // Information about processes and threads of this machine, from signal 0 and on Linux from /proc (proc(5)).
 // Undefined means unknown: without /proc, or without permission.
-import { type BigIntStats, readFileSync, readlinkSync } from 'node:fs'
+import { type BigIntStats, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { codeOf } from '../errors.ts'
 
@@ -122,6 +122,15 @@ export function anonymousBytes(): number | undefined {
     return kB === undefined ? undefined : Number(kB) * 1024
   } catch {
     return undefined
+  }
+}
+
+/** Makes Linux kill this process before any other when the memory runs out, see proc_pid_oom_score_adj(5). */
+export function offerToOomKiller(): void {
+  try {
+    writeFileSync('/proc/self/oom_score_adj', '1000')
+  } catch {
+    // Other systems lack the file.
   }
 }
 

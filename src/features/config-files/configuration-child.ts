@@ -12,6 +12,7 @@ import { rewindBy } from '../../admin/history/past.ts'
 import { UndoPlanner } from '../../admin/history/undo-planner.ts'
 import { systemClock as clock } from '../../base/clock.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
+import { offerToOomKiller } from '../../base/os/process.ts'
 import { systemRandom as random } from '../../base/random.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import { activateKey } from '../../datastore/keyring/keyring.ts'
@@ -46,6 +47,9 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const abilities = node.forward(['findUnmet'])
   return serviceOf(new GatewayConfiguration({ ...options, abilities, readCopy }))
 }
+
+// The system would kill the larger process, which is the node.
+offerToOomKiller()
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
 // flags.
