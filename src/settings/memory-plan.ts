@@ -1,6 +1,7 @@
 // Divides the memory that a node may use. The sizes here are the defaults of the settings, and the bounds
 // that have no setting. What a guard remembers is not among them: counts of limits and Lua keep their sizes.
 import { totalmem } from 'node:os'
+import { groupMemoryBytes } from '../base/os/group-limits.ts'
 import type { ConfigIssue } from './errors.ts'
 
 const mb = 2 ** 20
@@ -24,11 +25,11 @@ const cacheMbMin = 8
 /** The caches share the memory beyond this, which a busy node with some connections takes without them. */
 const uncachedMb = 192
 
-/** Returns the limit of this process's control group, or infinity. */
+/** Returns the limit of this process, or infinity. */
 export function memoryLimit(): number {
-  // Without a limit, a container reports 0 or a huge number.
-  const bytes = process.constrainedMemory()
-  return bytes > 0 && bytes < totalmem() ? bytes : Number.POSITIVE_INFINITY
+  // Node knows `ulimit`, but only the innermost control group. It reports 0 or a huge number for no limit.
+  const bytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, groupMemoryBytes())
+  return bytes < totalmem() ? bytes : Number.POSITIVE_INFINITY
 }
 
 /** Returns the limit, or else the memory of the machine. */
@@ -62,6 +63,15 @@ export function cacheShare(limitBytes = memoryLimit()): number {
 export function connectionsWithin(limitBytes: number, workers: number, kind: 'plain' | 'tls'): number {
   const bytes = Math.max(limitBytes - nodeBytes - workers * workerBytes, limitBytes / 8)
   return Math.floor(bytes / connectionBytes[kind] / workers)
+}
+
+/**
+ * Returns the connections that a worker may accept beyond `connectionsMax`. In a flood all of them can be in
+ * a TLS handshake. The minimum lets newcomers in while others make room.
+ */
+export function reserveWithin(limitBytes: number, workers: number, connectionsMax: number): number {
+  const left = connectionsWithin(limitBytes, workers, 'tls') - connectionsMax
+  return Math.max(Math.ceil(connectionsMax / 4), left)
 }
 
 /**

@@ -1,6 +1,6 @@
 // The default of the setting `workers`.
 import { availableParallelism } from 'node:os'
-import { cpuLimit } from '../base/os/cpu-limit.ts'
+import { cpuLimit } from '../base/os/group-limits.ts'
 
 export interface Processors {
   readonly cores: number

@@ -72,7 +72,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { cacheShare, connectionsWithin, memoryLimit } from '../../settings/memory-plan.ts'
+import { cacheShare, memoryLimit, reserveWithin } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
@@ -476,8 +476,8 @@ function createConnectionLimit(
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
-  const fitting = connectionsWithin(memoryLimit(), config.workers, 'plain')
-  const reserve = reserveForConnections(Math.min(room, fitting), connectionsMax)
+  const fitting = reserveWithin(memoryLimit(), config.workers, connectionsMax)
+  const reserve = Math.min(reserveForConnections(room, connectionsMax), fitting)
   return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
 }
 

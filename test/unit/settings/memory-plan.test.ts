@@ -4,6 +4,7 @@ import {
   cacheShare,
   copyQueueBytes,
   diskBacklogBytes,
+  reserveWithin,
   semiSpaceMb,
 } from '../../../src/settings/memory-plan.ts'
 
@@ -40,6 +41,12 @@ describe('the settings under a memory limit', () => {
 
   it('divide the connections among the workers', async () => {
     expect(await sizesIn(512, { TROOP_WORKERS: '2' })).to.deep.equal([53, 53, 2256])
+  })
+
+  it('leave a reserve of connections that fits also if all are in a TLS handshake', () => {
+    expect(reserveWithin(256 * mb, 1, 1296)).to.equal(324)
+    expect(reserveWithin(256 * mb, 1, 500)).to.equal(796)
+    expect(reserveWithin(Infinity, 1, 16_384)).to.equal(Infinity)
   })
 
   it('fit by default from 256 MB on, with the most workers that a machine could get', async () => {
