@@ -14,6 +14,8 @@ const root = compiled ? dirname(dirname(dirname(file))) : dirname(dirname(file))
 const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 requireNode(pjson.engines.node)
+if (process.argv[2] === 'start' && process.argv.includes('--foreground'))
+  (await import('./node/host/heap-flags.ts')).restartWithHeapFlags()
 handleEarlySignals()
 keepCompiled()
 await describeUser()

@@ -84,7 +84,7 @@ export function defaultBodyBudget(workers: number, memoryBytes: number): number 
 }
 
 /**
- * Returns the size in MB of each of a worker's two semi-spaces. V8's own choice is 1 MB in a small container,
+ * Returns the size in MB of each of a thread's two semi-spaces. V8's own choice is 1 MB in a small container,
  * where collections then take half of the CPU time, and 64 MB on a large machine, which hold mostly garbage.
  */
 export function semiSpaceMb(limitBytes = memoryLimit()): number {

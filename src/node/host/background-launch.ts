@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises'
 import { systemClock, withTimeout } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
 import { CouldNotStart, type StartFaults } from './errors.ts'
+import { missingHeapFlags } from './heap-flags.ts'
 import { prepareWorkingDir, workingDirAt } from './working-dir.ts'
 
 /** Nothing follows `serving` or `failed`. */
@@ -50,7 +51,7 @@ export async function launch(options: LaunchOptions): Promise<void> {
     '--launched',
     ...(configPath === undefined ? [] : ['-c', configPath]),
   ]
-  const child = spawn(process.execPath, [...process.execArgv, entry, ...args], {
+  const child = spawn(process.execPath, [...process.execArgv, ...missingHeapFlags(env), entry, ...args], {
     detached: true,
     env,
     stdio: ['ignore', output.fd, output.fd, 'ipc'],

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skipWithout } from '../programs/program.ts'
+import { eventually } from '../wait.ts'
 
 const groups = '/sys/fs/cgroup'
 
@@ -16,7 +17,8 @@ export async function limitMemory(
   try {
     const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
     await mkdir(group)
-    releases.defer(() => rmdir(group))
+    // A command returns a moment before the process that it has stopped is gone.
+    releases.defer(() => eventually(() => rmdir(group)))
     await writeFile(join(group, isVersion2 ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
     return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(group, 'cgroup.procs')]
   } catch {

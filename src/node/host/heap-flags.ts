@@ -1,0 +1,62 @@
+// The flags of V8 for the process of a node. A worker gets its sizes when it is created, but the main thread
+// has them before any JavaScript runs.
+import { constants, existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { memoryLimit, semiSpaceMb } from '../../settings/memory-plan.ts'
+
+/** Up to this limit, V8 itself chooses small semi-spaces. On a large machine, they take up to 128 MB. */
+const smallLimitBytes = 512 * 2 ** 20
+
+/** O_CLOEXEC, see proc_pid_fdinfo(5). */
+const closesAtExec = 0o2000000
+
+interface Descriptor {
+  readonly fd: number
+  readonly target: string
+  readonly flags: number
+}
+
+/** Returns the flags that this process lacks. The user's own size wins. */
+export function missingHeapFlags(env: NodeJS.ProcessEnv, limitBytes = memoryLimit()): string[] {
+  const isChosen = /--max.(semi.space|heap).size/.test(`${process.execArgv} ${env.NODE_OPTIONS}`)
+  return isChosen || limitBytes <= smallLimitBytes ? [] : [`--max-semi-space-size=${semiSpaceMb(limitBytes)}`]
+}
+
+/**
+ * Replaces this process by one with the missing flags, under the same process id. That takes about 50 ms.
+ * Returns if it is needless or impossible.
+ */
+export function restartWithHeapFlags(): void {
+  const flags = missingHeapFlags(process.env)
+  if (flags.length === 0 || !keepsDescriptors()) return
+  const { execPath, execArgv, argv, argv0, env } = process
+  process.execve?.(execPath, [argv0, ...execArgv, ...flags, ...argv.slice(1)], env)
+}
+
+/**
+ * Node marks some inherited descriptors to be closed by execve(2), such as that of `-c /dev/fd/3`. Its own
+ * ones are those of its event loops, with both ends of their pipes, and copies of a terminal. Returns false
+ * without /proc.
+ */
+function keepsDescriptors(): boolean {
+  if (!existsSync('/proc/self/fd')) return false
+  const all = readdirSync('/proc/self/fd').flatMap(describe)
+  const isOwn = ({ target, flags }: Descriptor) =>
+    target.startsWith('anon_inode:') ||
+    target === '/dev/null' ||
+    all.some(
+      (other) =>
+        other.target === target &&
+        (other.fd <= 2 ? target.startsWith('/dev/') : (other.flags ^ flags) & constants.O_WRONLY),
+    )
+  return all.every((one) => one.fd <= 2 || !(one.flags & closesAtExec) || isOwn(one))
+}
+
+function describe(fd: string): Descriptor[] {
+  try {
+    const [, flags = ''] = /^flags:\s+(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8')) ?? []
+    return [{ fd: Number(fd), target: readlinkSync(`/proc/self/fd/${fd}`), flags: Number.parseInt(flags, 8) }]
+  } catch {
+    // The descriptor by which the list was read is closed by now.
+    return []
+  }
+}
