@@ -10,7 +10,7 @@ import { measureBursts } from './container/bursts.ts'
 import { measureEmbedded } from './container/embedded.ts'
 import { endure } from './container/endurance.ts'
 import { compareFootprints, type Gateway, startKongFor, startTroopFor } from './container/footprint.ts'
-import { describe, install, type Size } from './container/installation.ts'
+import { build, describe, install, type Size } from './container/installation.ts'
 import { nameOf } from './everyday/contenders.ts'
 import { Cores } from './everyday/cores.ts'
 import { compareCosts, multipleOf, type Result } from './everyday/costs.ts'
@@ -21,6 +21,8 @@ import { cpuUsOf, sumOf } from './everyday/turns.ts'
 interface Run extends BenchOptions {
   readonly stage: SplitStage
   readonly checkouts: readonly string[]
+  /** By checkout. */
+  readonly bundles: ReadonlyMap<string, string>
   /**
    * A thread gives memory back after a whole quiet time, which can begin one such time late. Then the process
    * does.
@@ -44,7 +46,9 @@ export async function bench(options: BenchOptions): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const stage = await setSplitStage(nginx, new Cores(options.toy), releases)
   const checkouts = [...(options.against ?? []).map((checkout) => resolve(checkout)), root]
-  const run = { ...options, stage, checkouts, restMs: options.toy ? 0 : 3.2 * quietMs }
+  const bundles = new Map<string, string>()
+  for (const checkout of checkouts) bundles.set(checkout, await build(checkout, releases))
+  const run = { ...options, stage, checkouts, bundles, restMs: options.toy ? 0 : 3.2 * quietMs }
   const results = [stage.cores.machine]
   for (const name of options.only ?? Object.keys(parts)) {
     if (!(name in parts)) throw new Error(`--only: expected ${Object.keys(parts).join(', ')}, got "${name}"`)
@@ -54,13 +58,13 @@ export async function bench(options: BenchOptions): Promise<string> {
   return results.join('\n\n')
 }
 
-async function memory({ stage, checkouts, restMs, toy, quick, peers }: Run): Promise<string> {
+async function memory({ stage, checkouts, bundles, restMs, toy, quick, peers }: Run): Promise<string> {
   await using releases = new AsyncDisposableStack()
   const kong = peers?.includes('none') ? undefined : findProgram('kong')
   const gateways: Gateway[] = kong ? [await startKongFor(stage, kong, releases)] : []
   for (const checkout of checkouts)
     for (const size of toy ? [unlimited] : sizes) {
-      const installed = await install(checkout, size.limitMb, releases)
+      const installed = await install(bundles.get(checkout) as string, size.limitMb, releases)
       const through = [...installed.through, ...stage.cores.commandFor('proxy')]
       const options = { ...installed, through, workers: size.workers }
       gateways.push(await startTroopFor(stage, describe(checkout, size), options, releases))
@@ -68,12 +72,21 @@ async function memory({ stage, checkouts, restMs, toy, quick, peers }: Run): Pro
   return await compareFootprints(gateways, { restMs, requests: toy ? 10 : quick ? 12_000 : 50_000 })
 }
 
-async function cpu({ stage, checkouts, toy, quick }: Run): Promise<string> {
+/** Two kinds of request are compared in all sizes, and the others only without a limit. */
+async function cpu(run: Run): Promise<string> {
+  if (run.toy) return await compareCpu(run, sizes.slice(0, 2), ['http'])
+  const inSizes = await compareCpu(run, sizes, ['http', 'plugins'])
+  if (run.checkouts.length === 1) return inSizes
+  return `${inSizes}\n\n${await compareCpu(run, [unlimited], ['http2', 'jwt', 'handshake', 'download', 'upload'])}`
+}
+
+async function compareCpu(run: Run, chosen: readonly Size[], kinds: readonly string[]): Promise<string> {
+  const { stage, checkouts, bundles, toy, quick } = run
   const nodes = checkouts.flatMap((checkout) =>
-    (toy ? sizes.slice(0, 2) : sizes).map((size) => ({
+    chosen.map((size) => ({
       name: describe(checkout, size),
       prepare: async (releases: AsyncDisposableStack) => ({
-        ...(await install(checkout, size.limitMb, releases)),
+        ...(await install(bundles.get(checkout) as string, size.limitMb, releases)),
         workers: size.workers,
       }),
     })),
@@ -88,11 +101,6 @@ async function cpu({ stage, checkouts, toy, quick }: Run): Promise<string> {
         turnsPerBatch: 48,
         pacedRequests: 0,
       }
-  const kinds = toy
-    ? ['http']
-    : quick
-      ? ['http', 'plugins']
-      : ['http', 'http2', 'plugins', 'jwt', 'handshake', 'download', 'upload']
   const traffics = kinds.map(trafficOf)
   const columns: string[][] = []
   for (const traffic of traffics) {
@@ -127,13 +135,13 @@ async function postgres(run: Run): Promise<string> {
   return await measureEmbedded(await installAll(run, releases), run.restMs)
 }
 
-function endurance({ stage, toy, minutes = 10 }: Run): Promise<string> {
-  return endure(stage, root, toy ? 1000 : minutes * 60_000)
+function endurance({ stage, bundles, toy, minutes = 10 }: Run): Promise<string> {
+  return endure(stage, bundles.get(root) as string, toy ? 1000 : minutes * 60_000)
 }
 
-async function installAll({ checkouts }: Run, releases: AsyncDisposableStack) {
+async function installAll({ checkouts, bundles }: Run, releases: AsyncDisposableStack) {
   const installed = new Map<string, Awaited<ReturnType<typeof install>>>()
   for (const checkout of checkouts)
-    installed.set(nameOf(checkout), await install(checkout, undefined, releases))
+    installed.set(nameOf(checkout), await install(bundles.get(checkout) as string, undefined, releases))
   return installed
 }

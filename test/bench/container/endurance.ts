@@ -33,9 +33,9 @@ const cached = { count: 15_000, body: Buffer.alloc(100_000, 'x') }
 const imageEnv = { TROOP_KONG_ENV: 'true', TROOP_WORKERS_WITHOUT_CPU_LIMIT: '4', KONG_NGINX_DAEMON: 'off' }
 
 /** @throws {Error} at the first request that fails, as all do once the node is killed */
-export async function endure(stage: SplitStage, checkout: string, durationMs: number): Promise<string> {
+export async function endure(stage: SplitStage, bundle: string, durationMs: number): Promise<string> {
   await using releases = new AsyncDisposableStack()
-  const node = await startAsImage(stage, checkout, releases)
+  const node = await startAsImage(stage, bundle, releases)
   const agent = releases.adopt(new Agent({ keepAlive: true }), (made) => made.destroy())
   const get = (path: string, headers = {}) => expectOk(agent, node.proxy + path, headers)
   const clients = new Map<Traffic, Client>()
@@ -96,12 +96,12 @@ export async function endure(stage: SplitStage, checkout: string, durationMs: nu
 
 async function startAsImage(
   stage: SplitStage,
-  checkout: string,
+  bundle: string,
   releases: AsyncDisposableStack,
 ): Promise<NodeProcess> {
   const database = await databaseFor(traffics, releases)
   await addKeys(database)
-  const installed = await install(checkout, limitMb, releases)
+  const installed = await install(bundle, limitMb, releases)
   const { certificate, key } = stage.files
   const settings = { workers: 'auto', ssl_cert_path: certificate, ssl_key_path: key }
   const node = await NodeProcess.prepare(database, settings, installed)

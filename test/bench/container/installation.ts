@@ -1,5 +1,5 @@
 // A gateway as a container has it: with files of its own, and perhaps with a limit on its memory.
-import { copyFile, open } from 'node:fs/promises'
+import { copyFile, cp, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { bundleProgram } from '../../support/node/bundle.ts'
 import { limitMemory } from '../../support/node/memory-limit.ts'
@@ -19,18 +19,25 @@ export function describe(checkout: string, { limitMb, workers }: Size): string {
   return `${nameOf(checkout)}, ${limit}${workers > 1 ? `, ${workers} workers` : ''}`
 }
 
+/** Returns a folder with the bundle of a checkout. */
+export async function build(checkout: string, releases: AsyncDisposableStack): Promise<string> {
+  const dir = await temporaryDirectory(releases)
+  await bundleProgram(dir, checkout)
+  return dir
+}
+
 /**
- * Builds the bundle of a checkout, and copies Node. A file that two processes share would count half for
+ * Copies a bundle and Node. A file that two processes share would count half for
  * each, and against the limit of the one that has read it first.
  * @throws {Error} if this user cannot set the limit
  */
 export async function install(
-  checkout: string,
+  bundle: string,
   limitMb: number | undefined,
   releases: AsyncDisposableStack,
 ): Promise<Required<Pick<Launch, 'checkout' | 'runtime' | 'through'>>> {
   const dir = await temporaryDirectory(releases)
-  await bundleProgram(dir, checkout)
+  await cp(bundle, dir, { recursive: true })
   const runtime = join(dir, 'node')
   await copyFile(process.execPath, runtime)
   await dropFromCache(runtime)
