@@ -16,6 +16,8 @@ x-node: &node
     TROOP_PROXY_ACCESS_LOG: /dev/stdout
     # The three nodes share the cores of one machine.
     TROOP_WORKERS: 2
+  # Enough for two workers. A node fits its caches and connections into this limit.
+  mem_limit: 512m
   depends_on:
     postgres: {condition: service_healthy}
   restart: unless-stopped

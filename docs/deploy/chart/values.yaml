@@ -144,8 +144,10 @@ terminationGracePeriodSeconds: 75
 
 # Without persistence, bodies can take 1.25 GiB of ephemeral-storage per worker. With a limit below that,
 # lower settings.proxy.body_disk_budget, or the pod can be evicted.
+# Two busy workers take about 310 MB. Without a memory limit, full caches add up to 256 MB.
 resources:
   requests: {cpu: "1", memory: 384Mi}
+  # limits: {memory: 512Mi}
 
 # /health also answers while a node waits for Postgres, so an outage of Postgres restarts no pod.
 # In each probe, exec, tcpSocket or grpc takes the place of httpGet.
