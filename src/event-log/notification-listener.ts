@@ -29,8 +29,10 @@ export interface NotificationListenerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  /** Time from a notification to its call of `onNotify`. Default 0. */
+  readonly delayMs?: number
   /**
-   * Called with the first position of a transaction. Without one, a connection was opened, and notifications
+   * Called with the first position of a commit. Without one, a connection was opened, and notifications
    * may be lost.
    */
   readonly onNotify: (position?: Position) => void
@@ -110,6 +112,9 @@ export class NotificationListener {
   /** Any database user can notify, so the payload may be something else. */
   #onPayload(payload: unknown): void {
     const position = Number(payload)
-    if (Number.isSafeInteger(position) && position > 0) this.#deps.onNotify(position)
+    if (!Number.isSafeInteger(position) || position <= 0) return
+    const { clock, delayMs, onNotify } = this.#deps
+    if (delayMs) clock.after(delayMs, () => onNotify(position))
+    else onNotify(position)
   }
 }

@@ -39,8 +39,11 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   /** Inspects the datastore past the gate. */
   readonly inspect: () => Promise<Inspection>
   readonly cluster: Pick<Cluster, 'log' | 'peer'>
-  /** Returns a writer that reports the stamp of each write that changes a logged row. */
-  readonly writer: (onWritten: (stamp: Stamp) => void) => RowWriter
+  /**
+   * Returns a writer that reports the stamp of each write that changes a logged row.
+   * @param runAlone  see `WriteOptions`
+   */
+  readonly writer: (onWritten: (stamp: Stamp) => void, runAlone?: Lane) => RowWriter
   /** Returns the migrations that this node knows, and the versions that the datastore requires. */
   readonly schema: () => Promise<Schema>
   readonly notes: Pick<Notes, 'read' | 'noteOtherCluster'>
@@ -126,22 +129,25 @@ function answersOf(deps: CarrierCallsDeps) {
   const { read, scan, ...lanes } = lanesOf(deps.poolSize)
   const counting = budgetOf(waitingCountersMax, 'counters')
   // A write cannot be withheld afterwards, so it must not begin if the datastore has changed during its wait.
-  const write: Lane = (work) => {
+  const onSameDatastore = (lane: Lane): Lane => {
     const accepted = deps.gate.lastFingerprint
-    return lanes.write(() =>
-      deps.gate.lastFingerprint === accepted ? work() : Promise.reject(changedDatastore()),
-    )
+    return (work) =>
+      lane(() => (deps.gate.lastFingerprint === accepted ? work() : Promise.reject(changedDatastore())))
   }
+  const write: Lane = (work) => onSameDatastore(lanes.write)(work)
   const inspect = () => shared.read('inspection', () => read(() => inspectForDataPlanes(deps)))
   // A write gives up its turn at the commit, since the wait for other nodes needs no connection.
-  const writeRows = async <T>(work: (writer: RowWriter) => Promise<T>) => {
+  const writeRows = async <T>(work: (writer: RowWriter) => Promise<T>, lane = lanes.write) => {
     const { promise: committed, resolve } = Promise.withResolvers<Stamp>()
-    const { value, stamp } = await write(async () => {
-      const value = work(deps.writer(resolve))
+    // A write that shares no commit after all takes a connection of its own.
+    const runAlone = lane === lanes.sharedWrite ? onSameDatastore(lanes.write) : undefined
+    const { value, stamp } = await onSameDatastore(lane)(async () => {
+      const value = work(deps.writer(resolve, runAlone))
       return { value, stamp: await Promise.race([committed, value.then(() => undefined)]) }
     })
     return { value: await value, position: stamp?.position }
   }
+  const laneOf = (name: string) => (tables.writable(name).logged === false ? lanes.write : lanes.sharedWrite)
   return {
     inspect,
     cluster: async () => (await inspect()).cluster,
@@ -224,17 +230,18 @@ function answersOf(deps: CarrierCallsDeps) {
     'rows.read': (name, where) =>
       read(() => deps.writer(() => {}).read(tables.readable(name, Object.keys(where)).name, where)),
     'rows.insert': (name, values) =>
-      writeRows((writer) => writer.insert(tables.writable(name, values).name, values)),
+      writeRows((writer) => writer.insert(tables.writable(name, values).name, values), laneOf(name)),
     'rows.update': (name, where, values, waits) =>
-      writeRows((writer) =>
-        writer.update(tables.writable(name, where, values).name, where, values, { waits }),
+      writeRows(
+        (writer) => writer.update(tables.writable(name, where, values).name, where, values, { waits }),
+        laneOf(name),
       ),
     'rows.exchange': (from, where, to, values) =>
       writeRows((writer) =>
         writer.exchange(tables.writable(from, where).name, where, tables.writable(to, values).name, values),
       ),
     'rows.remove': (name, where) =>
-      writeRows((writer) => writer.remove(tables.writable(name, where).name, where)),
+      writeRows((writer) => writer.remove(tables.writable(name, where).name, where), laneOf(name)),
   } satisfies { [M in Method]: (...args: Arguments<M>) => unknown }
 }
 

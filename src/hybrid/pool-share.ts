@@ -2,6 +2,7 @@
 // room for itself.
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import { NoFreeConnection } from '../datastore/postgres/errors.ts'
+import { commitMax } from '../datastore/rows/shared-commits.ts'
 
 /**
  * Runs a call when it is its turn.
@@ -12,18 +13,26 @@ export type Lane = <T>(work: () => Promise<T>) => Promise<T>
 /** In each lane. A thousand data planes may register at the same time. */
 export const waitingMax = 2000
 
-/** Scans and writes can take long, so each has a limit of its own, which leaves room for lookups. */
-export function lanesOf(poolSize: number): Readonly<Record<'read' | 'scan' | 'write', Lane>> {
+/**
+ * Scans and writes can take long, so each has a limit of its own, which leaves room for lookups. Writes of
+ * one logged row share a commit, and so a connection.
+ */
+export function lanesOf(poolSize: number): Readonly<Record<'read' | 'scan' | 'write' | 'sharedWrite', Lane>> {
   const connections = Math.max(1, Math.floor(poolSize * 0.6))
   const all = new ConcurrencyLimiter(connections)
-  const lane = (atOnce: number): Lane => {
+  const lane = (atOnce: number, isCounted = true): Lane => {
     const own = new ConcurrencyLimiter(atOnce)
     return async (work) => {
       if (own.waiting >= waitingMax) throw new NoFreeConnection('too many calls of data planes wait')
-      return own.run(() => all.run(work))
+      return own.run(isCounted ? () => all.run(work) : work)
     }
   }
-  return { read: lane(connections), scan: lane(2), write: lane(2) }
+  return {
+    read: lane(connections),
+    scan: lane(2),
+    write: lane(2),
+    sharedWrite: lane(commitMax.writes, false),
+  }
 }
 
 /**

@@ -25,6 +25,7 @@ export interface State extends Stamp {
   readonly at: number
   readonly tables: Tables
   readonly changes: readonly RowChange[]
+  readonly actor: string | null
   readonly before: State | undefined
   /** The id of its cluster. A datastore that is created again has another one. */
   readonly cluster: string
@@ -89,7 +90,7 @@ export class Datastore {
   /** The rows of nodes at each state of this history: a copy that is put back has them as they were. */
   readonly #nodesAt = new Map<State, ReadonlyMap<string, NodeRow>>()
   #secret: string | undefined
-  /** Told `first` of each transaction, as it becomes visible. */
+  /** Told `first` of each commit, as it becomes visible. */
   readonly listeners = new Set<(first: Position) => void>()
   /** Told each state as it becomes visible. */
   readonly watchers = new Set<(state: State) => void>()
@@ -103,6 +104,8 @@ export class Datastore {
   /** Returns true for the tables that a running restore has filled. */
   #isFilled: (table: string) => boolean = () => true
   #isAgreed = false
+  /** True during `commitTogether`. */
+  #isSharing = false
   /** The clusters that have had a route or the agreement of a person. */
   readonly #wanted = new Set<string>()
 
@@ -250,6 +253,18 @@ export class Datastore {
     return this.#append(changes.list, actor, changes.tables)
   }
 
+  /** The calls of `commit` within `work` share one notification. */
+  commitTogether<T>(work: () => T): Committed & { readonly value: T } {
+    const first = this.head.position + 1
+    this.#isSharing = true
+    const value = work()
+    this.#isSharing = false
+    const events = this.#events.filter(({ position }) => position >= first)
+    if (events.length > 0) for (const tell of this.listeners) tell(first)
+    const { position, digest } = this.head
+    return { value, stamp: { position, digest }, nodes: this.#recipients(), events }
+  }
+
   /**
    * A transaction on `nodes`. `change` says what becomes of a row: null when it goes, undefined when nothing
    * is said.
@@ -390,9 +405,16 @@ export class Datastore {
       digest = eventDigest(digest, position, body)
       this.#events.push({ position, first, digest, body })
     }
-    const state = this.#enter(this.#events.at(-1) as LogEvent, tables, list, this.head.cluster, sealing)
+    const state = this.#enter(
+      this.#events.at(-1) as LogEvent,
+      tables,
+      list,
+      this.head.cluster,
+      sealing,
+      actor,
+    )
     for (const tell of this.watchers) tell(state)
-    for (const tell of this.listeners) tell(first)
+    if (!this.#isSharing) for (const tell of this.listeners) tell(first)
     // A commit returns only small transactions. The bound is low, so that cascades are read from the log.
     const events = list.length <= 2 ? this.#events.slice(-list.length) : undefined
     return { stamp: { position: state.position, digest: state.digest }, nodes, events }
@@ -404,6 +426,7 @@ export class Datastore {
     changes: readonly RowChange[],
     cluster: string,
     sealing = noSealing,
+    actor: string | null = null,
   ): State {
     const before = this.#history.at(-1)
     const rows = [...this.#nodes.values()].filter(({ life, status }) => life !== null && status !== 'left')
@@ -415,6 +438,7 @@ export class Datastore {
       at: this.#scheduler.now,
       tables,
       changes,
+      actor,
       before,
       registered,
       sealing,

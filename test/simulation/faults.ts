@@ -3,6 +3,7 @@
 
 import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'
+import { crowdFaults } from './crowd-faults.ts'
 import { fleetFaults } from './fleet-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
@@ -357,6 +358,7 @@ export const faultSpecs = {
   ...copyFaults,
   ...restoreFaults,
   ...fleetFaults,
+  ...crowdFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

@@ -40,6 +40,7 @@ import { type Lookup, type Table, wholeFilter } from '../../src/model/tables/def
 import type { MeshDatastore } from '../../src/node/agent/agent-datastore.ts'
 import type { Committed, Datastore, NodeRow, State } from './datastore.ts'
 import type { Session, SessionWatcher, Statement } from './session.ts'
+import { SimulatedSharedCommits } from './shared-commits.ts'
 import { Changes, rowsOf, type Tables } from './tables.ts'
 
 export function simulatedForms(session: Session, watcher = session.watcher): MeshDatastore {
@@ -139,12 +140,14 @@ abstract class SimulatedReader implements RowReader {
 }
 
 export class SimulatedStore extends SimulatedReader implements Store {
+  readonly shared: SimulatedSharedCommits
   readonly #session: Session
   readonly #watcher: SessionWatcher
   readonly #watchPage: PageWatcher
 
   constructor(session: Session, watcher = session.watcher) {
     super()
+    this.shared = new SimulatedSharedCommits(session)
     this.#watchPage = watchPages(watcher)
     this.#session = session
     this.#watcher = watcher

@@ -81,8 +81,9 @@ export function carrierOf(
     cluster: agent.cluster,
     entities,
     mayWrite: (table) => table === ticket,
-    writer: (onWritten) =>
+    writer: (onWritten, runAlone) =>
       rowWriter({
+        runAlone,
         store: agent.store,
         entities,
         keyring: session.keyring,

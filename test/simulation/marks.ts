@@ -11,6 +11,8 @@ export const situations: readonly string[] = [
   'entry: evicted',
   'member: accused',
   'member: refuted',
+  'commit: shared',
+  'commit: a write of its batch runs alone',
   'push: single',
   'push: shared',
   'push: missed',

@@ -5,6 +5,7 @@ import type { Random } from '../../src/base/random.ts'
 import { ambushes } from './ambushes.ts'
 import { between, chanceFor, pick, whole } from './chance.ts'
 import { copyFaults } from './copy-faults.ts'
+import { crowdFaults } from './crowd-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
 import { fleetFaults } from './fleet-faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
@@ -69,12 +70,14 @@ export interface PlanOptions {
 const warmUpMs = 1000
 /** They come on top of a seed's other faults, and more would leave too few nodes that serve. */
 const fleetFaultsMax = 3
+const crowdFaultsMax = 2
 
 export function planOf(options: PlanOptions): Plan {
   if (options.plain) return plainPlanOf(options, false)
   // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
   const isLarge = options.seed % 100 === 20
-  return withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
+  const plan = withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
+  return options.faults ? plan : withCrowdFaults(plan)
 }
 
 /** Gives some writes company within a few ms, mostly on their own node, so that batches form. */
@@ -92,6 +95,15 @@ function withCrowds(plan: Plan): Plan {
     .filter(({ kind }) => !kind.endsWith('past all nodes'))
     .map((one, i) => ({ ...one, id: plan.operations.length + i }))
   return { ...plan, operations: [...plan.operations, ...added].sort((a, b) => a.atMs - b.atMs) }
+}
+
+function withCrowdFaults(plan: Plan): Plan {
+  const random = chanceFor(plan.seed, 'faults of crowds')
+  const kinds = random.fraction() < 0.4 ? faultKinds.filter(isOfCrowds) : []
+  const added = faultsOf(random, kinds, plan.unrestMs, plan.operations)
+    .filter(({ id }) => id < crowdFaultsMax)
+    .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
+  return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs) }
 }
 
 /** Adds a keyring, a machine that lacks a plugin, the faults of fleets, and a large gateway. */
@@ -188,7 +200,12 @@ function settingsOf(random: Random, isRefusing: boolean): NodeSettings {
 function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
   const part = pick(random, [0, 0.15, 0.3, 0.6])
   const possible = possibleFaults(isRefusing).filter(
-    (kind) => !needsCopy(kind) && !isOfRestores(kind) && !isOfFleets(kind) && kind !== refusedConnections,
+    (kind) =>
+      !needsCopy(kind) &&
+      !isOfRestores(kind) &&
+      !isOfFleets(kind) &&
+      !isOfCrowds(kind) &&
+      kind !== refusedConnections,
   )
   const chosen = possible.filter(() => random.fraction() < part)
   const ambush = pick(random, possible.filter(isAmbush))
@@ -242,6 +259,10 @@ function isOfRestores(kind: FaultKind): boolean {
 
 function isOfFleets(kind: FaultKind): boolean {
   return Object.hasOwn(fleetFaults, kind)
+}
+
+function isOfCrowds(kind: FaultKind): boolean {
+  return Object.hasOwn(crowdFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

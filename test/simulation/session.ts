@@ -50,6 +50,8 @@ export class Server {
   readonly refused: string[] = []
   /** Above 0, each process has only one connection, since the server refuses further ones. */
   crowds = 0
+  /** Told each shared commit, before its answer leaves. */
+  readonly sharedCommits = new Set<(host: string, made: number, of: number) => void>()
   readonly random: Random
   readonly #open = new Map<() => void, string>()
   readonly #subscriptions = new Map<() => void, string>()
@@ -120,6 +122,10 @@ export class Server {
     return lock === undefined
   }
 
+  isLocked(key: string): boolean {
+    return this.#locks.has(key)
+  }
+
   /** Hands the lock on, if `holder` has it still. */
   unlock(key: string, holder: object): void {
     const lock = this.#locks.get(key)
@@ -173,6 +179,10 @@ export class Session {
     this.#process = process
     this.#host = host
     this.#only = new OnlyConnection(process.clock)
+  }
+
+  get host(): string {
+    return this.#host
   }
 
   /** One statement that writes nothing that is logged, or a transaction of one message. */

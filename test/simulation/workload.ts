@@ -3,7 +3,7 @@
 
 import { codeOf } from '../../src/base/errors.ts'
 import type { Row } from '../../src/base/json.ts'
-import type { Store, WriteResult } from '../../src/datastore/rows/store.ts'
+import type { Store, StoreTransaction, WriteResult } from '../../src/datastore/rows/store.ts'
 import { api } from '../../src/kong08/entities/api.ts'
 import { plugin } from '../../src/kong08/entities/plugin.ts'
 import { keyauthCredential as credential } from '../../src/kong08/plugins/key-auth-credential.ts'
@@ -70,11 +70,22 @@ export interface Guarded {
 export class Workload {
   readonly #world: World
   #revision = 0
+  #writes = 0
   #restsUntilMs = 0
   #isSilentUntilMs = 0
 
   constructor(world: World) {
     this.#world = world
+    const authors = new Set<string>()
+    world.datastore.watchers.add(({ actor }) => {
+      if (!actor?.startsWith(actorPrefix)) return
+      if (authors.has(actor)) world.oracle.fail('once', `${actor} is committed twice`)
+      authors.add(actor)
+    })
+    world.server.sharedCommits.add((_, made, of) => {
+      if (made > 1) world.marks.note('commit: shared')
+      if (made > 0 && made < of) world.marks.note('commit: a write of its batch runs alone')
+    })
   }
 
   /** Replaces all rows, so that there is something to serve from the beginning. */
@@ -130,6 +141,17 @@ export class Workload {
     const kind = 'point api elsewhere'
     const write = this.#writeOf(kind, node.agent.store, datastore.head.tables, [0, 0, 0])
     if (write) await this.#carryOut(node, kind, write, 10_000)
+  }
+
+  /** Sends a node many writes at once. */
+  crowd(node: SimulatedNode, [one, other]: readonly [number, number]): void {
+    if (this.isResting) return
+    for (const [i, kind] of crowdKinds.entries()) {
+      const draws = [0, (one + 0.31 * i) % 1, (other + 0.43 * i) % 1] as const
+      const write = this.#writeOf(kind, node.agent.store, this.#world.datastore.head.tables, draws)
+      if (write) void this.#carryOut(node, kind, write, 10_000)
+    }
+    this.lookMeanwhile(2 * writeMs)
   }
 
   /** Sends a node of a large gateway the requests of many consumers. Each leaves three cache entries. */
@@ -275,25 +297,33 @@ export class Workload {
       const rows = rowsOf(tables, entity.name)
       return rows[Math.floor(one * rows.length)]
     }
+    const commit = async (work: (rows: StoreTransaction) => Promise<unknown>) => {
+      const actor = `${actorPrefix}${++this.#writes}`
+      const written = await store.write(actor, work, { isOneRow: true })
+      const author = this.#world.datastore.state(written.stamp.digest)?.actor
+      if (written.rows.length > 0 && author !== actor)
+        this.#world.oracle.fail('once', `${actor} got the position of ${author}`)
+      return written
+    }
     const revise = (row: Row | undefined, entity: Table, change: Row) =>
       row &&
       (() =>
-        store.write(actor, (rows) =>
+        commit((rows) =>
           rows.update(entity, { id: row.id as string }, (current) => ({ ...current, ...change })),
         ))
     const remove = (row: Row | undefined, entity: Table) =>
-      row && (() => store.write(actor, (rows) => rows.remove(entity, { id: row.id as string })))
-    const insert = (entity: Table, row: Row) => () => store.write(actor, (rows) => rows.insert(entity, row))
+      row && (() => commit((rows) => rows.remove(entity, { id: row.id as string })))
+    const insert = (entity: Table, row: Row) => () => commit((rows) => rows.insert(entity, row))
     const path = paths[Math.floor(other * paths.length)] as string
     const key = keys[Math.floor(other * keys.length)] as string
     if (Object.hasOwn(routeWeights, kind)) {
       const draws = { one, other, key, revision: ++this.#revision }
       const write = routeWriteOf(kind as RouteOperation, tables, draws)
-      return write && (() => store.write(actor, write))
+      return write && (() => commit(write))
     }
     if (Object.hasOwn(targetWeights, kind)) {
       const write = targetWriteOf(kind as TargetOperation, tables, one)
-      return write && (() => store.write(actor, write))
+      return write && (() => commit(write))
     }
     const [owner, place] = [any(consumer), any(api)]
     switch (kind) {
@@ -408,7 +438,19 @@ export class Workload {
 const writeMs = 25
 /** A data plane whose link was reset has a new one by then. */
 const retryMs = 200
-const actor = 'simulation'
+/** Each write has an author of its own, by which it is found in the log. */
+const actorPrefix = 'write '
+/** Some of them take the same name or change the same row, and are refused within their batch. */
+const crowdKinds = [
+  'point api elsewhere',
+  'create consumer',
+  'give key',
+  'point api elsewhere',
+  'change key',
+  'create consumer',
+  'give key',
+  'take key',
+] as const
 /** Long enough for a node to hear of the one change, and to read something before it hears of the next. */
 const momentMs = 30
 

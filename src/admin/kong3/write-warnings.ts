@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
-import type { Filter, RowReader, WrittenRow } from '../../datastore/rows/store.ts'
+import type { Filter, WrittenRow } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
 import type { PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import type { GatewayModel } from '../../model/model.ts'
@@ -12,6 +12,7 @@ import { type CheckedKind, CheckedRows, checkedKinds } from '../../model/warning
 import { findEntityWarnings } from '../../model/warnings/entity-warnings.ts'
 import { routeConditions } from '../../model/warnings/equal-routes.ts'
 import { isCors, lacksOptions } from '../../model/warnings/preflights.ts'
+import type { NeighbourReader } from './memory-reader.ts'
 
 /**
  * A larger table is read only by its indexes, or the time to fill it would grow with the square of its size.
@@ -24,7 +25,7 @@ const forAllCallers = { consumer: null }
 /** @throws {DatastoreAway} {DatastoreError} */
 export async function findWriteWarnings(
   written: readonly WrittenRow[],
-  store: RowReader,
+  store: NeighbourReader,
   model: GatewayModel,
 ): Promise<Warning[]> {
   const last = written.at(-1)
@@ -50,11 +51,11 @@ export async function findWriteWarnings(
 }
 
 class Neighbours {
-  readonly #store: RowReader
+  readonly #store: NeighbourReader
   readonly #written: Row
   readonly #rows = new Map(checkedKinds.map((kind) => [kind, new Map<unknown, Row>()]))
 
-  constructor(store: RowReader, written: Row) {
+  constructor(store: NeighbourReader, written: Row) {
     this.#store = store
     this.#written = written
   }

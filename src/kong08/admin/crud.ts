@@ -7,6 +7,7 @@ import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin/server/errors.ts'
 import { type Parameter, parseName } from '../../admin/server/form.ts'
+import { asOneRow } from '../../admin/server/one-row.ts'
 import { nest } from '../../admin/server/parameters.ts'
 import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -98,7 +99,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     ctx: RouterContext,
     entity: Table,
     work: (rows: StoreTransaction) => Promise<unknown>,
-  ) => store.write(actorOf(ctx), work, await abilities.guardWrite(entity))
+  ) => store.write(actorOf(ctx), work, { ...asOneRow(ctx), ...(await abilities.guardWrite(entity)) })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
     write(ctx, entity, (rows) => rows.insert(entity, row))
@@ -201,7 +202,11 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const { entity, scope } = collection
       const agree = (current: Row) => checkIfMatch(ctx, toReply(entity, current))
       const found = { ...where, ...scope }
-      const written = await store.write(actorOf(ctx), (rows) => rows.remove(entity, found, agree))
+      const written = await store.write(
+        actorOf(ctx),
+        (rows) => rows.remove(entity, found, agree),
+        asOneRow(ctx),
+      )
       await respond(ctx, collection, written)
     },
   }

@@ -30,6 +30,7 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     config,
     name: agent.cluster.name,
     store: agent.store,
+    wholeTables: (table) => agent.catalog.wholeTable(table),
     plugins,
     streamListeners: config.stream_listen ?? [],
     publish: (written, waitMs) => agent.publish(written, waitMs),

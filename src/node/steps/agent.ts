@@ -65,6 +65,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     cacheBytes: cacheBytesOf(config).agent,
     filterKeysMax: config.filter_keys_max,
     retention: retentionOf(config),
+    isFar: config['cluster.profile'] === 'wan',
     settle: () => upstreams.settle(),
     saveLoss: (loss) => lostChanges.save(loss),
     bringsConfiguration: () => bringsConfiguration(config),

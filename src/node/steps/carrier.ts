@@ -59,9 +59,10 @@ function createCalls(node: FeatureNode, database: Database): CarrierCalls {
     cluster: agent.cluster,
     entities: () => entities(setup.plugins),
     mayWrite: (table) => isIssuedToCallers(table, setup.plugins),
-    writer: (onWritten) =>
+    writer: (onWritten, runAlone) =>
       writerOf(node, database, {
         store: agent.store,
+        runAlone,
         publish(written, waitMs) {
           onWritten(written.stamp)
           return agent.publish(written, waitMs)

@@ -22,7 +22,7 @@ import {
   type SystemServices,
 } from '../host/datastore.ts'
 import { entitiesOf } from '../host/plugins.ts'
-import { rowWriter } from '../workers/row-writer.ts'
+import { type RowWriterOptions, rowWriter } from '../workers/row-writer.ts'
 import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
 
 /** Time for running queries at a stop. Their callers have stopped already. */
@@ -68,10 +68,11 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
 export function writerOf(
   { setup, services }: WithPlugins,
   { keyring }: Database,
-  agent: Pick<Agent, 'store' | 'publish'>,
+  agent: Pick<Agent, 'store' | 'publish'> & Pick<RowWriterOptions, 'runAlone'>,
 ): RowWriter {
   return rowWriter({
     store: agent.store,
+    runAlone: agent.runAlone,
     entities: () => entitiesOf(setup.plugins),
     publish: (written, waitMs) => agent.publish(written, waitMs),
     ackTimeoutMs: () => setup.config['cluster.ack_timeout'],

@@ -7,6 +7,11 @@ export const loads: readonly Load[] = [
   { id: 'one', name: 'One writer', prepare: consumerWriters({ writers: 1, nodes: 1 }) },
   { id: 'ten', name: 'Ten writers, one node', prepare: consumerWriters({ writers: 10, nodes: 1 }) },
   { id: 'spread', name: 'Ten writers, all nodes', prepare: consumerWriters({ writers: 10, nodes: 3 }) },
+  {
+    id: 'hundred',
+    name: 'A hundred writers, one node',
+    prepare: consumerWriters({ writers: 100, nodes: 1 }),
+  },
   { id: 'tokens', name: 'OAuth tokens', prepare: tokenWriters({ writers: 10, nodes: 3 }) },
   { id: 'deck', name: 'deck sync', isFile: true, program: 'deck', prepare: deckWriters },
   { id: 'apply', name: 'troop config apply', isFile: true, prepare: applyWriters },

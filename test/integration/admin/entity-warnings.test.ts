@@ -2,16 +2,15 @@
 import { expect } from 'chai'
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
 import { type Clock, systemClock } from '../../../src/base/clock.ts'
+import type { Row } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { record } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
+import { gatewayTables } from '../../../src/model/stored.ts'
+import { checkedKinds } from '../../../src/model/warnings/checked-rows.ts'
 import type { ConfigurationReport } from '../../../src/reports/configuration-change.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
-import {
-  type GatewayAdmin,
-  startGatewayAdmin,
-  startGatewayAdminOnPostgres,
-} from '../../support/admin/gateway-admin.ts'
+import { startGatewayAdmin, startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { withShippedEntities } from '../../support/model/shipped-entities.ts'
 
@@ -98,11 +97,17 @@ function fileOf(writes: readonly Write[]): string {
 }
 
 describe('warnings', () => {
-  let admin: GatewayAdmin
+  let admin: Awaited<ReturnType<typeof startGatewayAdminOnPostgres>>
+  /** The tables in the node's memory. */
+  const memory = new Map<string, Map<string, Row>>()
   before(async () => {
     // On a busy machine, the checks of a write can take longer than its response waits.
     const clock: Clock = { ...systemClock, after: (ms, run) => systemClock.after(ms * 60, run) }
-    admin = await startGatewayAdminOnPostgres({ ...options, clock })
+    admin = await startGatewayAdminOnPostgres({
+      ...options,
+      clock,
+      wholeTables: ({ name }) => memory.get(name),
+    })
   })
   after(() => admin.stop())
 
@@ -137,7 +142,15 @@ describe('warnings', () => {
     const last = writes.at(-1) as Write
     await store(writes.slice(0, -1))
     const lists = [read.warnings, await change('plan', [last])]
-    const header = (await send(...last)).headers.get('x-troop-warning') ?? ''
+    const headerOf = async () => (await send(...last)).headers.get('x-troop-warning') ?? ''
+    const header = await headerOf()
+    await store(writes.slice(0, -1))
+    const tables = checkedKinds.map((kind) => gatewayTables[kind])
+    for (const { name } of tables) memory.set(name, new Map())
+    await admin.store.scan(tables, ({ name }, rows) => {
+      for (const row of rows) memory.get(name)?.set(String(row.id), row)
+    })
+    expect(await headerOf().finally(() => memory.clear()), 'from memory').to.equal(header)
     return [...lists.map((list) => list.map(({ message, hint }) => `${message}; ${hint}`).join()), header]
   }
 

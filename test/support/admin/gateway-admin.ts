@@ -54,18 +54,20 @@ export async function startGatewayAdmin(options: Options): Promise<GatewayAdmin>
 export async function startGatewayAdminOnPostgres(
   options: Omit<Options, 'store'>,
   custom: readonly Plugin[] = [],
-): Promise<GatewayAdmin> {
+): Promise<GatewayAdmin & { readonly store: PostgresStore }> {
   const test = await testDatabase()
   const database = openDatabase(test, patientDatabase)
   await migrateUp(database.primary, migrationModules(custom), systemClock)
+  const store = new PostgresStore(database)
   const admin = await startGatewayAdmin({
     ...options,
-    store: new PostgresStore(database),
+    store,
     rowSearch: new PostgresRowSearch(database),
     changeLog: new ChangeLog(database),
   })
   return {
     ...admin,
+    store,
     async stop() {
       await admin.stop()
       await database.stop()

@@ -37,6 +37,9 @@ export class NodeGroup {
     await this.database.query(
       `do $$ begin
          execute replace(pg_get_functiondef('append_event'::regproc), 'perform pg_notify', 'perform format');
+         if to_regproc('commit_writes') is not null then
+           execute replace(pg_get_functiondef(to_regproc('commit_writes')), 'perform pg_notify', 'perform format');
+         end if;
        end $$`,
     )
   }

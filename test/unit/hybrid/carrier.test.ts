@@ -34,7 +34,7 @@ import {
   parcelsPerLinkMax,
 } from '../../../src/hybrid/open-parcels.ts'
 import { Parcel, partBytes } from '../../../src/hybrid/parcel.ts'
-import { lanesOf, waitingMax } from '../../../src/hybrid/pool-share.ts'
+import { type Lane, lanesOf, waitingMax } from '../../../src/hybrid/pool-share.ts'
 import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
 import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
 import { Uplink } from '../../../src/hybrid/uplink.ts'
@@ -264,7 +264,7 @@ describe('a carrier', () => {
   it('does not begin a write if the datastore was replaced while it waited for its turn', async () => {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     let begun = 0
-    const writer = () => ({ insert: () => ++begun && ended })
+    const writer = (_: unknown, runAlone: Lane) => ({ insert: () => runAlone(async () => ++begun && ended) })
     const { calls, gate } = await link({
       writer,
       inspect: async () => ({

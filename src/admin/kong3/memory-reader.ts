@@ -1,0 +1,54 @@
+// Reads for the warnings of a write. They come from the tables that the node has in memory, where that is
+// cheaper than a statement.
+import { isObject, type Json, type Row } from '../../base/json.ts'
+import type { RowReader } from '../../datastore/rows/store.ts'
+import type { Table } from '../../model/tables/define.ts'
+
+export type NeighbourReader = Pick<RowReader, 'listById' | 'countUpTo' | 'distinct'>
+
+/** Returns the rows that `Table.whole` describes, by id; undefined while the node lacks them. */
+export type WholeTables = (table: Table) => ReadonlyMap<string, Row> | undefined
+
+/** Memory has no indexes, so the datastore finds the rows of a larger table faster. */
+const scannedMax = 5000
+
+/** Of plugins, it reads only those for all callers, unless a filter names a consumer. */
+export function memoryReader(wholeTables: WholeTables, store: NeighbourReader): NeighbourReader {
+  const rowsOf = (table: Table) => {
+    const rows = wholeTables(table)
+    return rows && rows.size <= scannedMax ? [...rows.values()] : undefined
+  }
+  return {
+    async listById(table, page) {
+      const { where = {}, containing = {}, size } = page
+      const rows = where.consumer ? undefined : rowsOf(table)
+      if (!rows) return store.listById(table, page)
+      const filter = Object.entries(where)
+      return rows
+        .filter(
+          (row) =>
+            filter.every(([column, value]) => (row[column] ?? null) === value) && contains(row, containing),
+        )
+        .sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1))
+        .slice(0, size)
+    },
+    async countUpTo(table, rowsMax) {
+      const rows = wholeTables(table)
+      return rows ? Math.min(rows.size, rowsMax) : store.countUpTo(table, rowsMax)
+    },
+    async distinct(table, column) {
+      const values = rowsOf(table)?.flatMap((row) =>
+        (row[column] ?? null) === null ? [] : String(row[column]),
+      )
+      return values ? [...new Set(values)].sort() : store.distinct(table, column)
+    },
+  }
+}
+
+/** As the operator `@>` of Postgres. */
+function contains(whole: Json | undefined, part: Json): boolean {
+  if (Array.isArray(part))
+    return Array.isArray(whole) && part.every((one) => whole.some((other) => contains(other, one)))
+  if (!isObject(part)) return whole === part
+  return isObject(whole) && Object.entries(part).every(([name, value]) => contains(whole[name], value))
+}

@@ -1,0 +1,55 @@
+// Faults that strike a node right at a commit that several of its writes share.
+import { Ends, servingBut } from './ambush-steps.ts'
+import type { FaultSpec } from './faults.ts'
+import type { SimulatedNode } from './node.ts'
+import type { World } from './world.ts'
+
+export const crowdFaults = {
+  /** Nobody pushes the changes, so the other nodes depend on the one notification. */
+  'killed after a shared commit': {
+    forMs: [500, 4000],
+    begin: (world, draws) =>
+      atSharedCommit(world, draws, (node, ends) => {
+        node.process.kill()
+        ends.add(() => world.start(node.host, node.directory))
+      }),
+  },
+  'answer to a shared commit lost': {
+    forMs: [300, 1000],
+    begin: (world, draws) =>
+      atSharedCommit(world, draws, (node, ends) => {
+        ends.add(world.disturb([node.host]))
+        world.server.breakAll(node.host)
+      }),
+  },
+  'paused after a shared commit': {
+    forMs: [500, 9000],
+    begin: (world, draws) =>
+      atSharedCommit(world, draws, (node, ends) => {
+        ends.add(world.disturb([node.host]))
+        node.process.pause()
+        ends.add(() => node.process.resume())
+      }),
+  },
+} as const satisfies Readonly<Record<string, FaultSpec>>
+
+/** Sends a node many writes at once. `strike` runs before the answer to their first shared commit leaves. */
+function atSharedCommit(
+  world: World,
+  [who, ...draws]: readonly [number, number, number],
+  strike: (node: SimulatedNode, ends: Ends) => void,
+): (() => void) | undefined {
+  const node = servingBut(world, who)
+  if (!node || node.dataPlane) return undefined
+  const { sharedCommits } = world.server
+  const ends = new Ends()
+  const watch = (host: string, made: number) => {
+    if (host !== node.host || made < 2) return
+    sharedCommits.delete(watch)
+    if (node.serves()) strike(node, ends)
+  }
+  sharedCommits.add(watch)
+  ends.add(() => sharedCommits.delete(watch))
+  world.workload.crowd(node, draws)
+  return ends.call
+}
