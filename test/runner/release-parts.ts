@@ -43,10 +43,9 @@ const parts: Readonly<Record<string, Part>> = {
   load: {
     files: [
       'system/plugins/{credentials,canary}',
-      'system/admin/config-atomicity',
-      'system/cluster/many-writers',
+      'system/admin/{config-atomicity,shared-commits}',
       'system/hybrid/size',
-      'clients/rolling-replacement',
+      'clients/{many-writers,rolling-replacement}',
     ],
   },
   autoscaling: { files: ['system/autoscaling/*'] },

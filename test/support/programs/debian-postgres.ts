@@ -98,6 +98,11 @@ export class DebianPostgres {
     await this.#control('start', '-l', join(this.dir, 'log'), '-o', options.join(' '))
   }
 
+  /** Ends all sessions and the sending to the standby at once, as a crash does. */
+  crash(): Promise<void> {
+    return this.#control('stop', '-m', 'immediate')
+  }
+
   /** Sends all changes to the standby first. */
   stop(): Promise<void> {
     return this.#control('stop', '-m', 'fast')
