@@ -29,7 +29,9 @@ forEachProtocol('early responses', (way) => {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     gateway = await new TestGateway({ lane: way.lane, outbound }).start()
     const { port } = server.address() as AddressInfo
-    gateway.addApi({ request_host: 'test', upstream_url: `${scheme}://localhost:${port}` })
+    // With the two addresses of localhost, Node drops a good connection if this process stalls for a second.
+    const host = scheme === 'http' ? '127.0.0.1' : 'localhost'
+    gateway.addApi({ request_host: 'test', upstream_url: `${scheme}://${host}:${port}` })
   }
 
   afterEach(async () => {
