@@ -2,7 +2,7 @@
 // `first` and actor, so nodes, history and undo cannot tell it from a write that was committed alone.
 //
 // The writes run one after the other under the log's lock. This reverses the usual order of locks, so no
-// write waits for a row, whose holder may be waiting for the log. A write that fails for any reason leaves
+// write waits for a row lock: its holder may be waiting for the log. A write that fails for any reason leaves
 // nothing behind and has no events in the result. Its node repeats it alone, and gets the error then.
 //
 // `pg_restore --clean` of an older dump leaves the function behind, so it may exist.

@@ -12,7 +12,7 @@ export type WholeTables = (table: Table) => ReadonlyMap<string, Row> | undefined
 /** Memory has no indexes, so the datastore finds the rows of a larger table faster. */
 const scannedMax = 5000
 
-/** Of plugins, it reads only those for all callers, unless a filter names a consumer. */
+/** Memory lacks the plugins of consumers, so a filter that names a consumer goes to the store. */
 export function memoryReader(wholeTables: WholeTables, store: NeighbourReader): NeighbourReader {
   const rowsOf = (table: Table) => {
     const rows = wholeTables(table)

@@ -17,8 +17,8 @@ export function cpuLimit(root = groups): number | undefined {
 }
 
 /**
- * Returns the lowest limit of this process's group and those above it, such as a slice of systemd. Without a
- * limit, that is infinity or a huge number.
+ * Returns the lowest limit of this process's group and its parent groups, such as a slice of systemd. Without
+ * a limit, that is infinity or a huge number.
  */
 export function groupMemoryBytes(root = groups, membership = readOrEmpty('/proc/self/cgroup')): number {
   const [, version1] = /^\d+:memory:(.*)$/m.exec(membership) ?? []

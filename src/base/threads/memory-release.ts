@@ -25,7 +25,7 @@ export interface MemoryReleaseOptions {
   readonly cpuMs?: () => number
 }
 
-/** Watches the calling thread, whose start counts as a burst. Keeps no process alive. */
+/** Watches the calling thread's heap. The thread's start counts as a burst. Keeps no process alive. */
 export class MemoryRelease {
   readonly #options: Required<MemoryReleaseOptions>
   #hadBurst = true

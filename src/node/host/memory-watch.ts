@@ -1,4 +1,4 @@
-// Watches the memory of the whole process: returns what its threads have freed, and keeps it within its
+// Watches the memory of the whole process: returns free blocks to the system, and keeps it within its
 // limit.
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
