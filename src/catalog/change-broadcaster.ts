@@ -16,7 +16,7 @@ import type { SharedFilter } from './key-filter.ts'
 import { type PackedRows, packRows } from './packed-rows.ts'
 import type { Patch, ProjectedTables } from './projected-tables.ts'
 
-/** The changes of one transaction. */
+/** The changes of one or several transactions, which take effect together. */
 export interface Changes {
   /** The position of its last event. */
   readonly position: Position

@@ -51,7 +51,7 @@ export interface EventLog {
 /** Receives every transaction once and in order. */
 export interface Subscriber {
   /**
-   * Applies a transaction synchronously. Afterwards, no older data is served.
+   * Applies one or several whole transactions synchronously. Afterwards, no older data is served.
    * @throws {OtherHistory}
    */
   apply(events: readonly LogEvent[], path: DeliveryPath): void

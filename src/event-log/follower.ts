@@ -394,14 +394,14 @@ export class Follower {
   }
 
   #apply(events: readonly LogEvent[], more: boolean, path: DeliveryPath): void {
-    for (const transaction of transactionsOf(events)) {
-      // The reload reads the primary after the reset, so it contains the rest of this page or is followed by
-      // another read.
-      if (transaction.some(isReset)) this.#loadReason = 'reset'
-      else if (transaction.some((event) => this.#contradictsHead(event))) this.#loadReason = 'other-history'
-      else this.#applyTransaction(transaction, path)
-      if (this.#loadReason !== undefined) return
-    }
+    const transactions = transactionsOf(events)
+    const end = transactions.findIndex((transaction) => this.#reloadReasonOf(transaction))
+    const reason = this.#reloadReasonOf(transactions[end] ?? [])
+    this.#applyTogether(end < 0 ? transactions : transactions.slice(0, end), path)
+    // The reload reads the primary after the reset, so it contains the rest of this page or is followed by
+    // another read.
+    this.#loadReason ??= reason
+    if (this.#loadReason !== undefined) return
     if (more) {
       this.#pullPath = path
       this.#wanted = logEnd
@@ -409,23 +409,33 @@ export class Follower {
     if (!this.#mustPull() && this.#applied.position >= this.#due) this.#caughtUp.resolve()
   }
 
-  #applyTransaction(transaction: readonly LogEvent[], path: DeliveryPath): void {
-    const { position, digest } = transaction.at(-1) as LogEvent
+  #reloadReasonOf(transaction: readonly LogEvent[]): string | undefined {
+    if (transaction.some(isReset)) return 'reset'
+    return transaction.some((event) => this.#contradictsHead(event)) ? 'other-history' : undefined
+  }
+
+  /** One call for all changes of a shared commit costs one message to each worker. */
+  #applyTogether(transactions: readonly (readonly LogEvent[])[], path: DeliveryPath): void {
+    if (transactions.length === 0) return
+    const events = transactions.flat()
     try {
-      this.#deps.subscriber.apply(transaction, path)
+      this.#deps.subscriber.apply(events, path)
     } catch (error) {
       if (error instanceof OtherHistory) {
         this.#loadReason = 'other-history'
         return
       }
-      // The transaction may be half applied, so the caches are unreliable.
-      this.#deps.logger.error('transaction not applied', { error, position })
+      // A transaction may be half applied, so the caches are unreliable.
+      this.#deps.logger.error('transaction not applied', { error, position: events.at(-1)?.position })
       this.#loadReason = 'apply-failed'
       return
     }
-    this.#counts.events += transaction.length
-    this.#counts.transactions++
-    this.#advance({ position, digest })
+    this.#counts.events += events.length
+    this.#counts.transactions += transactions.length
+    for (const transaction of transactions) {
+      const { position, digest } = transaction.at(-1) as LogEvent
+      this.#advance({ position, digest })
+    }
   }
 
   #advance(stamp: Stamp): void {

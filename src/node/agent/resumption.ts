@@ -107,8 +107,8 @@ export class Resumption {
   }
 
   /**
-   * Must see each transaction before the copy does.
-   * @throws {OtherHistory} if it passes the receipt's position in another history
+   * Must see all events before the copy does.
+   * @throws {OtherHistory} if they pass the receipt's position in another history
    */
   check(events: readonly LogEvent[]): void {
     const owed = this.#owed
@@ -117,7 +117,7 @@ export class Resumption {
       throw new OtherHistory()
   }
 
-  /** Records that the catalog has applied a transaction that ends at `stamp`. */
+  /** Records that the catalog has applied the log up to `stamp`. */
   onApplied({ position }: Stamp): void {
     if (this.#owed && position >= this.#owed.position) this.#owed = undefined
     this.receipts.onApplied()

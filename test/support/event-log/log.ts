@@ -7,7 +7,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import type { Stamp } from '../../../src/base/stamp.ts'
 import { Database, type DatabaseOptions } from '../../../src/datastore/postgres/database.ts'
 import { eventDigest } from '../../../src/event-log/digest.ts'
-import { type LogEvent, parseChange } from '../../../src/event-log/event.ts'
+import { type LogEvent, parseChange, transactionsOf } from '../../../src/event-log/event.ts'
 import type { EventLog, Page, Subscriber } from '../../../src/event-log/event-log.ts'
 import type { TestDatabase } from '../datastore/postgres.ts'
 import { plainDatabase } from '../unguarded.ts'
@@ -24,7 +24,8 @@ export function openDatabase(test: TestDatabase, options: Partial<DatabaseOption
 
 /** Records applied events and reloads. Like those of a store, loads are stamped with the log's head. */
 export class Recorder implements Subscriber {
-  readonly transactions: (readonly LogEvent[])[] = []
+  /** The events of each call of `apply`. */
+  readonly calls: (readonly LogEvent[])[] = []
   readonly loads: string[] = []
   readonly #log: EventLog
   /** Called before each load; may throw. */
@@ -35,7 +36,12 @@ export class Recorder implements Subscriber {
   }
 
   apply(events: readonly LogEvent[]): void {
-    this.transactions.push(events)
+    this.calls.push(events)
+  }
+
+  /** A transaction that was split between two calls counts twice. */
+  get transactions() {
+    return this.calls.flatMap((events) => transactionsOf(events))
   }
 
   async load(reason: string): Promise<Stamp> {

@@ -167,6 +167,15 @@ describe('the follower', () => {
     expect(subscriber.loads).to.deep.equal(['start'])
   })
 
+  it('applies the changes of one commit in one call, and knows the end of each', async () => {
+    const { log, subscriber, follower } = await following()
+    const ends = [log.append('create'), log.append('update', 'update'), log.append('delete')]
+    expect(follower.applyPushed(log.events.slice(2))).to.equal('applied')
+    expect(subscriber.calls).to.deep.equal([log.events.slice(2)])
+    expect(ends.map((stamp) => follower.contains(stamp))).to.deep.equal([true, true, true])
+    expect(follower.counts()).to.include({ events: 4, transactions: 3 })
+  })
+
   it('combines requests during a read into one more read', async () => {
     const { log, follower } = await following()
     const before = log.reads
