@@ -89,7 +89,11 @@ function writersOf(cluster: Cluster, crowd: Crowd, send: (node: ClusterNode) => 
     return begun
   }
   return {
-    warmUp: (writes) => run(warmUpWriters, writes),
+    async warmUp(writes) {
+      await run(warmUpWriters, writes)
+      // The writes of a single writer share no commit, and so run other code.
+      if (crowd.writers === 1) await run(1, writes / 2)
+    },
     write: (writes, limitMs) => run(crowd.writers, writes, limitMs),
   }
 }
