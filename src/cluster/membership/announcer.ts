@@ -45,8 +45,11 @@ export class Announcer {
     else if (this.#wanted) void this.#writeInTurn()
   }
 
-  /** The announcement is not in the log, so a restore can lose it and keep the registration. */
-  onLoaded(): void {
+  /**
+   * The announcement is not in the log. So a restore can lose it and keep the registration, and a row that
+   * another node has written back lacks it.
+   */
+  onLost(): void {
     this.#stored = undefined
   }
 

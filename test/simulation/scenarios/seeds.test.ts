@@ -43,6 +43,16 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('announces its plugins again after another node has written its row back (311) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 311, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
+  it('names a node whose lost registration shows only during the delivery of a write (563) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 563, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')

@@ -34,7 +34,7 @@ describe('the announcer', () => {
     fails = false
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
     expect(await writesAfter('gone', 'held')).to.deep.equal([1])
-    announcer.onLoaded()
+    announcer.onLost()
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
     instance = 'former standby'
     expect(await writesAfter('held', 'held')).to.deep.equal([1])
